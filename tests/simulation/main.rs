@@ -7,5 +7,6 @@ mod determinism;
 mod known_traces;
 mod parallel;
 mod plants;
+mod shipped;
 #[path = "../../scenarios/snapshots.rs"]
 mod snapshots;

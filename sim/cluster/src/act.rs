@@ -14,8 +14,9 @@ use super::host::{self, Faults, NODE_LIST};
 use super::settings::Layout;
 use super::verbs::{Action, Edit, Verb, Whom};
 use super::{clients, options, provider};
+use crate::daemon::{RunsCluster as _, Simulated};
 
-pub(super) fn act(layout: &Layout, world: &mut World<Cluster>, action: &Action) {
+pub(super) fn act(layout: &Layout, world: &mut World<impl Simulated>, action: &Action) {
     for verb in &action.0 {
         for host in targets(world, verb) {
             act_on(layout, world, host, verb);
@@ -24,7 +25,7 @@ pub(super) fn act(layout: &Layout, world: &mut World<Cluster>, action: &Action) 
 }
 
 /// The hosts that a verb is done to.
-fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
+fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
     match verb {
         Verb::Drain { whom, .. }
         | Verb::DrainPersistently { whom, .. }
@@ -73,9 +74,9 @@ fn targets(world: &World<Cluster>, verb: &Verb) -> Vec<HostId> {
     }
 }
 
-fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb) {
+fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb: &Verb) {
     // A request names the host by its number at the daemon that is asked.
-    let about = |world: &mut World<Cluster>, on: HostId, request: &dyn Fn(u32) -> Request| {
+    let about = |world: &mut World<_>, on: HostId, request: &dyn Fn(u32) -> Request| {
         if let Some(node) = host::number_at(world, on, layout.address(host)) {
             ask(world, on, request(node));
         }
@@ -159,11 +160,11 @@ fn act_on(layout: &Layout, world: &mut World<Cluster>, host: HostId, verb: &Verb
     }
 }
 
-fn node_list(world: &World<Cluster>, host: HostId) -> Option<Vec<u8>> {
+fn node_list(world: &World<impl Simulated>, host: HostId) -> Option<Vec<u8>> {
     world.host(host).disk.read(NODE_LIST).ok().map(<[u8]>::to_vec)
 }
 
-fn replace_node_list(world: &mut World<Cluster>, host: HostId, list: Option<Vec<u8>>) {
+fn replace_node_list(world: &mut World<impl Simulated>, host: HostId, list: Option<Vec<u8>>) {
     if list == node_list(world, host) {
         return;
     }
@@ -180,7 +181,7 @@ fn replace_node_list(world: &mut World<Cluster>, host: HostId, list: Option<Vec<
 }
 
 /// Sends a request of the control protocol to a host's daemon, if it runs.
-fn ask(world: &mut World<Cluster>, host: HostId, request: Request) {
+fn ask(world: &mut World<impl Simulated>, host: HostId, request: Request) {
     if able(world, host) {
         let activity = host::activity_mut(world, host);
         (activity.last_request, activity.response) = (activity.last_request + 1, None);
@@ -191,7 +192,7 @@ fn ask(world: &mut World<Cluster>, host: HostId, request: Request) {
     }
 }
 
-fn edit(layout: &Layout, world: &mut World<Cluster>, host: HostId, edit: &Edit) {
+fn edit(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, edit: &Edit) {
     let (files, original) = (host::files_mut(world, host), &layout.files[host.index()]);
     files.broken = false;
     match edit {
@@ -213,7 +214,7 @@ fn edit(layout: &Layout, world: &mut World<Cluster>, host: HostId, edit: &Edit) 
     provider::follow_files(world);
 }
 
-fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
+fn service(world: &mut World<impl Simulated>, host: HostId, check: &str, runs: bool) {
     let Faults { stopped, hung, checks, .. } = host::faults_mut(world, host);
     let changed = if runs { stopped.remove(check) } else { stopped.insert(check.to_owned()) };
     if hung.remove(check) {
@@ -226,7 +227,7 @@ fn service(world: &mut World<Cluster>, host: HostId, check: &str, runs: bool) {
     }
 }
 
-fn hang_service(world: &mut World<Cluster>, host: HostId, check: &str) {
+fn hang_service(world: &mut World<impl Simulated>, host: HostId, check: &str) {
     let mut checks = host::active_config(world, host).checks.iter();
     let times_out = checks.any(|one| one.name == check && options::awaits_an_answer(one));
     let faults = host::faults_mut(world, host);
@@ -235,7 +236,7 @@ fn hang_service(world: &mut World<Cluster>, host: HostId, check: &str) {
     show_services_to_clients(world, host);
 }
 
-fn show_services_to_clients(world: &mut World<Cluster>, host: HostId) {
+fn show_services_to_clients(world: &mut World<impl Simulated>, host: HostId) {
     let (faults, config) = (host::faults(world, host), host::active_config(world, host));
     let failed = || faults.stopped.iter().chain(&faults.hung);
     let is_down = failed().any(|check| !options::is_for_addresses(config, check));
@@ -249,7 +250,7 @@ fn show_services_to_clients(world: &mut World<Cluster>, host: HostId) {
 }
 
 /// Restores every file and undoes every fault; then all daemons reload, and are undrained and resumed.
-pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
+pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
     for host in world.members() {
         edit(layout, world, host, &Edit::Original);
         host::files_mut(world, host).drained = false;
@@ -266,7 +267,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<Cluster>) {
     provider::apply_calls(world, Moment::NEVER);
     world.drop_datagrams(Target::All, false);
     world.inject(&Fault::Heal);
-    let is_paused = |host: &HostId| world.host(*host).machine().is_some_and(Cluster::is_paused);
+    let is_paused = |host: &HostId| world.host(*host).cluster().is_some_and(Cluster::is_paused);
     if let Some(host) = world.members().find(is_paused) {
         ask(world, host, Request::Resume);
     }

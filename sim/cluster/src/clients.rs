@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use standin_cluster::{Cluster, Connection, Fact, Job};
+use standin_cluster::{Connection, Fact, Job};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::{News, World};
 
 use super::host;
+use crate::daemon::Simulated;
 
 /// The service's port. Registered connections of seeds use another.
 const SERVER_PORT: u16 = 5432;
@@ -35,14 +36,14 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    pub(super) fn exists(&self, world: &World<Cluster>) -> bool {
+    pub(super) fn exists(&self, world: &World<impl Simulated>) -> bool {
         !self.is_destroyed && world.host(self.host).power_losses == self.power_losses
     }
 }
 
 impl Clients {
     /// The connections on which a client waits in vain: no host that answers for the address has the socket.
-    pub(super) fn waiting(&self, world: &World<Cluster>) -> impl Iterator<Item = &Connection> {
+    pub(super) fn waiting(&self, world: &World<impl Simulated>) -> impl Iterator<Item = &Connection> {
         let works = |connection: &Connection, socket: &Socket| {
             socket.exists(world) && world.host(socket.host).answers_for(connection.server.ip())
         };
@@ -51,19 +52,19 @@ impl Clients {
 }
 
 /// The connections of an address that a host has a socket for.
-fn sockets(world: &World<Cluster>, host: HostId, address: IpAddr) -> Vec<Connection> {
+fn sockets(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> Vec<Connection> {
     let is_here = |(connection, socket): &(&Connection, &Socket)| {
         connection.server.ip() == address && socket.host == host && socket.exists(world)
     };
     host::clients(world).all.iter().filter(is_here).map(|(connection, _)| *connection).collect()
 }
 
-fn is_watched(world: &World<Cluster>, host: HostId, address: IpAddr) -> bool {
+fn is_watched(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
     host::activity(world, host).is_some_and(|it| it.watched.contains(&address))
 }
 
 pub(super) fn connect(
-    world: &mut World<Cluster>,
+    world: &mut World<impl Simulated>,
     host: HostId,
     address: IpAddr,
     count: u32,
@@ -87,7 +88,7 @@ pub(super) fn connect(
     }
 }
 
-pub(super) fn close(world: &mut World<Cluster>, host: HostId, address: IpAddr, count: u32) {
+pub(super) fn close(world: &mut World<impl Simulated>, host: HostId, address: IpAddr, count: u32) {
     let mut closed = sockets(world, host, address);
     closed.truncate(count as usize);
     forget(world, &closed);
@@ -96,7 +97,7 @@ pub(super) fn close(world: &mut World<Cluster>, host: HostId, address: IpAddr, c
     }
 }
 
-fn forget(world: &mut World<Cluster>, connections: &[Connection]) {
+fn forget(world: &mut World<impl Simulated>, connections: &[Connection]) {
     if !connections.is_empty() {
         let all = &mut host::clients_mut(world).all;
         connections.iter().for_each(|connection| _ = all.remove(connection));
@@ -105,7 +106,7 @@ fn forget(world: &mut World<Cluster>, connections: &[Connection]) {
 }
 
 /// Does what a job means for connections. Returns the job if the world has more to do for it.
-pub(super) fn start_job(world: &mut World<Cluster>, host: HostId, job: Job) -> Option<Job> {
+pub(super) fn start_job(world: &mut World<impl Simulated>, host: HostId, job: Job) -> Option<Job> {
     if let Job::WatchConnections(place) = &job {
         host::activity_mut(world, host).watched.insert(place.address);
         list(world, host, place.address);
@@ -133,14 +134,14 @@ pub(super) fn start_job(world: &mut World<Cluster>, host: HostId, job: Job) -> O
 }
 
 /// Destroys the sockets of an address; no packet reaches their clients.
-fn destroy(world: &mut World<Cluster>, host: HostId, address: IpAddr) {
+fn destroy(world: &mut World<impl Simulated>, host: HostId, address: IpAddr) {
     for connection in sockets(world, host, address) {
         host::clients_mut(world).all.entry(connection).and_modify(|socket| socket.is_destroyed = true);
     }
 }
 
 /// Reports all connections of an address to the daemon.
-fn list(world: &mut World<Cluster>, host: HostId, address: IpAddr) {
+fn list(world: &mut World<impl Simulated>, host: HostId, address: IpAddr) {
     let opened = sockets(world, host, address);
     for connection in &opened {
         host::clients_mut(world).all.entry(*connection).and_modify(|socket| socket.is_unlisted = false);
@@ -151,7 +152,7 @@ fn list(world: &mut World<Cluster>, host: HostId, address: IpAddr) {
 }
 
 /// The client answers a tickle, and gets a reset unless this host has the socket.
-fn tickle(world: &mut World<Cluster>, host: HostId, connections: &[Connection]) {
+fn tickle(world: &mut World<impl Simulated>, host: HostId, connections: &[Connection]) {
     host::activity_mut(world, host).resets += connections.len() as u32;
     let mut reset = Vec::new();
     for connection in connections {

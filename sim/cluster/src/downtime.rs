@@ -8,6 +8,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 
 use super::{host, provider};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 const NO_QUORUM: &str = "no quorum: without a working majority no node may serve, to rule out split brain";
 const NO_ELIGIBLE_NODE: &str = "no eligible node: all were down, drained, unhealthy or without a link";
@@ -15,10 +16,10 @@ const UNCLAIMED: &str = "claim: a node had the address, but the provider did not
 const FAILOVER: &str = "failover: from a fault until another node had taken over";
 
 /// The cause that applies to each address now, should a client get no answer from it.
-pub(super) fn causes(world: &World<Cluster>) -> Vec<(IpAddr, &'static str)> {
+pub(super) fn causes(world: &World<impl Simulated>) -> Vec<(IpAddr, &'static str)> {
     let has_lease = |host: &HostId| {
         let there = world.host(*host);
-        let end = there.machine().and_then(Cluster::lease_end);
+        let end = there.cluster().and_then(Cluster::lease_end);
         end.is_some_and(|end| end > there.clock.read(world.now()))
     };
     // The leader's view decides where addresses go.

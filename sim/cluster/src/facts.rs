@@ -19,6 +19,7 @@ use super::host;
 use super::options::FENCES;
 use super::settings::Layout;
 use super::verbs::{check_name, hook_name};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// The first words of facts.
 pub(super) const FACTS: &[&str] = &[
@@ -277,7 +278,7 @@ impl Fact {
     pub(super) fn holds(
         &self,
         layout: &Layout,
-        world: &World<Cluster>,
+        world: &World<impl Simulated>,
         seen: &dyn Fn(HostId, &str) -> bool,
     ) -> bool {
         View { layout, world, seen }.holds(&self.claim)
@@ -285,7 +286,7 @@ impl Fact {
 }
 
 /// The first floating address of any host's file that is not on exactly one host.
-pub(super) fn first_unserved(layout: &Layout, world: &World<Cluster>) -> Option<IpAddr> {
+pub(super) fn first_unserved(layout: &Layout, world: &World<impl Simulated>) -> Option<IpAddr> {
     let mut last = None;
     for host in world.members() {
         let config = &host::files(world, host).config;
@@ -300,16 +301,16 @@ pub(super) fn first_unserved(layout: &Layout, world: &World<Cluster>) -> Option<
     None
 }
 
-struct View<'a> {
+struct View<'a, M: Simulated> {
     layout: &'a Layout,
-    world: &'a World<Cluster>,
+    world: &'a World<M>,
     seen: &'a dyn Fn(HostId, &str) -> bool,
 }
 
-impl View<'_> {
+impl<M: Simulated> View<'_, M> {
     fn holds(&self, claim: &Claim) -> bool {
         let world = self.world;
-        let machine = |host: &HostId| world.host(*host).machine();
+        let machine = |host: &HostId| world.host(*host).cluster();
         let list = |host| machine(host).and_then(Cluster::node_list);
         let status = |host: &HostId| host::status(world, *host);
         let activity = |host: &HostId| host::activity(world, *host);

@@ -3,13 +3,13 @@
 
 use standin_base::rng::Rng;
 use standin_base::time::Duration;
-use standin_cluster::Cluster;
 use standin_sim_engine::kit_helpers::pass;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::{Fault, Target};
 use standin_sim_engine::world::ids::HostId;
 
 use super::host::leaders;
+use crate::daemon::Simulated;
 
 /// The most starts that are tried; after that any node leads.
 const ATTEMPTS: u64 = 200;
@@ -21,7 +21,7 @@ const STEP: Duration = Duration::from_millis(400);
 const STEPS: u32 = 15;
 
 /// The same world, in which `leader` is elected if all daemons start at once.
-pub(super) fn arrange(world: World<Cluster>, seed: u64, leader: HostId) -> World<Cluster> {
+pub(super) fn arrange<M: Simulated>(world: World<M>, seed: u64, leader: HostId) -> World<M> {
     let delayed = |attempt: u64| {
         let (mut world, mut rng) = (world.clone(), Rng::new(seed, STREAM + attempt));
         // A daemon's first job reads the disk.
@@ -32,7 +32,7 @@ pub(super) fn arrange(world: World<Cluster>, seed: u64, leader: HostId) -> World
 }
 
 /// Whether this node is the first to lead, and remains so.
-fn elects(mut world: World<Cluster>, leader: HostId) -> bool {
+fn elects(mut world: World<impl Simulated>, leader: HostId) -> bool {
     world.inject(&Fault::Start(Target::All));
     for _ in 0..STEPS {
         let until = world.now() + STEP;

@@ -15,7 +15,7 @@ use standin_cluster::{
 };
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
-use standin_sim_engine::kit_helpers::{STRANGER, daemon, second_address, usual_address};
+use standin_sim_engine::kit_helpers::{STRANGER, second_address, usual_address};
 use standin_sim_engine::world::disk::{Disk, DiskJob};
 use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::host_model::{Fencing, HostModel};
@@ -28,6 +28,7 @@ use super::clients::{self, Clients};
 use super::provider::{self, Provider, ProviderFault};
 use super::settings::Layout;
 use crate::compat::leases_only;
+use crate::daemon::{RunsCluster as _, Simulated, daemon};
 
 /// The stored node list, on the world's disk.
 pub(super) const NODE_LIST: &str = "nodes";
@@ -130,45 +131,45 @@ struct State {
     provider: Provider,
 }
 
-pub(super) fn files(world: &World<Cluster>, host: HostId) -> &Files {
+pub(super) fn files(world: &World<impl Simulated>, host: HostId) -> &Files {
     world.host(host).disk.typed.get()
 }
 
-pub(super) fn files_mut(world: &mut World<Cluster>, host: HostId) -> &mut Files {
+pub(super) fn files_mut(world: &mut World<impl Simulated>, host: HostId) -> &mut Files {
     world.disk(host).typed.get_mut()
 }
 
-pub(super) fn faults(world: &World<Cluster>, host: HostId) -> &Faults {
+pub(super) fn faults(world: &World<impl Simulated>, host: HostId) -> &Faults {
     &world.host(host).attachment.get::<State>().faults
 }
 
-pub(super) fn faults_mut(world: &mut World<Cluster>, host: HostId) -> &mut Faults {
+pub(super) fn faults_mut(world: &mut World<impl Simulated>, host: HostId) -> &mut Faults {
     &mut world.attachment(host).get_mut::<State>().faults
 }
 
-pub(super) fn clients(world: &World<Cluster>) -> &Clients {
+pub(super) fn clients(world: &World<impl Simulated>) -> &Clients {
     &world.host(HostId(0)).attachment.get::<State>().clients
 }
 
-pub(super) fn clients_mut(world: &mut World<Cluster>) -> &mut Clients {
+pub(super) fn clients_mut(world: &mut World<impl Simulated>) -> &mut Clients {
     &mut world.attachment(HostId(0)).get_mut::<State>().clients
 }
 
-pub(super) fn provider(world: &World<Cluster>) -> &Provider {
+pub(super) fn provider(world: &World<impl Simulated>) -> &Provider {
     &world.host(HostId(0)).attachment.get::<State>().provider
 }
 
-pub(super) fn provider_mut(world: &mut World<Cluster>) -> &mut Provider {
+pub(super) fn provider_mut(world: &mut World<impl Simulated>) -> &mut Provider {
     &mut world.attachment(HostId(0)).get_mut::<State>().provider
 }
 
 /// What the daemon that was started last has done; none if it has done nothing.
-pub(super) fn activity(world: &World<Cluster>, host: HostId) -> Option<&Activity> {
+pub(super) fn activity(world: &World<impl Simulated>, host: HostId) -> Option<&Activity> {
     let state: &State = world.host(host).attachment.get();
     (state.life == world.host(host).lives).then_some(&state.activity)
 }
 
-pub(super) fn activity_mut(world: &mut World<Cluster>, host: HostId) -> &mut Activity {
+pub(super) fn activity_mut(world: &mut World<impl Simulated>, host: HostId) -> &mut Activity {
     let life = world.host(host).lives;
     let state: &mut State = world.attachment(host).get_mut();
     if std::mem::replace(&mut state.life, life) != life {
@@ -178,24 +179,24 @@ pub(super) fn activity_mut(world: &mut World<Cluster>, host: HostId) -> &mut Act
 }
 
 /// The configuration that a host's daemon has loaded; without a daemon, its file.
-pub(super) fn active_config(world: &World<Cluster>, host: HostId) -> &Config {
-    world.host(host).machine().map_or_else(|| &*files(world, host).config, Cluster::config)
+pub(super) fn active_config(world: &World<impl Simulated>, host: HostId) -> &Config {
+    world.host(host).cluster().map_or_else(|| &*files(world, host).config, Cluster::config)
 }
 
 /// What `standin status` would show on a host whose daemon has joined the cluster.
-pub(super) fn status(world: &World<Cluster>, host: HostId) -> Option<Status> {
+pub(super) fn status(world: &World<impl Simulated>, host: HostId) -> Option<Status> {
     let (machine, now) = daemon(world, host).filter(|(machine, _)| machine.node_list().is_some())?;
     Some(machine.status(now))
 }
 
 /// The node list on a host's disk, if there is one that can be read.
-pub(super) fn stored_list(world: &World<Cluster>, host: HostId) -> Option<NodeList> {
+pub(super) fn stored_list(world: &World<impl Simulated>, host: HostId) -> Option<NodeList> {
     let bytes = world.host(host).disk.read(NODE_LIST).ok()?;
     node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
 }
 
 /// The list that was deleted or replaced under a host's present daemon, which uses it until it stores another.
-pub(super) fn replaced_list(world: &World<Cluster>, host: HostId) -> Option<&NodeList> {
+pub(super) fn replaced_list(world: &World<impl Simulated>, host: HostId) -> Option<&NodeList> {
     let (starts, list) = files(world, host).replaced_list.as_ref()?;
     (*starts == world.host(host).lives).then_some(list)
 }
@@ -206,17 +207,17 @@ pub(super) fn has_stored_drain(disk: &Disk) -> bool {
 }
 
 /// The number that the daemon on `at` has for a node.
-pub(super) fn number_at(world: &World<Cluster>, at: HostId, node: IpAddr) -> Option<u32> {
-    Some(world.host(at).machine()?.node_list()?.find(node)?.0)
+pub(super) fn number_at(world: &World<impl Simulated>, at: HostId, node: IpAddr) -> Option<u32> {
+    Some(world.host(at).cluster()?.node_list()?.find(node)?.0)
 }
 
 /// The hosts whose daemon thinks that it leads.
-pub(super) fn leaders(world: &World<Cluster>) -> impl Iterator<Item = HostId> {
-    world.members().filter(|host| world.host(*host).machine().is_some_and(Cluster::is_leader))
+pub(super) fn leaders(world: &World<impl Simulated>) -> impl Iterator<Item = HostId> {
+    world.members().filter(|host| world.host(*host).cluster().is_some_and(Cluster::is_leader))
 }
 
 /// Whether the routes and rules of an address are in a host's kernel. They go with the address.
-pub(super) fn has_routes(world: &World<Cluster>, host: HostId, address: IpAddr) -> bool {
+pub(super) fn has_routes(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
     let installed = activity(world, host).is_some_and(|it| {
         it.routes.iter().any(|set| set.address == address && set.routes.len() + set.rules.len() > 0)
     });
@@ -224,8 +225,12 @@ pub(super) fn has_routes(world: &World<Cluster>, host: HostId, address: IpAddr) 
 }
 
 /// The hosts on their networks, with their files.
-pub(super) fn world(seed: u64, layout: &Rc<Layout>) -> World<Cluster> {
-    let mut world = World::new(seed, layout.clone());
+pub(super) fn world<M: Simulated>(
+    seed: u64,
+    layout: &Rc<Layout>,
+    translator: Rc<dyn Translator<M>>,
+) -> World<M> {
+    let mut world = World::new(seed, translator);
     world.set_host_model(layout.clone());
     world.one_cable = layout.one_cable;
     for (number, (address, config)) in (0..).zip(layout.hosts.iter().zip(&layout.files)) {
@@ -316,12 +321,12 @@ impl Translator<Cluster> for Layout {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "the world does the other jobs")]
-impl HostModel<Cluster> for Layout {
+impl<M: Simulated> HostModel<M> for Layout {
     fn refuses_start(&self, disk: &Disk) -> Option<u8> {
         disk.typed.get::<Files>().broken.then_some(BAD_CONFIG)
     }
 
-    fn start_job(&self, world: &mut World<Cluster>, host: HostId, job: JobId, what: Job) -> Option<Job> {
+    fn start_job(&self, world: &mut World<M>, host: HostId, job: JobId, what: Job) -> Option<Job> {
         let result = match what {
             Job::Check { name, probe, timeout } => Some(run_check(world, host, &name, &probe, timeout)),
             Job::Hook { name, timeout, environment, .. } => {
@@ -401,7 +406,7 @@ impl HostModel<Cluster> for Layout {
         None
     }
 
-    fn logged(&self, world: &mut World<Cluster>, host: HostId) {
+    fn logged(&self, world: &mut World<M>, host: HostId) {
         if faults(world, host).log_stalled {
             let dropped = &mut activity_mut(world, host).log_lines_dropped;
             *dropped += 1;
@@ -410,11 +415,12 @@ impl HostModel<Cluster> for Layout {
         }
     }
 
-    fn wake(&self, world: &mut World<Cluster>) {
+    fn wake(&self, world: &mut World<M>) {
         provider::apply_calls(world, world.now());
     }
 
-    fn fence<'m>(&self, machine: &'m Cluster) -> Fencing<'m> {
+    fn fence<'m>(&self, daemon: &'m M) -> Fencing<'m> {
+        let machine = daemon.cluster();
         match machine.fence() {
             Some(Fence::Packets) => Fencing::Packets(machine.blocked_addresses(), machine.blocked_revision()),
             Some(Fence::Kernel) => Fencing::Lifetimes,
@@ -426,15 +432,18 @@ impl HostModel<Cluster> for Layout {
         }
     }
 
-    fn guard_delay(&self, machine: &Cluster) -> Duration {
+    fn guard_delay(&self, daemon: &M) -> Duration {
+        let machine = daemon.cluster();
         machine.config().lease_timing(machine.address(), Fence::Guard).fence
     }
 
-    fn keeps_addresses_for(&self, machine: &Cluster) -> Duration {
+    fn keeps_addresses_for(&self, daemon: &M) -> Duration {
+        let machine = daemon.cluster();
         machine.keeps_addresses_for()
     }
 
-    fn death_notice(&self, machine: &Cluster) -> (Vec<Datagram>, bool) {
+    fn death_notice(&self, daemon: &M) -> (Vec<Datagram>, bool) {
+        let machine = daemon.cluster();
         (machine.death_notice(), self.plants.has(Plant::NoticeBeforeFence))
     }
 }
@@ -442,7 +451,7 @@ impl HostModel<Cluster> for Layout {
 /// What a daemon finds when it reads its packet fence back.
 pub(super) fn packet_fence_state(
     layout: &Layout,
-    world: &World<Cluster>,
+    world: &World<impl Simulated>,
     host: HostId,
 ) -> Result<(), String> {
     match () {
@@ -459,7 +468,7 @@ pub(super) fn interface_problems(layout: &Layout, lacks_uplink: bool) -> Fact {
 }
 
 /// The hosts that receive a probe on the clients' network, and whose answer arrives.
-fn find_holders(world: &mut World<Cluster>, host: HostId, places: &[host::Placed]) -> Done {
+fn find_holders(world: &mut World<impl Simulated>, host: HostId, places: &[host::Placed]) -> Done {
     let network = world.network();
     let is_reached = |other: HostId| {
         other != host && network.open(Net::Public, host, other) && network.open(Net::Public, other, host)
@@ -481,7 +490,7 @@ fn load_config(files: &Files) -> Done {
 }
 
 fn run_check(
-    world: &mut World<Cluster>,
+    world: &mut World<impl Simulated>,
     host: HostId,
     name: &str,
     probe: &Probe,
@@ -515,7 +524,12 @@ fn run_check(
     (takes, done)
 }
 
-fn run_hook(world: &mut World<Cluster>, host: HostId, name: String, timeout: Duration) -> (Duration, Done) {
+fn run_hook(
+    world: &mut World<impl Simulated>,
+    host: HostId,
+    name: String,
+    timeout: Duration,
+) -> (Duration, Done) {
     let fault = faults(world, host).hooks.get(&name).copied();
     let fault = fault.or_else(|| leases_only::hook_fault(&world.host(host).scripts, &name));
     let hooks = &mut activity_mut(world, host).hooks;
@@ -538,7 +552,7 @@ fn command(takes: Duration, fault: Option<ScriptFault>, timeout: Duration) -> (D
 }
 
 /// Routes that are installed stay. New ones fail on an interface that is down, and while the kernel refuses them.
-fn sync_routes(world: &mut World<Cluster>, host: HostId, sets: Vec<RouteSet>) -> Done {
+fn sync_routes(world: &mut World<impl Simulated>, host: HostId, sets: Vec<RouteSet>) -> Done {
     let before = std::mem::take(&mut activity_mut(world, host).routes);
     let (kernel, refuses) = (&world.host(host).kernel, faults(world, host).refuses_routes);
     let is_up = |name: &str| kernel.interface(name).is_some_and(|interface| interface.admin_up);

@@ -4,7 +4,8 @@
 //! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
 //! expect. `check` holds the invariants. `seeds` draws
 //! random clusters and what is done to them. `downtime` tells reports why an address is down. `clients` has idle TCP
-//! connections, and `provider` answers the calls of claims.
+//! connections, and `provider` answers the calls of claims. All of that is generic over `daemon`, so that `wrapped` can
+//! run the same seeds on a wrapper of the machine.
 //!
 //! **This crate is internal, and promises no stability.** Depend on `standin-sim`, which re-exports its stable items.
 
@@ -13,6 +14,8 @@ mod check;
 mod clients;
 #[doc(hidden, alias = "internal")]
 pub mod compat;
+#[doc(hidden, alias = "internal")]
+pub mod daemon;
 mod downtime;
 pub(crate) mod facts;
 mod first_leader;
@@ -26,6 +29,8 @@ pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
 pub(crate) mod verbs;
+#[doc(hidden, alias = "internal")]
+pub mod wrapped;
 
 use std::net::IpAddr;
 use std::ops::Range;
@@ -39,14 +44,15 @@ use standin_leases::Plant;
 use standin_sim_engine::check::{Checker, Promise};
 use standin_sim_engine::kit::{ColumnMeaning, Duty, Kit, WrongSetting};
 use standin_sim_engine::plan::{Family, Setup, Step};
-use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
+use standin_sim_engine::world::{Translator, World};
 
 pub use self::facts::Fact;
 use self::settings::Layout;
 pub use self::verbs::Action;
 use crate::compat::leases_only;
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// The kit for [`Cluster`].
 #[derive(Debug)]
@@ -63,6 +69,7 @@ pub fn protocol() -> standin_sim_engine::cli::Protocol {
     standin_sim_engine::cli::Protocol::of::<ClusterKit>()
 }
 
+// `WrappedKit` must forward every item.
 impl Kit for ClusterKit {
     type Machine = Cluster;
     type Action = Action;
@@ -162,11 +169,7 @@ impl Kit for ClusterKit {
     }
 
     fn build(&self, setup: &Setup) -> World<Cluster> {
-        let world = host::world(setup.seed, &self.layout);
-        match self.layout.first_leader {
-            Some(leader) => first_leader::arrange(world, setup.seed, leader),
-            None => world,
-        }
+        build(&self.layout, setup, self.layout.clone())
     }
 
     fn checkers(&self, _: &Setup) -> Vec<Box<dyn Checker<Cluster>>> {
@@ -232,13 +235,7 @@ impl Kit for ClusterKit {
     }
 
     fn column(&self, world: &World<Cluster>, host: HostId) -> char {
-        let Some(machine) = world.host(host).machine() else { return '-' };
-        match machine.lease_end() {
-            _ if machine.node_list().is_none() || machine.checks().any(|check| check.up.is_none()) => '?',
-            None => 'o',
-            Some(_) if machine.checks().any(CheckStatus::makes_unhealthy) => '!',
-            Some(_) => '.',
-        }
+        column(world, host)
     }
 
     fn permits_split_brain(&self) -> Option<&'static str> {
@@ -253,6 +250,28 @@ impl Kit for ClusterKit {
     }
 
     fn duties(&self, world: &World<Cluster>) -> Vec<Duty> {
-        vec![Duty { name: "leader".to_owned(), for_clients: false, hosts: host::leaders(world).collect() }]
+        duties(world)
     }
+}
+
+fn build<M: Simulated>(layout: &Rc<Layout>, setup: &Setup, translator: Rc<dyn Translator<M>>) -> World<M> {
+    let world = host::world(setup.seed, layout, translator);
+    match layout.first_leader {
+        Some(leader) => first_leader::arrange(world, setup.seed, leader),
+        None => world,
+    }
+}
+
+fn column(world: &World<impl Simulated>, host: HostId) -> char {
+    let Some(machine) = world.host(host).cluster() else { return '-' };
+    match machine.lease_end() {
+        _ if machine.node_list().is_none() || machine.checks().any(|check| check.up.is_none()) => '?',
+        None => 'o',
+        Some(_) if machine.checks().any(CheckStatus::makes_unhealthy) => '!',
+        Some(_) => '.',
+    }
+}
+
+fn duties(world: &World<impl Simulated>) -> Vec<Duty> {
+    vec![Duty { name: "leader".to_owned(), for_clients: false, hosts: host::leaders(world).collect() }]
 }

@@ -7,13 +7,13 @@ use std::net::IpAddr;
 
 use standin_base::machine::JobId;
 use standin_base::time::Duration;
-use standin_cluster::{ClaimAction, ClaimResult, Cluster, CommandEnd, Config, Done};
-use standin_sim_engine::kit_helpers::daemon;
+use standin_cluster::{ClaimAction, ClaimResult, CommandEnd, Config, Done};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::host;
+use crate::daemon::{Simulated, daemon};
 
 /// How long a call takes without a fault.
 pub const CALL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(200));
@@ -56,7 +56,7 @@ pub(super) struct Call {
 }
 
 impl Call {
-    pub(super) fn runs(&self, world: &World<Cluster>) -> bool {
+    pub(super) fn runs(&self, world: &World<impl Simulated>) -> bool {
         world.host(self.host).lives == self.life && world.job_runs(self.host, self.job)
     }
 }
@@ -117,7 +117,7 @@ pub(super) fn recovery_time(file: &Config) -> Duration {
 }
 
 /// Follows the hosts' files: clients reach an address with a claim only where the provider routes it.
-pub(super) fn follow_files(world: &mut World<Cluster>) {
+pub(super) fn follow_files(world: &mut World<impl Simulated>) {
     let files = world.members().map(|host| &*host::files(world, host).config);
     let all: std::collections::BTreeSet<IpAddr> = files.flat_map(claimed).collect();
     let routes = &mut host::provider_mut(world).routes;
@@ -130,7 +130,7 @@ pub(super) fn follow_files(world: &mut World<Cluster>) {
 
 /// Starts a call, and returns how long it takes and how it ends.
 pub(super) fn call(
-    world: &mut World<Cluster>,
+    world: &mut World<impl Simulated>,
     (host, job): (HostId, JobId),
     (address, action): (IpAddr, ClaimAction),
     timeout: Duration,
@@ -183,7 +183,7 @@ pub(super) fn call(
 }
 
 /// Applies the calls that take effect by `until`.
-pub(super) fn apply_calls(world: &mut World<Cluster>, until: Moment) {
+pub(super) fn apply_calls(world: &mut World<impl Simulated>, until: Moment) {
     while let Some(next) =
         host::provider_mut(world).pending.first_entry().filter(|next| next.key().0 <= until)
     {
@@ -193,12 +193,12 @@ pub(super) fn apply_calls(world: &mut World<Cluster>, until: Moment) {
 }
 
 /// Someone else routes an address to a host.
-pub(super) fn meddle(world: &mut World<Cluster>, address: IpAddr, to: HostId) {
+pub(super) fn meddle(world: &mut World<impl Simulated>, address: IpAddr, to: HostId) {
     host::provider_mut(world).was_meddled_with = true;
     route(world, address, Some(to));
 }
 
-fn route(world: &mut World<Cluster>, address: IpAddr, to: Option<HostId>) {
+fn route(world: &mut World<impl Simulated>, address: IpAddr, to: Option<HostId>) {
     let now = world.now();
     host::provider_mut(world).routes.insert(address, (to, now));
     world.reroute_address(address, to);

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use standin_base::sorted::SortedMap;
-use standin_cluster::{Alarm, CheckConfig, Cluster, Config, Problem, Warning};
+use standin_cluster::{Alarm, CheckConfig, Config, Problem, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -18,6 +18,7 @@ use super::Verdict;
 use super::host_set::HostSet;
 use super::observer::Observer;
 use super::timeline::before;
+use crate::daemon::Simulated;
 
 /// What the sections of an address's group ask of a node.
 pub(super) struct Demands<'a> {
@@ -121,7 +122,7 @@ pub(super) fn check_holder(
 /// Compares the status of one node of a calm cluster with the checks that are surely up or down.
 pub(super) fn check_alarms(
     seen: &Observer,
-    world: &World<Cluster>,
+    world: &World<impl Simulated>,
     (nodes, file): (HostSet, &Config),
     from: Moment,
 ) -> Verdict {

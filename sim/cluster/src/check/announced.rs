@@ -1,7 +1,6 @@
 //! A host whose kernel drops its announcements does not keep an address that it has acquired, if another node can serve it.
 
 use standin_base::time::Duration;
-use standin_cluster::Cluster;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 
@@ -9,6 +8,7 @@ use super::address_checks::Demands;
 use super::observer::{Holders, Observer};
 use super::timeline::before;
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// For how long a host tries to announce an address.
 const TRIES: Duration = Duration::from_secs(1);
@@ -22,7 +22,7 @@ impl Rule for Announced {
     const NAME: &'static str = "announcements";
     const PROMISE: &'static str = "A host that cannot announce an address leaves it to a node that can.";
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let Some(from) = seen.horizon(world.now()).and_then(|at| before(at, TRIES)) else { return Ok(()) };
         for host in seen.hosts.running.iter() {
             let is_mute = seen.hosts.get(host).eligibility.is_mute;

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
-use standin_cluster::{ClaimAction, ClaimResult, Cluster, Config, Notice};
+use standin_cluster::{ClaimAction, ClaimResult, Config, Notice};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -16,6 +16,7 @@ use super::super::provider::{CALL, Call, ProviderFault, has_claim, queue_time};
 use super::address_checks::Demands;
 use super::observer::{Daemon, Holders, Observer};
 use super::{Rule, Verdict};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// How soon a late call is repaired, for how long after a move, and how long calls may take for that.
 const REPAIR: Duration = Duration::from_secs(5);
@@ -66,20 +67,20 @@ pub(super) struct Claims {
     looked: u64,
 }
 
-fn is_assigned(world: &World<Cluster>, host: HostId, address: IpAddr) -> bool {
-    world.host(host).machine().is_some_and(|machine| {
+fn is_assigned(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
+    world.host(host).cluster().is_some_and(|machine| {
         machine.assigned_addresses().any(|one| one == address)
             && machine.held_addresses().any(|place| place.address == address)
     })
 }
 
 impl Claims {
-    fn tenure(&self, world: &World<Cluster>, host: HostId, address: IpAddr) -> Option<&Tenure> {
+    fn tenure(&self, world: &World<impl Simulated>, host: HostId, address: IpAddr) -> Option<&Tenure> {
         self.tenures.get(&(host, address)).filter(|tenure| tenure.life == world.host(host).lives)
     }
 
     /// Takes in the calls that have started or ended.
-    fn follow_calls(&mut self, world: &World<Cluster>) -> Verdict {
+    fn follow_calls(&mut self, world: &World<impl Simulated>) -> Verdict {
         let calls = &host::provider(world).calls;
         for call in &calls[std::mem::replace(&mut self.seen, calls.len())..] {
             self.started(call)?;
@@ -134,7 +135,7 @@ impl Claims {
     }
 
     /// Compares the status of one node after the other with the provider's answers.
-    fn check_status(&mut self, seen: &Observer, world: &World<Cluster>, from: Moment) -> Verdict {
+    fn check_status(&mut self, seen: &Observer, world: &World<impl Simulated>, from: Moment) -> Verdict {
         let steady = seen.hosts.steady(from);
         self.compared += 1;
         let Some(at) = steady.iter().nth(self.compared % steady.iter().count().max(1)) else { return Ok(()) };
@@ -171,7 +172,7 @@ impl Claims {
     fn check_repair(
         &self,
         seen: &Observer,
-        world: &World<Cluster>,
+        world: &World<impl Simulated>,
         (address, tenure): (IpAddr, &Tenure),
         (host, held): (HostId, Moment),
     ) -> Verdict {
@@ -206,7 +207,7 @@ impl Claims {
 
     fn check_refusal(
         seen: &Observer,
-        world: &World<Cluster>,
+        world: &World<impl Simulated>,
         (host, address): (HostId, IpAddr),
         from: Moment,
     ) -> Verdict {
@@ -246,7 +247,13 @@ impl Rule for Claims {
         "The provider routes a claimed address to its holder, or the status says so.";
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "other events concern no claim")]
-    fn notice(&mut self, _: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        _: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         self.follow_calls(world)?;
         let now = world.now();
         match *notice {
@@ -277,7 +284,7 @@ impl Rule for Claims {
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.follow_calls(world)?;
         let Some(from) = seen.horizon(world.now()).filter(|_| !self.tenures.is_empty()) else {
             return Ok(());
@@ -299,7 +306,7 @@ impl Rule for Claims {
         Ok(())
     }
 
-    fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn healed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.follow_calls(world)?;
         for (address, holders) in seen.addresses(world) {
             let Holders::One(host) = holders.value else { continue };

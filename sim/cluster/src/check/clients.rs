@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Connection, Notice};
+use standin_cluster::{Connection, Notice};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -16,6 +16,7 @@ use super::super::host;
 use super::observer::{Holders, Link, Observer};
 use super::timeline::before;
 use super::{Rule, Verdict};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// How soon after it has acquired an address a node resets the connections that it knows.
 const RESET_WITHIN: Duration = Duration::from_millis(500);
@@ -45,19 +46,25 @@ struct Tracked {
     is_exempt: bool,
 }
 
-fn holds(world: &World<Cluster>, host: HostId, address: IpAddr) -> bool {
-    world.host(host).machine().is_some_and(|it| it.held_addresses().any(|place| place.address == address))
+fn holds(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
+    world.host(host).cluster().is_some_and(|it| it.held_addresses().any(|place| place.address == address))
 }
 
 impl Tracked {
-    fn follow_files(&mut self, world: &World<Cluster>, address: IpAddr) {
+    fn follow_files(&mut self, world: &World<impl Simulated>, address: IpAddr) {
         self.is_exempt |= world
             .members()
             .map(|host| host::active_config(world, host))
             .any(|file| !file.reset_clients || file.addresses.iter().all(|one| one.address != address));
     }
 
-    fn follow_daemons(&mut self, seen: &Observer, world: &World<Cluster>, address: IpAddr, socket: &Socket) {
+    fn follow_daemons(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        address: IpAddr,
+        socket: &Socket,
+    ) {
         let (now, server) = (world.now(), socket.host);
         self.known_to.retain(|host, life| world.host(*host).runs() && world.host(*host).lives == *life);
         let life = world.host(server).lives;
@@ -79,7 +86,7 @@ impl Tracked {
     fn overdue(
         &self,
         seen: &Observer,
-        world: &World<Cluster>,
+        world: &World<impl Simulated>,
         holder: HostId,
         from: Moment,
     ) -> Option<String> {
@@ -99,7 +106,13 @@ impl Rule for ClientsAreReset {
     const NAME: &'static str = "clients";
     const PROMISE: &'static str = "The holder of an address resets the clients of its earlier holders.";
 
-    fn notice(&mut self, _: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        _: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         if let Notice::Claiming { address } | Notice::ClaimLost { address } = notice {
             self.claiming.insert((host, *address));
         } else if let Notice::Claimed { address, .. } = notice {
@@ -116,7 +129,7 @@ impl Rule for ClientsAreReset {
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let (now, clients) = (world.now(), host::clients(world));
         if let Some(host) = clients.tickled_while_disabled {
             let what = format!("{host} has tickled a client although its file has `reset-clients = false`");

@@ -2,7 +2,7 @@
 
 use standin_base::sorted::SortedSet;
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Notice};
+use standin_cluster::Notice;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -10,6 +10,7 @@ use standin_sim_engine::world::ids::HostId;
 use super::observer::{DRIFT_MAX, Link, Observer};
 use super::timeline::{Since, before};
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// How long the comparison of two clocks may take.
 pub(crate) const COMPARISON: Duration = Duration::from_secs(270);
@@ -28,7 +29,7 @@ impl Rule for Clocks {
     const PROMISE: &'static str =
         "A clock that is more than 1 % off is named in the log within five minutes.";
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.drifts.resize(seen.layout.hosts.len(), Since::default());
         for (host, drift) in world.members().zip(&mut self.drifts) {
             let there = world.host(host);
@@ -37,14 +38,20 @@ impl Rule for Clocks {
         Ok(())
     }
 
-    fn notice(&mut self, seen: &Observer, _: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        _: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         if let Notice::ClockApart { at, .. } = notice {
             self.logged.extend(seen.layout.host_at(*at).map(|other| (host, other)));
         }
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.changed(seen, world)?;
         let Some((from, voters)) = before(world.now(), COMPARISON).zip(seen.membership.settled()) else {
             return Ok(());

@@ -1,7 +1,7 @@
 //! When a daemon of a calm cluster dies and its guard lives, the others do not wait for its lease, whatever the timing.
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Notice};
+use standin_cluster::Notice;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -10,6 +10,7 @@ use standin_sim_engine::world::time::Moment;
 use super::host_set::HostSet;
 use super::observer::{Daemon, Observer};
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// How soon the addresses are free for other nodes.
 const WITHIN: Duration = Duration::from_millis(30);
@@ -25,7 +26,7 @@ pub(super) struct Deaths {
 
 impl Deaths {
     /// The only one of the calm nodes whose daemon has just died, if the others can go on.
-    fn victim(seen: &Observer, world: &World<Cluster>, nodes: HostSet) -> Option<HostId> {
+    fn victim(seen: &Observer, world: &World<impl Simulated>, nodes: HostSet) -> Option<HostId> {
         let dead = nodes.iter().find(|host| seen.hosts.get(*host).daemon.value == Daemon::Down)?;
         let (survivors, voters) = (nodes.without(dead), seen.membership.settled()?);
         let is_well = |host: HostId| {
@@ -46,7 +47,7 @@ impl Rule for Deaths {
     const NAME: &'static str = "deaths";
     const PROMISE: &'static str = "The lease of a killed daemon ends within 30 ms.";
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         if let Some((nodes, _)) =
             self.calm.filter(|(_, steps)| seen.steps == steps + 1 && seen.stepped == world.now())
         {
@@ -55,7 +56,13 @@ impl Rule for Deaths {
         Ok(())
     }
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, _: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        _: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         if let (Notice::LeaseEnded { at, .. }, Some((host, died))) = (notice, self.dead)
             && *at == seen.layout.address(host)
             && world.now().since(died) <= WITHIN
@@ -66,7 +73,7 @@ impl Rule for Deaths {
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let now = world.now();
         if self.dead.is_some_and(|(_, died)| now.since(died) <= WITHIN) {
             return Ok(());

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Notice};
+use standin_cluster::Notice;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -16,6 +16,7 @@ use standin_sim_engine::world::time::Moment;
 use super::super::provider::has_claim;
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// By how much a report may fall short: the latency of a heartbeat, and the drift of clocks.
 const SHORTFALL: Duration = Duration::from_millis(200);
@@ -117,7 +118,7 @@ impl Rule for Downtime {
     const NAME: &'static str = "downtime";
     const PROMISE: &'static str = "The downtime that a node reports includes the time to detect the failure.";
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.follow_steps(seen);
         let addresses = self.incident.iter_mut().flat_map(|incident| &mut incident.addresses);
         for (address, failover) in addresses.filter(|(_, failover)| failover.arrived.is_none()) {
@@ -130,7 +131,7 @@ impl Rule for Downtime {
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.follow_steps(seen);
         let from = seen.horizon(world.now()).filter(|from| seen.changed.max(seen.stepped) <= *from);
         let Some(from) = from.filter(|from| seen.calm(*from).is_some()) else {
@@ -150,7 +151,13 @@ impl Rule for Downtime {
         Ok(())
     }
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         if matches!(notice, Notice::LeaseAcquired | Notice::LeaseLost) {
             self.leases.insert(host, world.now());
         } else if let Notice::Claiming { address }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
-use standin_cluster::{CheckConfig, Cluster, Config};
+use standin_cluster::{CheckConfig, Config};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::kernel::Interface;
@@ -18,6 +18,7 @@ use super::super::options::is_for_addresses;
 use super::reachable::Reach;
 use super::timeline::{Lingering, Since};
 use crate::compat::leases_only;
+use crate::daemon::Simulated;
 
 /// The longest pause before an address that the kernel has refused is tried again, if no other node can serve it.
 const RETRY_MAX: Duration = Duration::from_secs(16);
@@ -65,7 +66,12 @@ impl Eligibility {
         self.links.set(now, interfaces.iter().fold(0, |bits, name| bits << 1 | u8::from(is_up(name))));
     }
 
-    pub(super) fn follow_faults(&mut self, world: &World<Cluster>, host: HostId, checks: &[CheckConfig]) {
+    pub(super) fn follow_faults(
+        &mut self,
+        world: &World<impl Simulated>,
+        host: HostId,
+        checks: &[CheckConfig],
+    ) {
         let (now, there, faults) = (world.now(), world.host(host), host::faults(world, host));
         let fault = |check: &CheckConfig| match faults.stopped.contains(&check.name) {
             true => Some(ScriptFault::Fails(1)),
@@ -110,7 +116,7 @@ impl Eligibility {
     /// A daemon that has been stalled `since` runs again. Its checks have made no progress meanwhile.
     pub(super) fn stall_ended(
         &mut self,
-        world: &World<Cluster>,
+        world: &World<impl Simulated>,
         host: HostId,
         checks: &[CheckConfig],
         since: Moment,
@@ -126,7 +132,13 @@ impl Eligibility {
     }
 
     /// A daemon has started, or has loaded another file: its checks begin anew.
-    pub(super) fn loaded(&mut self, world: &World<Cluster>, host: HostId, file: &Config, node: IpAddr) {
+    pub(super) fn loaded(
+        &mut self,
+        world: &World<impl Simulated>,
+        host: HostId,
+        file: &Config,
+        node: IpAddr,
+    ) {
         let (now, checks) = (world.now(), file.checks_of(node));
         let before = std::mem::take(&mut self.checks);
         for check in checks {

@@ -20,6 +20,7 @@ use super::host_set::HostSet;
 use super::observer::{Daemon, Hosts, Link, Observer};
 use super::timeline::{Since, before};
 use super::{Rule, Verdict};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// How long a host takes to learn of a forced list over a clear link, and to release its addresses.
 const LEARNING: Duration = Duration::from_millis(500);
@@ -45,9 +46,9 @@ pub(super) struct Forced {
 }
 
 impl Forced {
-    pub(super) fn refresh(&mut self, layout: &Layout, world: &World<Cluster>) {
+    pub(super) fn refresh(&mut self, layout: &Layout, world: &World<impl Simulated>) {
         for (host, it) in world.members().zip(&mut self.hosts) {
-            let list = world.host(host).machine().and_then(Cluster::node_list);
+            let list = world.host(host).cluster().and_then(Cluster::node_list);
             if list != it.list.value.as_ref() {
                 let entries = || list.iter().flat_map(|list| list.iter()).map(|(_, entry)| entry);
                 *it = Host {
@@ -63,7 +64,13 @@ impl Forced {
         }
     }
 
-    pub(super) fn notice(&mut self, layout: &Layout, world: &World<Cluster>, host: HostId, notice: &Notice) {
+    pub(super) fn notice(
+        &mut self,
+        layout: &Layout,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) {
         if matches!(notice, Notice::QuorumForced { .. }) {
             self.last = Some(world.now());
             self.hosts.resize_with(layout.hosts.len(), Host::default);
@@ -151,7 +158,13 @@ impl Rule for Refusals {
     const NAME: &'static str = "forced-quorum";
     const PROMISE: &'static str = "No quorum is forced beside a majority, or while another host answers.";
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         let Notice::QuorumForced { probed, .. } = notice else { return Ok(()) };
         self.looked += 1;
         let (majority, at) = self.majority;
@@ -165,7 +178,7 @@ impl Rule for Refusals {
         Err(Violation::safety("force-is-refused", format!("{host} has forced a quorum, although {why}")))
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let is_asked = |host| host::activity(world, host).is_some_and(|it| !it.unanswered.is_empty());
         let from = seen.horizon(world.now()).filter(|_| world.members().any(is_asked));
         let steady = from.and_then(|from| Some(seen.agreed(from)?.0 & seen.hosts.steady(from)));

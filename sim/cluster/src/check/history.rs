@@ -17,6 +17,7 @@ use super::super::host;
 use super::observer::{Holders, Observer};
 use super::timeline::before;
 use super::{Rule, Verdict};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// The longest time between a move and its record.
 const RECORDED_WITHIN: Duration = Duration::from_secs(3);
@@ -74,7 +75,7 @@ impl Rule for History {
     const NAME: &'static str = "history";
     const PROMISE: &'static str = "Every move that a node reports really happened.";
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let now = world.now();
         self.hosts.resize(seen.layout.hosts.len(), Default::default());
         for (host, (known, stays)) in world.members().zip(&mut self.hosts) {
@@ -102,7 +103,13 @@ impl Rule for History {
         Ok(())
     }
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         if matches!(notice, Notice::LeaseAcquired) {
             self.leased.insert(host, world.now());
         }
@@ -126,7 +133,7 @@ impl Rule for History {
             && seen.membership.has_never_changed()
             && let Some(entry) = world
                 .host(host)
-                .machine()
+                .cluster()
                 .and_then(Cluster::node_list)
                 .and_then(|list| list.get(Member(*number)))
             && recent.is_some()

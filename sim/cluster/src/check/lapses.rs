@@ -14,6 +14,7 @@ use standin_sim_engine::world::time::Moment;
 use super::host_set::HostSet;
 use super::observer::{Daemon, Link, Observer};
 use super::{Rule, TICK, Verdict};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// How long the manual says that addresses are kept.
 const KEPT_FOR: Duration = Duration::from_secs(3);
@@ -55,7 +56,7 @@ fn is_static(file: &Config) -> bool {
 
 impl Stall {
     /// Whether the network has stalled and returned as a whole, and nothing else has happened to any node.
-    fn is_harmless(&self, seen: &Observer, world: &World<Cluster>) -> bool {
+    fn is_harmless(&self, seen: &Observer, world: &World<impl Simulated>) -> bool {
         let (from, until) = self.calm;
         let is_untouched = |host: HostId| {
             let (it, there) = (seen.hosts.get(host), world.host(host));
@@ -67,7 +68,7 @@ impl Stall {
                 && (seen.is_eligible(host, from) || it.file.witnesses.contains(&seen.layout.address(host)))
                 && seen.requests.is_steady(host, from)
                 && !seen.requests.was_moved(&addresses)
-                && there.machine().and_then(Cluster::fence) == Some(Fence::Packets)
+                && there.cluster().and_then(Cluster::fence) == Some(Fence::Packets)
         };
         self.lapsed == self.nodes
             && world.now().since(until) < KEPT_FOR
@@ -82,7 +83,13 @@ impl Rule for Lapses {
     const PROMISE: &'static str =
         "A short stall of the whole network removes no address, and a long one removes all.";
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         match (notice, &mut self.stall) {
             (Notice::AddressFenced { address }, _) => _ = self.kept.insert((host, *address), world.now()),
             (Notice::Acquired { address, .. } | Notice::Released { address }, stall) => {
@@ -111,7 +118,7 @@ impl Rule for Lapses {
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let now = world.now();
         let from = seen.horizon(now).filter(|from| seen.changed.max(seen.stepped) <= *from);
         if let Some((from, (nodes, _))) = from.and_then(|from| Some((from, seen.calm(from)?))) {

@@ -2,7 +2,7 @@
 //! addresses are silent. It does not run for a graceful stop, in a pair, or on a node that is cut off.
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Notice};
+use standin_cluster::Notice;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -13,6 +13,7 @@ use super::host_set::HostSet;
 use super::observer::{DRIFT_MAX, Daemon, Link, Observer};
 use super::timeline::before;
 use super::{Rule, TICK, Verdict};
+use crate::daemon::Simulated;
 
 /// How long a link must have worked for a heartbeat to arrive surely.
 const DELIVERY: Duration = Duration::from_secs(1);
@@ -50,7 +51,7 @@ pub(super) struct Losses {
 }
 
 impl Losses {
-    fn follow(&mut self, world: &World<Cluster>, count: usize) {
+    fn follow(&mut self, world: &World<impl Simulated>, count: usize) {
         self.hosts.resize_with(count, HostState::default);
         for (host, state) in world.members().zip(&mut self.hosts) {
             let there = world.host(host);
@@ -67,7 +68,13 @@ impl Losses {
     }
 
     /// Judges a run of the hook on `host`, which names `lost`.
-    fn judge(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, lost: HostId) -> Verdict {
+    fn judge(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        lost: HostId,
+    ) -> Verdict {
         self.looked += 1;
         let now = world.now();
         let wrong = |why: &str| {
@@ -171,7 +178,7 @@ impl Rule for Losses {
     const PROMISE: &'static str =
         "Each survivor runs `node-lost` once for a lost node, after its addresses have fallen silent.";
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.follow(world, seen.layout.hosts.len());
         for host in world.members() {
             let Some(activity) = host::activity(world, host) else { continue };
@@ -183,7 +190,13 @@ impl Rule for Losses {
         Ok(())
     }
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         self.hosts.resize_with(seen.layout.hosts.len(), HostState::default);
         let (leases, life) = (&mut self.hosts[host.index()].leases, world.host(host).lives);
         if matches!(notice, Notice::LeaseAcquired) {
@@ -197,7 +210,7 @@ impl Rule for Losses {
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.changed(seen, world)?;
         let Some(from) = seen.horizon(world.now()) else { return Ok(()) };
         if let Some((calm, nodes)) = self.calm.filter(|(calm, _)| seen.hosts.disturbed > *calm) {

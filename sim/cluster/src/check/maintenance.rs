@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use standin_cluster::{Cluster, Notice};
+use standin_cluster::Notice;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -11,6 +11,7 @@ use standin_sim_engine::world::ids::HostId;
 use super::observer::{Holders, Observer};
 use super::placement::group_of;
 use super::{Rule, Verdict};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 #[derive(Default)]
 pub(super) struct Maintenance {
@@ -18,7 +19,7 @@ pub(super) struct Maintenance {
 }
 
 /// Whether nothing but checks, scores and preferences can have made a host release an address during a pause.
-fn must_keep(seen: &Observer, world: &World<Cluster>, host: HostId, address: IpAddr) -> Option<bool> {
+fn must_keep(seen: &Observer, world: &World<impl Simulated>, host: HostId, address: IpAddr) -> Option<bool> {
     let from =
         seen.horizon(world.now()).filter(|from| seen.pauses.state(*from, world.now()) == Some(true))?;
     let (nodes, file) = seen.agreed(from)?;
@@ -41,7 +42,13 @@ impl Rule for Maintenance {
     const PROMISE: &'static str =
         "A pause and a persistent drain last exactly as long as they were meant to.";
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         if let Notice::Releasing { address } = notice
             && must_keep(seen, world, host, *address) == Some(true)
         {
@@ -57,16 +64,16 @@ impl Rule for Maintenance {
         Ok(())
     }
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         // The answer to a command promises that it is in effect.
         if seen.pauses.answered() == Some(world.now()) { self.tick(seen, world) } else { Ok(()) }
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let Some(expected) = seen.pauses.state(world.now(), world.now()) else { return Ok(()) };
         for host in seen.pauses.informed.iter() {
             self.looked += 1;
-            if world.host(host).machine().is_some_and(|machine| machine.is_paused() != expected) {
+            if world.host(host).cluster().is_some_and(|machine| machine.is_paused() != expected) {
                 let what = match expected {
                     true => format!("{host} is not paused, although the pause has not ended"),
                     false => format!("{host} is paused, although the pause has ended"),

@@ -40,7 +40,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Notice};
+use standin_cluster::Notice;
 use standin_sim_engine::check::{Checker, Promise, Violation};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
@@ -49,6 +49,7 @@ use standin_sim_engine::world::{News, World};
 pub(super) use self::clocks::COMPARISON;
 use self::observer::Observer;
 use super::settings::Layout;
+use crate::daemon::Simulated;
 
 /// Every invariant: its name, its checker, and where the manual promises it.
 pub(super) const PROMISES: &[Promise] = &[
@@ -108,22 +109,28 @@ trait Rule: Default {
     const PROMISE: &'static str;
 
     /// A host, a kernel or a network has changed.
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         Ok(())
     }
 
     /// A daemon has logged something.
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         Ok(())
     }
 
     /// Called every [`TICK`].
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         Ok(())
     }
 
     /// The run is over, and every fault was healed long ago.
-    fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn healed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         Ok(())
     }
 
@@ -136,7 +143,7 @@ trait Rule: Default {
     }
 }
 
-pub(super) fn all(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<Cluster>>> {
+pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
     let observer = Rc::new(RefCell::new(Observer::new(layout.clone())));
     vec![
         RuleChecker::<one_holder::OneHolder>::boxed(&observer, true),
@@ -170,7 +177,7 @@ struct RuleChecker<R> {
 }
 
 impl<R: Rule + 'static> RuleChecker<R> {
-    fn boxed(observer: &Rc<RefCell<Observer>>, is_first: bool) -> Box<dyn Checker<Cluster>> {
+    fn boxed<M: Simulated>(observer: &Rc<RefCell<Observer>>, is_first: bool) -> Box<dyn Checker<M>> {
         Box::new(Self { rule: R::default(), observer: observer.clone(), is_first, due: Moment::START + TICK })
     }
 
@@ -181,7 +188,7 @@ impl<R: Rule + 'static> RuleChecker<R> {
     }
 }
 
-impl<R: Rule + 'static> Checker<Cluster> for RuleChecker<R> {
+impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
     fn name(&self) -> &'static str {
         R::NAME
     }
@@ -190,7 +197,7 @@ impl<R: Rule + 'static> Checker<Cluster> for RuleChecker<R> {
         R::PROMISE
     }
 
-    fn news(&mut self, world: &World<Cluster>, news: &News<Cluster>) -> Verdict {
+    fn news(&mut self, world: &World<M>, news: &News<M>) -> Verdict {
         match news {
             News::Changed => {
                 self.update(|observer| observer.refresh(world));
@@ -204,7 +211,7 @@ impl<R: Rule + 'static> Checker<Cluster> for RuleChecker<R> {
         }
     }
 
-    fn stepped(&mut self, world: &World<Cluster>) {
+    fn stepped(&mut self, world: &World<M>) {
         self.update(|observer| observer.stepped(world));
     }
 
@@ -212,13 +219,13 @@ impl<R: Rule + 'static> Checker<Cluster> for RuleChecker<R> {
         Some(self.due)
     }
 
-    fn look(&mut self, world: &World<Cluster>) -> Verdict {
+    fn look(&mut self, world: &World<M>) -> Verdict {
         self.due = world.now() + TICK;
         self.update(|observer| observer.tick(world));
         self.rule.tick(&self.observer.borrow(), world)
     }
 
-    fn end(&mut self, world: &World<Cluster>, settled: bool) -> Verdict {
+    fn end(&mut self, world: &World<M>, settled: bool) -> Verdict {
         self.update(|observer| observer.refresh(world));
         if settled { self.rule.healed(&self.observer.borrow(), world) } else { Ok(()) }
     }

@@ -21,6 +21,7 @@ use super::paths::{self, Paths};
 use super::pauses::Pauses;
 use super::requests::Requests;
 use super::timeline::{Since, before};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// How wrong a clock may run, in parts per million.
 pub(super) const DRIFT_MAX: u32 = 10_000;
@@ -184,7 +185,7 @@ impl Observer {
     }
 
     /// Follows a change of daemons, links or kernels.
-    pub(super) fn refresh(&mut self, world: &World<Cluster>) {
+    pub(super) fn refresh(&mut self, world: &World<impl Simulated>) {
         (self.hosts.now, self.changed) = (world.now(), world.now());
         let revision = world.network().revision();
         let mut differs = std::mem::replace(&mut self.network_revision, revision) != revision;
@@ -216,7 +217,7 @@ impl Observer {
     }
 
     /// Follows a fault or an operator's action, which may leave no other trace.
-    pub(super) fn stepped(&mut self, world: &World<Cluster>) {
+    pub(super) fn stepped(&mut self, world: &World<impl Simulated>) {
         self.refresh(world);
         (self.stepped, self.steps) = (world.now(), self.steps + 1);
         for (host, it) in world.members().zip(&mut self.hosts.all) {
@@ -225,7 +226,7 @@ impl Observer {
         }
     }
 
-    pub(super) fn notice(&mut self, world: &World<Cluster>, host: HostId, notice: &Notice) {
+    pub(super) fn notice(&mut self, world: &World<impl Simulated>, host: HostId, notice: &Notice) {
         self.hosts.now = world.now();
         self.forced.notice(&self.layout, world, host, notice);
         if let Notice::QuorumForced { voters, .. } = notice {
@@ -260,7 +261,7 @@ impl Observer {
         }
     }
 
-    pub(super) fn tick(&mut self, world: &World<Cluster>) {
+    pub(super) fn tick(&mut self, world: &World<impl Simulated>) {
         self.hosts.now = world.now();
         self.forced.refresh(&self.layout, world);
         self.membership.update(&self.hosts);
@@ -271,13 +272,13 @@ impl Observer {
     }
 
     /// Returns whether its daemon's state or its port has changed.
-    fn refresh_host(&mut self, world: &World<Cluster>, host: HostId) -> bool {
+    fn refresh_host(&mut self, world: &World<impl Simulated>, host: HostId) -> bool {
         let (now, there, it) = (world.now(), world.host(host), &mut self.hosts.all[host.index()]);
         let daemon = match there.runs() {
             false => Daemon::Down,
             // It cannot start without its stored node list, or its own address.
             true if (there.disk.is_stalled() || !there.kernel.usable(self.layout.address(host)))
-                && there.machine().and_then(Cluster::node_list).is_none() =>
+                && there.cluster().and_then(Cluster::node_list).is_none() =>
             {
                 Daemon::Unreliable
             }
@@ -323,7 +324,7 @@ impl Observer {
     }
 
     /// A daemon has loaded its file.
-    fn load(&mut self, world: &World<Cluster>, host: HostId) {
+    fn load(&mut self, world: &World<impl Simulated>, host: HostId) {
         let (now, active) = (world.now(), host::active_config(world, host));
         let nodes = self.set_of(&active.nodes);
         self.hosts.long_timing = self.hosts.long_timing.max(long_timing(active));
@@ -355,7 +356,7 @@ impl Observer {
         nodes.iter().map(number).collect()
     }
 
-    fn refresh_links(&mut self, world: &World<Cluster>) {
+    fn refresh_links(&mut self, world: &World<impl Simulated>) {
         let hosts = &mut self.hosts;
         let were_running = hosts.running;
         hosts.revision += 1;
@@ -377,7 +378,7 @@ impl Observer {
         }
     }
 
-    fn refresh_holders(&mut self, world: &World<Cluster>) {
+    fn refresh_holders(&mut self, world: &World<impl Simulated>) {
         let changes = world.members().map(|host| world.host(host).kernel.changes()).sum();
         let awake = world.members().filter(|host| world.host(*host).awake()).collect();
         let kernels = (changes, awake, world.watched().len());
@@ -397,7 +398,10 @@ impl Observer {
     }
 
     /// Each floating address with its holders.
-    pub(super) fn addresses(&self, world: &World<Cluster>) -> impl Iterator<Item = (IpAddr, Since<Holders>)> {
+    pub(super) fn addresses(
+        &self,
+        world: &World<impl Simulated>,
+    ) -> impl Iterator<Item = (IpAddr, Since<Holders>)> {
         world.watched().iter().copied().zip(self.holders.iter().copied())
     }
 

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 
 use standin_base::sorted::SortedSet;
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Fence};
+use standin_cluster::Fence;
 use standin_leases::timing::Timing;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::kit_helpers::hosts_in_sentence;
@@ -22,6 +22,7 @@ use super::super::host;
 use super::observer::{DRIFT_MAX, Daemon, Holders, Link, Observer};
 use super::timeline::{Lingering, Since, before};
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// How long a wrong clock has effects: until the grants that it has measured are over.
 const CLOCK_AFTERMATH: Duration = Duration::from_secs(4);
@@ -72,7 +73,7 @@ pub(super) struct OneHolder {
 }
 
 impl OneHolder {
-    fn update_exceptions(&mut self, seen: &Observer, world: &World<Cluster>) {
+    fn update_exceptions(&mut self, seen: &Observer, world: &World<impl Simulated>) {
         let (now, count) = (world.now(), seen.layout.hosts.len());
         let aftermath = CLOCK_AFTERMATH + seen.hosts.long_timing;
         self.hosts.resize(count, HostState::default());
@@ -112,7 +113,7 @@ impl OneHolder {
     }
 
     /// For reports: which exception applies to an address that is on several hosts, provided that one does.
-    fn exception(&self, seen: &Observer, world: &World<Cluster>, address: IpAddr) -> &'static str {
+    fn exception(&self, seen: &Observer, world: &World<impl Simulated>, address: IpAddr) -> &'static str {
         let (now, holders) = (world.now(), || world.public_holders(address));
         if holders().any(|host| world.is_added_by_hand(host, address)) {
             "an operator added the address to a second host by hand"
@@ -148,7 +149,7 @@ impl OneHolder {
 
 /// Whether two hosts may follow different clusters, judged by their disks. Lists of one cluster compete only if a host that has
 /// lost its own votes for an outdated one.
-fn may_be_rivals(seen: &Observer, world: &World<Cluster>, hosts: [HostId; 2]) -> bool {
+fn may_be_rivals(seen: &Observer, world: &World<impl Simulated>, hosts: [HostId; 2]) -> bool {
     let from = seen.horizon(world.now()).unwrap_or(Moment::START);
     let stored = |host: HostId| {
         host::stored_list(world, host).filter(|_| seen.hosts.get(host).disk_fails.was(false, from))
@@ -173,7 +174,12 @@ fn may_be_rivals(seen: &Observer, world: &World<Cluster>, hosts: [HostId; 2]) ->
 
 /// Whether one of two hosts has been sending heartbeats to the other for a while, during a conflict that began at `since`.
 /// That ends every exception.
-fn have_met(seen: &Observer, world: &World<Cluster>, [one, other]: [HostId; 2], since: Moment) -> bool {
+fn have_met(
+    seen: &Observer,
+    world: &World<impl Simulated>,
+    [one, other]: [HostId; 2],
+    since: Moment,
+) -> bool {
     let Some(from) = seen.horizon(world.now()).filter(|from| since <= *from) else { return false };
     let names = |host: HostId, named: HostId| {
         let nodes = seen.hosts.get(host).nodes;
@@ -197,7 +203,7 @@ impl Rule for OneHolder {
     const NAME: &'static str = "one-holder";
     const PROMISE: &'static str = "No address is on two hosts at once, apart from the documented exceptions.";
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.update_exceptions(seen, world);
         self.looked += 1;
         let now = world.now();
@@ -233,7 +239,7 @@ impl Rule for OneHolder {
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.changed(seen, world)
     }
 

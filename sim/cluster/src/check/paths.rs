@@ -1,6 +1,6 @@
 //! The link between two hosts, from their heartbeat paths: it is as good as the best path that both files have.
 
-use standin_cluster::{Cluster, Config};
+use standin_cluster::Config;
 use standin_sim_engine::kit_helpers::usual_address;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::{HostId, Net};
@@ -10,6 +10,7 @@ use standin_sim_engine::world::time::Moment;
 use super::super::settings::Layout;
 use super::observer::Link;
 use super::timeline::Since;
+use crate::daemon::Simulated;
 
 /// The networks of the first and of the second path.
 const NETS: [Net; 2] = [Net::Private, Net::Public];
@@ -17,7 +18,7 @@ const NETS: [Net; 2] = [Net::Private, Net::Public];
 /// The best that a host's end of each path can be, if its datagrams allow for `at_best`.
 pub(super) fn ports(
     layout: &Layout,
-    world: &World<Cluster>,
+    world: &World<impl Simulated>,
     host: HostId,
     file: &Config,
     at_best: Link,
@@ -37,7 +38,7 @@ impl Paths {
     /// or now rests on a path that has worked for a shorter time.
     pub(super) fn update(
         &mut self,
-        (layout, world): (&Layout, &World<Cluster>),
+        (layout, world): (&Layout, &World<impl Simulated>),
         ends: [(HostId, [Link; 2], &Config); 2],
         link: &mut Since<Link>,
     ) -> bool {

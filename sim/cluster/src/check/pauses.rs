@@ -4,13 +4,14 @@
 //! have missed the one before.
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Request};
+use standin_cluster::Request;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
 use super::host_set::HostSet;
+use crate::daemon::Simulated;
 
 /// How late the end of a pause may be seen, beyond the drift of clocks.
 const SLACK: Duration = Duration::from_millis(500);
@@ -41,7 +42,7 @@ pub(super) struct Pauses {
 
 impl Pauses {
     /// Follows requests, answers and restarts. Returns the time at which a command was given that has just succeeded.
-    pub(super) fn refresh(&mut self, world: &World<Cluster>, are_reliable: bool) -> Option<Moment> {
+    pub(super) fn refresh(&mut self, world: &World<impl Simulated>, are_reliable: bool) -> Option<Moment> {
         self.seen.resize(world.members().count(), (0, 0));
         let mut jumps = 0;
         for host in world.members() {
@@ -72,7 +73,7 @@ impl Pauses {
         self.follow_answer(world)
     }
 
-    fn follow_answer(&mut self, world: &World<Cluster>) -> Option<Moment> {
+    fn follow_answer(&mut self, world: &World<impl Simulated>) -> Option<Moment> {
         let command @ Command { request: (on, life, index), asked, .. } = self.open?;
         let activity = host::activity(world, on).filter(|_| world.host(on).lives == life)?;
         let is_done = activity.requests[index].1?;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Config};
+use standin_cluster::Config;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -19,6 +19,7 @@ use super::observer::Observer;
 use super::requests::Move;
 use super::timeline::before;
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// How long a move may take, with its group.
 const MOVE: Duration = Duration::from_millis(500);
@@ -41,14 +42,14 @@ pub(super) fn group_of(file: &Config, address: IpAddr) -> Vec<IpAddr> {
 }
 
 /// The node whose daemon serves an address.
-fn server(world: &World<Cluster>, nodes: HostSet, address: IpAddr) -> Option<HostId> {
+fn server(world: &World<impl Simulated>, nodes: HostSet, address: IpAddr) -> Option<HostId> {
     world
         .public_holders(address)
         .find(|host| nodes.contains(*host) && !world.is_added_by_hand(*host, address))
 }
 
 /// Whether a claim of a group may have taken longer than a move waits.
-fn may_wait_for_claim(world: &World<Cluster>, file: &Config, group: &[IpAddr]) -> bool {
+fn may_wait_for_claim(world: &World<impl Simulated>, file: &Config, group: &[IpAddr]) -> bool {
     let calls = host::provider(world);
     group.iter().any(|address| provider::has_claim(file, *address))
         && (calls.was_meddled_with
@@ -57,7 +58,7 @@ fn may_wait_for_claim(world: &World<Cluster>, file: &Config, group: &[IpAddr]) -
 }
 
 impl Placement {
-    fn check_addresses(&mut self, seen: &Observer, world: &World<Cluster>, from: Moment) -> Verdict {
+    fn check_addresses(&mut self, seen: &Observer, world: &World<impl Simulated>, from: Moment) -> Verdict {
         let Some((nodes, file)) = seen.calm(from) else { return Ok(()) };
         self.looked += 1;
         let (mut groups, may_be_paused) = (BTreeMap::new(), seen.may_be_paused(nodes, from));
@@ -90,7 +91,7 @@ impl Placement {
         Ok(())
     }
 
-    fn check_preferences(seen: &Observer, world: &World<Cluster>, from: Moment) -> Verdict {
+    fn check_preferences(seen: &Observer, world: &World<impl Simulated>, from: Moment) -> Verdict {
         let Some((_, file)) = seen.calm(from).filter(|(_, file)| file.return_home) else { return Ok(()) };
         let Some(from) = before(from, file.return_home_after) else { return Ok(()) };
         let Some((nodes, _)) = seen.calm(from) else { return Ok(()) };
@@ -120,7 +121,13 @@ impl Placement {
         Ok(())
     }
 
-    fn check_move(&mut self, seen: &Observer, world: &World<Cluster>, index: usize, done: bool) -> Verdict {
+    fn check_move(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        index: usize,
+        done: bool,
+    ) -> Verdict {
         let Move { address, to, on, asked, .. } = seen.requests.moves[index];
         // A move that is done has to hold even if the cluster had only just become calm.
         let from = if done { before(asked, MOVE) } else { seen.horizon(asked) };
@@ -156,7 +163,7 @@ impl Rule for Placement {
     const NAME: &'static str = "placement";
     const PROMISE: &'static str = "Addresses follow health checks, drains, groups, preferences and moves.";
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let now = world.now();
         while let Some(one) = seen.requests.moves.get(self.judged) {
             match one.answer {

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
-use standin_cluster::{AddressConfig, Cluster, Config};
+use standin_cluster::{AddressConfig, Config};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -16,6 +16,7 @@ use super::address_checks::Demands;
 use super::observer::{Holders, Observer};
 use super::timeline::{Lingering, Since, before};
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// For how long a host tries to install a route.
 const TRIES: Duration = Duration::from_secs(2);
@@ -34,7 +35,7 @@ pub(super) struct Reach {
 }
 
 impl Reach {
-    pub(super) fn follow(&mut self, world: &World<Cluster>, host: HostId, file: &Config) {
+    pub(super) fn follow(&mut self, world: &World<impl Simulated>, host: HostId, file: &Config) {
         let (now, kernel) = (world.now(), &world.host(host).kernel);
         self.lacks_uplink.set(now, host::faults(world, host).lacks_uplink);
         let lacks_link = |one: &&AddressConfig| {
@@ -75,7 +76,7 @@ impl Rule for Reachable {
     const NAME: &'static str = "reachability";
     const PROMISE: &'static str = "A host leaves an address that clients cannot reach there to another node.";
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let Some(from) = seen.horizon(world.now()) else { return Ok(()) };
         let reach = |host| &seen.hosts.get(host).eligibility.reach;
         if seen.hosts.running.iter().all(|host| reach(host).is_flawless(from)) {
@@ -99,7 +100,7 @@ impl Rule for Reachable {
         Ok(())
     }
 
-    fn healed(&mut self, _: &Observer, world: &World<Cluster>) -> Verdict {
+    fn healed(&mut self, _: &Observer, world: &World<impl Simulated>) -> Verdict {
         for host in world.members() {
             let kernel = &world.host(host).kernel;
             for AddressConfig { address, links, .. } in &host::files(world, host).config.addresses {

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use standin_base::sorted::SortedSet;
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Config, Notice};
+use standin_cluster::{Config, Notice};
 use standin_leases::node_list::{ListVersion, NodeList};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::kit_helpers::hosts_in_sentence;
@@ -14,6 +14,7 @@ use standin_sim_engine::world::ids::HostId;
 use super::super::host;
 use super::observer::Observer;
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// How long a daemon waits at least for its own IPv6 address, by a clock that may run fast.
 const ADDRESS_WAIT: Duration = Duration::from_secs(4);
@@ -27,7 +28,7 @@ impl Recovery {
     fn check_addresses(
         &mut self,
         seen: &Observer,
-        world: &World<Cluster>,
+        world: &World<impl Simulated>,
         host: HostId,
         file: &Config,
     ) -> Verdict {
@@ -49,14 +50,14 @@ impl Recovery {
 }
 
 /// Whether a second cluster serves from a host that the file does not name. The nodes wait until an operator stops it.
-fn rival_serves(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool {
+fn rival_serves(seen: &Observer, world: &World<impl Simulated>, file: &Config) -> bool {
     let mut holders = file.addresses.iter().flat_map(|one| world.public_holders(one.address));
     holders.any(|host| seen.membership.was_rival(host) && !file.nodes.contains(&seen.layout.address(host)))
 }
 
 /// Whether every list that the file's nodes have stored lacks a majority, because its voters are hosts that the file no
 /// longer names, and that do not run or belong to another cluster. The manual leaves that to the operator.
-fn voters_are_gone(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool {
+fn voters_are_gone(seen: &Observer, world: &World<impl Simulated>, file: &Config) -> bool {
     let lacks_majority = |list: NodeList| {
         let is_foreign = |own: NodeList| {
             own.made.min(list.made) != ListVersion::default() && !own.is_of_same_cluster(&list)
@@ -76,7 +77,7 @@ fn voters_are_gone(seen: &Observer, world: &World<Cluster>, file: &Config) -> bo
 
 /// Whether only hosts that the file does not name have the current list, and its unfinished change lacks a majority without
 /// hosts that have lost theirs. By the manual, those do not count.
-fn change_is_stranded(seen: &Observer, world: &World<Cluster>, file: &Config) -> bool {
+fn change_is_stranded(seen: &Observer, world: &World<impl Simulated>, file: &Config) -> bool {
     let stored = |node: IpAddr| host::stored_list(world, seen.layout.host_at(node)?);
     let unnamed = seen.layout.hosts.iter().filter(|host| !file.nodes.contains(host));
     let is_unserved = file.addresses.iter().all(|one| world.public_holders(one.address).next().is_none());
@@ -96,7 +97,7 @@ fn change_is_stranded(seen: &Observer, world: &World<Cluster>, file: &Config) ->
     })
 }
 
-fn check_nodes(world: &World<Cluster>, host: HostId, file: &Config) -> Verdict {
+fn check_nodes(world: &World<impl Simulated>, host: HostId, file: &Config) -> Verdict {
     let nodes = host::status(world, host).map(|status| status.nodes).unwrap_or_default();
     let shown: SortedSet<_> = nodes.iter().filter(|node| node.votes).map(|node| node.address).collect();
     if shown.len() != nodes.len() || shown != file.nodes.iter().copied().collect() {
@@ -114,7 +115,13 @@ impl Rule for Recovery {
     const NAME: &'static str = "recovery";
     const PROMISE: &'static str = "Once the faults end, the configured nodes serve every address again.";
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         let waited = world.now().since(seen.hosts.get(host).started);
         if let Notice::StartRefused(why) = notice
             && why.starts_with("cannot listen")
@@ -127,7 +134,7 @@ impl Rule for Recovery {
         Ok(())
     }
 
-    fn healed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn healed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         for host in world.members() {
             let file = &host::files(world, host).config;
             if file.nodes.contains(&seen.layout.address(host))

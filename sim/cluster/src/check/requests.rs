@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Maintenance, Request};
+use standin_cluster::{Maintenance, Request};
 use standin_leases::Member;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -13,6 +13,7 @@ use standin_sim_engine::world::time::Moment;
 use super::super::host;
 use super::super::settings::Layout;
 use super::placement::group_of;
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// A request to move an address.
 #[derive(Clone, Copy, Debug)]
@@ -89,7 +90,7 @@ impl Requests {
     }
 
     /// A new daemon is in no maintenance state, unless it starts drained.
-    pub(super) fn started(&mut self, world: &World<Cluster>, host: HostId) {
+    pub(super) fn started(&mut self, world: &World<impl Simulated>, host: HostId) {
         let (now, files, it) = (world.now(), host::files(world, host), &mut self.hosts[host.index()]);
         let is_promised = it.states[Maintenance::Drained as usize].persists && !files.drain_removed;
         let drained = files.drained || is_promised || host::has_stored_drain(&world.host(host).disk);
@@ -104,7 +105,7 @@ impl Requests {
         }
     }
 
-    pub(super) fn refresh(&mut self, layout: &Layout, world: &World<Cluster>) {
+    pub(super) fn refresh(&mut self, layout: &Layout, world: &World<impl Simulated>) {
         for on in world.members() {
             let Some(activity) = host::activity(world, on) else { continue };
             let seen = std::mem::replace(&mut self.hosts[on.index()].seen, activity.requests.len());
@@ -134,15 +135,15 @@ impl Requests {
     fn asked(
         &mut self,
         layout: &Layout,
-        world: &World<Cluster>,
+        world: &World<impl Simulated>,
         on: HostId,
         request: &Request,
     ) -> Option<Subject> {
-        let named = |node| layout.host_at(world.host(on).machine()?.node_list()?.get(Member(node))?.address);
+        let named = |node| layout.host_at(world.host(on).cluster()?.node_list()?.get(Member(node))?.address);
         let (kind, node, state, seconds) = match *request {
             Request::Move { address, node } => {
                 self.moves.push(Move { address, to: named(node)?, on, asked: world.now(), answer: None });
-                let machines = world.members().filter_map(|host| world.host(host).machine());
+                let machines = world.members().filter_map(|host| world.host(host).cluster());
                 self.moved.extend(machines.flat_map(|it| group_of(it.config(), address)).chain([address]));
                 return Some(Subject::Move(self.moves.len() - 1));
             }

@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
-use standin_cluster::Cluster;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::observer::{Holders, Link, Observer};
 use super::timeline::Since;
+use crate::daemon::Simulated;
 
 /// The last clean split of a pair: their link was clear, then severed, and has since been nothing but clear again.
 #[derive(Default)]
@@ -25,7 +25,7 @@ struct Split {
 }
 
 impl Reunion {
-    pub(super) fn follow(&mut self, seen: &Observer, world: &World<Cluster>) {
+    pub(super) fn follow(&mut self, seen: &Observer, world: &World<impl Simulated>) {
         let pair = seen.membership.settled().filter(|pair| pair.len() == 2);
         let mut hosts =
             pair.iter().flat_map(|pair| pair.iter()).filter(|host| host.index() < seen.layout.hosts.len());

@@ -18,6 +18,7 @@ use super::super::host;
 use super::observer::{DRIFT_MAX, Daemon, Holders, Observer};
 use super::timeline::Lingering;
 use super::{Rule, Verdict};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// How many numbers a stored serial covers.
 const RESERVE: u64 = 100;
@@ -74,7 +75,7 @@ pub(super) struct Serials {
 
 impl Serials {
     /// Follows a host, and returns whether it causes an exception.
-    fn follow(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId) -> bool {
+    fn follow(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> bool {
         let (there, pair) = (world.host(host), seen.membership.pair(host));
         let state = &mut self.hosts[host.index()];
         state.disk_failed |= !there.disk.works();
@@ -144,7 +145,7 @@ impl Serials {
     }
 
     /// In a quiet cluster every served address has a serial, which its routes and its holder's status agree with.
-    fn inspect(&mut self, seen: &Observer, world: &World<Cluster>, from: Moment) -> Verdict {
+    fn inspect(&mut self, seen: &Observer, world: &World<impl Simulated>, from: Moment) -> Verdict {
         if seen.changed > from || std::mem::replace(&mut self.inspected, seen.changed) == seen.changed {
             return Ok(());
         }
@@ -156,7 +157,7 @@ impl Serials {
                 continue;
             }
             let Some(serial) = self.hosts[host.index()].serials.get(&address) else {
-                if world.host(host).machine().is_some_and(holds) {
+                if world.host(host).cluster().is_some_and(holds) {
                     let what =
                         format!("{host} has served {address} since {} without a serial", holders.since);
                     return Err(Violation::liveness("holder-has-serial", what));
@@ -180,7 +181,7 @@ impl Rule for Serials {
     const PROMISE: &'static str =
         "The serial of an address rises with every move, apart from the documented exceptions.";
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.hosts.resize(seen.layout.hosts.len(), HostState::default());
         let mut is_exception = seen.membership.has_rival();
         for host in world.members() {
@@ -192,7 +193,13 @@ impl Rule for Serials {
         Ok(())
     }
 
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         if matches!(notice, Notice::QuorumForced { .. }) {
             self.before_force = (self.forces == 0).then_some(self.highest.min(MISSED_MAX));
             self.forces += 1;
@@ -200,7 +207,7 @@ impl Rule for Serials {
         let Notice::SerialIssued { addresses, serial } = notice else { return Ok(()) };
         self.highest = self.highest.max(*serial);
         self.changed(seen, world)?;
-        let list = world.host(host).machine().and_then(Cluster::node_list);
+        let list = world.host(host).cluster().and_then(Cluster::node_list);
         if let Some(before) = self.before_force.filter(|before| serial <= before)
             && list.is_some_and(|list| list.generation() > 0)
         {
@@ -219,7 +226,7 @@ impl Rule for Serials {
         Ok(())
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let from = seen.horizon(world.now());
         if let Some(from) = from {
             self.hosts.resize(seen.layout.hosts.len(), HostState::default());

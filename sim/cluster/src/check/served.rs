@@ -3,7 +3,6 @@
 //! all other hosts are out of its reach.
 
 use standin_base::time::Duration;
-use standin_cluster::Cluster;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::kit_helpers::hosts_in_sentence;
 use standin_sim_engine::world::World;
@@ -15,6 +14,7 @@ use super::host_set::HostSet;
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::timeline::before;
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// Beyond the usual reaction: the time to exclude a node that only some can reach.
 const EXCLUSION: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ impl Rule for Served {
     const NAME: &'static str = "availability";
     const PROMISE: &'static str = "A connected majority serves every address it can, within seconds.";
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let patience = seen.hosts.reaction() + EXCLUSION;
         let Some(from) = before(world.now(), patience) else { return Ok(()) };
         let forced = seen.forced.quorum(&seen.hosts, from);

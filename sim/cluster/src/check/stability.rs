@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_base::time::Duration;
-use standin_cluster::{ClaimAction, Cluster, Notice};
+use standin_cluster::{ClaimAction, Notice};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -19,6 +19,7 @@ use super::observer::{Daemon, Holders, Link, Observer};
 use super::placement::group_of;
 use super::reunion::Reunion;
 use super::{Rule, Verdict};
+use crate::daemon::Simulated;
 
 /// How long an address may be out while the daemon that had it is still stopping.
 const HANDOVER: Duration = Duration::from_millis(500);
@@ -53,7 +54,7 @@ fn partner(seen: &Observer, host: HostId) -> Option<HostId> {
 }
 
 /// Whether a host has called `release` since `from`. Its daemon waits for that before it exits.
-fn has_released_claim(world: &World<Cluster>, host: HostId, from: Moment) -> bool {
+fn has_released_claim(world: &World<impl Simulated>, host: HostId, from: Moment) -> bool {
     let mut calls = host::provider(world).calls.iter();
     calls.any(|call| call.host == host && call.action == ClaimAction::Release && call.ends >= from)
 }
@@ -79,7 +80,7 @@ impl Stability {
     fn releasing(
         &mut self,
         seen: &Observer,
-        world: &World<Cluster>,
+        world: &World<impl Simulated>,
         host: HostId,
         address: IpAddr,
     ) -> Verdict {
@@ -133,7 +134,7 @@ impl Stability {
         Ok(())
     }
 
-    fn check_stopping(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId) -> Verdict {
+    fn check_stopping(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
         let it = seen.hosts.get(host);
         let Some(from) = it.stopping.and_then(|stopping| seen.horizon(stopping)) else { return Ok(()) };
         let is_plain = |other: HostId| {
@@ -188,7 +189,7 @@ impl Rule for Stability {
     const NAME: &'static str = "stability";
     const PROMISE: &'static str = "Starts, stops, reloads and new nodes cause no needless downtime or move.";
 
-    fn changed(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.hosts.resize(seen.layout.hosts.len(), HostState::default());
         self.reunion.follow(seen, world);
         for (host, state) in world.members().zip(&mut self.hosts) {
@@ -210,7 +211,13 @@ impl Rule for Stability {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "other events cost no client anything")]
-    fn notice(&mut self, seen: &Observer, world: &World<Cluster>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         match notice {
             Notice::LeaseLost => {
                 self.looked += 1;
@@ -237,7 +244,7 @@ impl Rule for Stability {
         }
     }
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.changed(seen, world)?;
         self.follow_start_up(seen);
         seen.hosts.running.iter().try_for_each(|host| self.check_stopping(seen, world, host))

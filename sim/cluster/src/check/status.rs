@@ -13,6 +13,7 @@ use standin_sim_engine::world::time::Moment;
 use super::super::{host, provider};
 use super::observer::{Daemon, Observer};
 use super::{Rule, Verdict};
+use crate::daemon::{RunsCluster as _, Simulated};
 
 #[derive(Default)]
 pub(super) struct TrueStatus {
@@ -24,7 +25,7 @@ pub(super) struct TrueStatus {
 /// Compares the status of `at` with the host `of`.
 fn compare(
     seen: &Observer,
-    world: &World<Cluster>,
+    world: &World<impl Simulated>,
     (at, status): (HostId, &Status),
     of: HostId,
     from: Moment,
@@ -51,7 +52,7 @@ fn compare(
     for one in status.addresses.iter().filter(|one| !world.is_added_by_hand(of, one.address)) {
         let (address, is_shown) = (one.address, one.node == Some(node.number));
         let is_assigned = |machine: &Cluster| machine.assigned_addresses().any(|it| it == address);
-        let is_leaving = || !world.host(of).machine().is_some_and(is_assigned);
+        let is_leaving = || !world.host(of).cluster().is_some_and(is_assigned);
         // An address with a claim may wait for that, or be leaving at this moment because it was refused.
         if !is_shown && provider::claimed(&seen.hosts.get(of).file).next().is_some() {
             let is_unknown = one.claim.is_none() && provider::has_claim(&seen.hosts.get(of).file, address);
@@ -77,7 +78,7 @@ impl Rule for TrueStatus {
     const NAME: &'static str = "status";
     const PROMISE: &'static str = "`standin status` shows each address on the host that really has it.";
 
-    fn tick(&mut self, seen: &Observer, world: &World<Cluster>) -> Verdict {
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let is_quiet = |from: &Moment| self.compared < seen.changed && seen.changed <= *from;
         let Some(from) = seen.horizon(world.now()).filter(is_quiet) else { return Ok(()) };
         self.compared = seen.changed;
