@@ -9,6 +9,7 @@ use madsim::Config;
 use madsim::runtime::Runtime;
 
 use crate::fault_sequence::{EXPECTED, Told, tell};
+use crate::leases;
 
 /// A run that takes longer than this, in virtual time, has got stuck.
 const LONGEST: Duration = Duration::from_secs(3600);
@@ -28,13 +29,18 @@ pub(crate) fn main() {
     }));
 }
 
-/// One seed in this process: its trace or its figures, its hash, and what was wrong.
+/// One seed in this process, on both machines.
 fn one(seed: u64, trace: bool) -> i32 {
+    run(seed, trace, tell).max(run(seed, trace, leases::run))
+}
+
+/// One sequence of faults: its trace or its figures, its hash, and what was wrong.
+fn run<F: Future<Output = Told> + 'static>(seed: u64, trace: bool, faults: fn() -> F) -> i32 {
     // A thread of its own: madsim seeds the hash maps of a thread that has had none.
     let run = thread::spawn(move || {
         let mut runtime = Runtime::with_seed_and_config(seed, Config::default());
         runtime.set_time_limit(LONGEST);
-        runtime.block_on(tell())
+        runtime.block_on(faults())
     });
     let Ok(Told { figures, trace: text, notices, hash, wrong }) = run.join() else { return 1 };
     if trace {

@@ -30,6 +30,18 @@ pub(crate) const EXPECTED: &[(&str, f64, f64)] = &[
     ("freeze: lost", SILENCE_MIN, SILENCE_MAX),
     ("thaw: all connected", 0.0, 5.0),
     ("thaw: all served", 0.0, 120.0),
+    // The cluster machine: the time until the other nodes serve all addresses, or until all nodes are healthy.
+    ("cluster: start", 0.0, 5.0),
+    ("cluster: partition", 0.0, 1.5),
+    ("cluster: heal", 0.0, 5.0),
+    ("cluster: freeze", 0.0, 1.5),
+    ("cluster: thaw", 0.0, 5.0),
+    ("cluster: kill", 0.0, 1.5),
+    ("cluster: restart", 0.0, 5.0),
+    ("cluster: stop", 0.0, 0.5),
+    ("cluster: exit", 0.0, 5.0),
+    ("cluster: drain", 0.0, 0.5),
+    ("cluster: response", 0.0, 1.0),
 ];
 
 /// 25 to 30 s after the last packet: five `KeepaliveInterval`s of 5 s, and one that had begun. Every
@@ -156,7 +168,7 @@ async fn served(cluster: &Cluster, figures: &mut Figures, what: &'static str) ->
     Ok(())
 }
 
-fn beyond(figures: &Figures) -> Option<String> {
+pub(crate) fn beyond(figures: &Figures) -> Option<String> {
     figures.iter().find_map(|(what, took)| {
         let (_, least, most) = EXPECTED.iter().find(|(name, ..)| name == what)?;
         let took = took.as_secs_f64();
@@ -166,7 +178,7 @@ fn beyond(figures: &Figures) -> Option<String> {
 }
 
 /// FNV-1a over words.
-struct Fnv(u64);
+pub(crate) struct Fnv(pub(crate) u64);
 
 impl Default for Fnv {
     fn default() -> Self {
@@ -175,7 +187,7 @@ impl Default for Fnv {
 }
 
 impl Fnv {
-    fn put(&mut self, word: u64) {
+    pub(crate) fn put(&mut self, word: u64) {
         for byte in word.to_le_bytes() {
             self.0 = (self.0 ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
         }

@@ -1,5 +1,5 @@
-//! The driver, its links and its timers under madsim: three CTDB machines in virtual time, seed by
-//! seed. `cargo xtask madsim` builds and runs this; without `--cfg madsim` it is empty.
+//! The driver, its links and its timers under madsim: three CTDB machines and then three cluster machines (`leases`), in
+//! virtual time. `cargo xtask madsim` builds and runs this; without `--cfg madsim` it is empty.
 
 #[cfg(madsim)]
 mod campaign;
@@ -9,6 +9,8 @@ mod cluster;
 mod fault_sequence;
 #[cfg(madsim)]
 mod in_memory_host;
+#[cfg(madsim)]
+mod leases;
 
 fn main() {
     #[cfg(madsim)]

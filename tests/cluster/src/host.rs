@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use standin_core::cluster::{Config, RequestId, Response};
 use standin_core::host::{AddressError, Done, Fact, FileError, Job, LockNews, Placed, Script, ScriptEnd};
 
 /// What a host keeps, whether a machine runs on it or not.
@@ -16,6 +17,10 @@ pub struct Host {
     pub script: Option<fn(&str) -> ScriptEnd>,
     /// How much longer than other jobs it takes to put an address on, or off, in microseconds.
     pub address_delay_us: u64,
+    /// The cluster machine's configuration file.
+    pub config: Config,
+    /// The cluster machine's responses to control requests.
+    pub responses: Vec<(RequestId, Response)>,
 }
 
 impl Host {

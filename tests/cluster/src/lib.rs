@@ -5,6 +5,7 @@
 //! The simulator is the place for bad luck. This is the place for one exact sequence of packets, and
 //! for a fuzzer between the nodes.
 
+mod cluster_host;
 mod host;
 
 use std::collections::BTreeMap;
@@ -17,6 +18,7 @@ use standin_core::machine::{
 };
 use standin_core::time::Instant;
 
+pub use self::cluster_host::cluster_config;
 pub use self::host::Host;
 
 /// Microseconds of a second.

@@ -1,0 +1,82 @@
+//! The cluster machine on a host in memory, where every job succeeds.
+
+use std::net::IpAddr;
+
+use standin_core::cluster::{
+    AddressConfig, Cluster, CommandEnd, Config, Done, Fact, Job, Startup, WithCtdbTools,
+};
+use standin_core::host::{self, FileError};
+
+use crate::{Host, address};
+
+const NODE_LIST: &str = "nodes";
+const SERIAL: &str = "serial";
+
+/// A cluster of the first `nodes` hosts, with floating addresses from 198.18.0.1 on `eth0`.
+#[must_use]
+pub fn cluster_config(nodes: usize, addresses: u8) -> Config {
+    let floating = |last| AddressConfig::new([198, 18, 0, last].into(), 24, vec!["eth0".into()]);
+    let mut config = Config::default();
+    config.nodes = (0..nodes).map(address).collect();
+    config.addresses = (1..=addresses).map(floating).collect();
+    config
+}
+
+impl Host {
+    /// The machine that `standind --config` starts on this host.
+    #[must_use]
+    pub fn cluster_machine(&self, node: IpAddr) -> WithCtdbTools {
+        let mut startup = Startup::new(node, self.config.clone());
+        startup.stored_serial = self.read(SERIAL);
+        WithCtdbTools::new(
+            Cluster::new(startup),
+            "/run/standin/ctdbd.socket",
+            "/run/standin/status.socket",
+            1,
+        )
+    }
+
+    /// Does a job of that machine. Returns what the kernel reports first, and the result.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other jobs have no result")]
+    pub fn perform_cluster_job(&mut self, job: Job) -> (Option<Fact>, Done) {
+        let done = match job {
+            Job::AddAddress(placed) => return self.change_address(host::Job::AddAddress(placed)),
+            Job::RemoveAddress(placed) | Job::RemoveCopy(placed) => {
+                return self.change_address(host::Job::DropAddress(placed));
+            }
+            Job::ReadNodeList => Done::Read(self.read(NODE_LIST)),
+            Job::WriteNodeList(text) => self.write(NODE_LIST, text),
+            Job::WriteSerial(text) => self.write(SERIAL, text),
+            Job::StoreDrain(_) | Job::StorePauseVersion(_) | Job::StoreGrantLimit(_) => Done::Written(Ok(())),
+            Job::AttachPacketFence { .. } => Done::PacketFence(Ok(())),
+            Job::LoadConfig => Done::Config(Ok(self.config.clone().into())),
+            Job::SyncRoutes(_) => Done::Routes(Vec::new()),
+            Job::FindHolders(_) => Done::Holders(Ok(Vec::new())),
+            Job::Check { .. } | Job::Hook { .. } | Job::Claim { .. } => {
+                Done::Command(CommandEnd::Exited(0), String::new())
+            }
+            Job::Respond(id, response) => {
+                self.responses.push((id, response));
+                Done::Finished
+            }
+            _ => Done::Finished,
+        };
+        (None, done)
+    }
+
+    fn change_address(&mut self, job: host::Job) -> (Option<Fact>, Done) {
+        let (fact, host::Done::Address(result)) = self.perform(job, false) else {
+            unreachable!("the job concerns an address")
+        };
+        (fact.map(Fact::Host), Done::Address(result))
+    }
+
+    fn read(&self, name: &str) -> Result<Vec<u8>, FileError> {
+        self.files.get(name).cloned().ok_or(FileError::Missing)
+    }
+
+    fn write(&mut self, name: &str, text: String) -> Done {
+        self.files.insert(name.into(), text.into());
+        Done::Written(Ok(()))
+    }
+}
