@@ -54,7 +54,7 @@ replayed! {
     allocation_problem scenario
     gossip_stream resp_requests resp_replies nodes_conf gossip_options gossip_cluster gossip_commands
     kernel_news
-    lease_datagram node_list_file sealed_datagrams cluster_file
+    lease_datagram node_list_file sealed_datagrams cluster_file cluster recording
 }
 
 /// Runs a target on seeded mutations of its corpus: changed bytes, cuts, and pieces of other inputs.

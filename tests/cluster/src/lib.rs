@@ -7,19 +7,21 @@
 
 mod cluster_host;
 mod host;
+mod resident;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use standin_core::host::{Done, Fact, Job, Placed};
+use standin_core::host::{Fact, Placed};
 use standin_core::machine::{
-    Depth, Effect, Endpoint, Input, JobId, LinkId, LinkInput, Machine, Outbox, PortId, Why,
+    Datagram, Depth, Effect, Endpoint, Input, JobId, LinkId, LinkInput, Machine, Outbox, PortId, Why,
 };
 use standin_core::time::Instant;
 
 pub use self::cluster_host::cluster_config;
 pub use self::host::Host;
+pub use self::resident::{HostJob, Resident};
 
 /// Microseconds of a second.
 pub const SECOND: u64 = 1_000_000;
@@ -35,14 +37,12 @@ const CLIENT_PID: u32 = 1_001;
 /// The time of day in the beginning.
 const TODAY: i64 = 1_795_293_000_000_000;
 
-/// A machine in a computer's words.
-pub trait Resident: Machine<Job = Job, Done = Done, Fact = Fact> {}
-impl<M: Machine<Job = Job, Done = Done, Fact = Fact>> Resident for M {}
-
 /// What a test hears of its machines, and does to what they say to each other.
 pub trait Wire<M: Resident>: Clone {
     /// How closely a machine is checked after an input that it notices nothing at.
     const CHECK: Depth;
+    /// Whether datagrams pass through [`sent`](Self::sent) and arrive. Otherwise they are lost.
+    const CARRIES_DATAGRAMS: bool = false;
 
     /// A host sends bytes to another, which may be changed; without any, nothing arrives. What is
     /// returned answers them in the other's stead.
@@ -65,7 +65,8 @@ enum Due<M: Resident> {
     Port(PortId, Endpoint),
     Link(LinkId, LinkInput<'static>),
     Bytes(LinkId, Vec<u8>),
-    Work(JobId, Job),
+    Datagram(Datagram),
+    Work(JobId, M::Job),
     Fact(Fact),
     Order(M::Order),
 }
@@ -156,6 +157,17 @@ impl<M: Resident, W: Wire<M>> TestCluster<M, W> {
     /// The operator's side speaks.
     pub fn order(&mut self, host: usize, order: M::Order) {
         self.post(0, host, Due::Order(order));
+    }
+
+    /// Sends a datagram to a host.
+    pub fn datagram(&mut self, host: usize, datagram: Datagram) {
+        self.post(LATENCY_US, host, Due::Datagram(datagram));
+    }
+
+    /// The port of a unix socket on which a host listens.
+    pub fn unix_port(&self, host: usize, path: &str) -> Option<PortId> {
+        let socket = Endpoint::Unix(path.into());
+        self.ports.iter().find(|((at, _), on)| *at == host && **on == socket).map(|((_, port), _)| *port)
     }
 
     /// A client connects to a port of a host.
@@ -273,7 +285,10 @@ impl<M: Resident, W: Wire<M>> TestCluster<M, W> {
         match due {
             Due::Wake => self.feed(host, Input::Wake),
             Due::Port(port, endpoint) => self.feed(host, Input::Port(port, Ok(endpoint))),
-            Due::Fact(fact) => self.feed(host, Input::Fact(fact)),
+            Due::Fact(fact) => self.feed(host, Input::Fact(M::Job::fact(fact))),
+            Due::Datagram(datagram) => {
+                self.turn(host, |machine, now, out| machine.datagram(now, &datagram, out));
+            }
             Due::Order(order) => self.feed(host, Input::Order(order)),
             Due::Work(job, work) => self.work(host, job, work),
             // Nothing is heard of a link that this end has closed.
@@ -297,13 +312,26 @@ impl<M: Resident, W: Wire<M>> TestCluster<M, W> {
     }
 
     fn feed(&mut self, host: usize, input: Input<'_, M>) {
+        self.turn(host, |machine, now, out| machine.handle(now, input, out));
+    }
+
+    fn turn(&mut self, host: usize, give: impl FnOnce(&mut M, Instant, &mut Outbox<M>)) {
         let Some(Some(machine)) = self.machines.get_mut(host) else { return };
-        machine.handle(Instant(self.now), input, &mut self.out);
+        give(machine, Instant(self.now), &mut self.out);
+        let socket = machine.datagrams_at();
         let effects = self.out.take();
         let noticed = effects.iter().any(|effect| matches!(effect, Effect::Notice(_)));
         machine.check(if noticed { Depth::Whole } else { W::CHECK });
         for effect in effects {
             self.carry_out(host, effect);
+        }
+        for Datagram { peer, mut bytes } in self.out.take_datagrams() {
+            let to = (0..self.hosts.len()).find(|to| address(*to) == peer.ip());
+            let Some((to, socket)) = to.zip(socket).filter(|_| W::CARRIES_DATAGRAMS) else { continue };
+            self.wire.sent(self.now, host, to, &mut bytes);
+            if !bytes.is_empty() {
+                self.datagram(to, Datagram { peer: socket, bytes });
+            }
         }
     }
 
@@ -318,8 +346,7 @@ impl<M: Resident, W: Wire<M>> TestCluster<M, W> {
             Effect::Send { link, bytes } => self.send((host, link), bytes),
             Effect::Close { link, .. } => self.close((host, link)),
             Effect::Start { job, what } => {
-                let moves = matches!(what, Job::AddAddress(_) | Job::DropAddress(_));
-                let delay = if moves { self.hosts[host].address_delay_us } else { 0 };
+                let delay = if what.changes_address() { self.hosts[host].address_delay_us } else { 0 };
                 self.post(JOB_US + delay, host, Due::Work(job, what));
             }
             Effect::Cancel { job } => {
@@ -393,12 +420,12 @@ impl<M: Resident, W: Wire<M>> TestCluster<M, W> {
     }
 
     /// A job's time is over.
-    fn work(&mut self, host: usize, job: JobId, work: Job) {
+    fn work(&mut self, host: usize, job: JobId, work: M::Job) {
         let is_free = self.lock.is_none();
-        if matches!(work, Job::HoldLock { .. }) {
+        if work.takes_lock() {
             self.lock.get_or_insert((host, job));
         }
-        let (fact, done) = self.hosts[host].perform(work, is_free);
+        let (fact, done) = work.perform(&mut self.hosts[host], is_free);
         if let Some(fact) = fact {
             self.feed(host, Input::Fact(fact));
         }

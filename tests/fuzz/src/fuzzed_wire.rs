@@ -40,6 +40,7 @@ impl FuzzedWire {
 
 impl<M: Resident> Wire<M> for FuzzedWire {
     const CHECK: Depth = Depth::Quick;
+    const CARRIES_DATAGRAMS: bool = true;
 
     fn sent(&mut self, _: u64, from: usize, to: usize, bytes: &mut Vec<u8>) -> Option<Vec<u8>> {
         let fits = |(one, other, twist): &(usize, usize, Twist)| (*one, *other) == (from, to) && twist(bytes);

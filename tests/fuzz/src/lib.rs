@@ -5,9 +5,10 @@
 //! corpora, input by input. What was found stays there under a name that says what it was.
 //!
 //! Reading order: `unstructured` (how bytes become actions), then the families: `ctdb` and `gossip` (the
-//! codecs), `leases`, `sealed_datagrams`, `files`, `cluster_file`, `kernel` (what only a real host hears), and the
-//! machines: `fuzzed_wire` (what happens to bytes between several of them), `ctdb_cluster`, `gossip_cluster`.
+//! codecs), `leases`, `sealed_datagrams`, `files`, `cluster_file`, `recording`, `kernel` (what only a real host hears), and the
+//! machines: `fuzzed_wire` (what happens to bytes between several of them), `cluster`, `ctdb_cluster`, `gossip_cluster`.
 
+mod cluster;
 mod cluster_file;
 mod ctdb;
 mod ctdb_cluster;
@@ -17,6 +18,7 @@ mod gossip;
 mod gossip_cluster;
 mod kernel;
 mod leases;
+mod recording;
 mod sealed_datagrams;
 mod unstructured;
 
@@ -79,6 +81,8 @@ pub const TARGETS: &[Target] = &[
     target("node_list_file", "the committed node list, as stored on disk", 4_096, leases::node_list_file),
     target("sealed_datagrams", "three nodes with a key on a hostile network", 512, sealed_datagrams::run),
     target("cluster_file", "standin.toml", 2_048, cluster_file::read),
+    target("cluster", "three cluster machines: datagrams, streams and local sockets", 2_048, cluster::run),
+    target("recording", "the flight recorder's files and messages", 4_096, recording::read),
 ];
 
 /// The target of this name.
