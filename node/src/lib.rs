@@ -12,6 +12,7 @@ compile_error!("madsim knows no daemon: build with --no-default-features");
 #[cfg(feature = "tokio")]
 #[doc(hidden)]
 pub mod cli;
+pub mod clock;
 #[cfg(feature = "tokio")]
 #[doc(hidden)]
 pub mod cluster;
@@ -30,7 +31,6 @@ mod runtime;
 
 #[cfg(feature = "tokio")]
 pub use self::compat::root::*;
-pub use self::runtime::clock;
 #[cfg(any(feature = "tokio", madsim))]
 pub use self::runtime::{driver, links, streams};
 

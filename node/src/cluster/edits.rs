@@ -18,7 +18,7 @@ use super::ClusterFile;
 use super::reader::parse_sources;
 use super::sources::{self, Source, Sources};
 use crate::os::blocking::on_file;
-use crate::runtime::mutex::lock;
+use crate::os::mutex::lock;
 
 /// How often the files are read for the metrics.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

@@ -10,13 +10,13 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 
+use crate::clock::Clock;
 use crate::net::Net;
 use crate::net::fence::{self, Deadline, Lifetimes};
 use crate::net::guard::Guard;
 use crate::net::guard_supervisor::GuardSupervisor;
 use crate::net::link_scope::LinkScopes;
 use crate::net::packet_fence::{Owner, Started, Verdict};
-use crate::runtime::clock::Clock;
 
 /// What keeps addresses off the network after the lease has ended.
 #[derive(Debug)]

@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use standin_core::ctdb::Ctdb;
 use standin_core::ctdb::notice::Notice;
 
+use crate::clock::Clock;
 use crate::ctdb::CtdbHostOps;
 use crate::ctdb::moves::MoveRecord;
 use crate::net::Net;
 use crate::net::fence::Lifetimes;
-use crate::runtime::clock::Clock;
 
 #[doc(hidden)]
 impl CtdbHostOps {

@@ -166,7 +166,7 @@ pub(crate) mod fd_limit {
     pub type Seldom = crate::runtime::streams::fd_limit::LogLimiter;
 }
 
-impl crate::runtime::clock::Clock {
+impl crate::clock::Clock {
     #[doc(hidden)]
     #[deprecated(note = "now `take_change`")]
     pub fn set_by_somebody(&mut self) -> Option<i64> {

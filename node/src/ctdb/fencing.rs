@@ -10,10 +10,10 @@ use standin_core::machine::Machine as _;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 
+use crate::clock::Clock;
 use crate::net::Net;
 use crate::net::fence::{self, Deadline, Fence, LeaseOptions};
 use crate::net::packet_fence::{Owner, Started, Verdict};
-use crate::runtime::clock::Clock;
 use crate::runtime::driver::HostEvent;
 
 /// The fence as it is chosen before the runtime starts.

@@ -9,8 +9,8 @@ use standin_core::host::FileError;
 
 use super::moves;
 use crate::net::Net;
+use crate::os::mutex::lock;
 use crate::runtime::jobs::HostAnswers;
-use crate::runtime::mutex::lock;
 
 pub use crate::compat::cluster_file::HostState;
 

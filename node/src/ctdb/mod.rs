@@ -27,6 +27,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use self::fencing::Fencing;
 use self::moves::MoveRecord;
 use self::service_state::ServiceState;
+use crate::clock::Clock;
 use crate::net::Net;
 use crate::net::fence::Lifetimes;
 use crate::net::guard::Guard;
@@ -34,7 +35,6 @@ use crate::net::guard_supervisor::GuardSupervisor;
 use crate::os::log::{self, LevelControl};
 use crate::os::realtime;
 use crate::os::worker::Worker;
-use crate::runtime::clock::Clock;
 use crate::runtime::driver::{ClockFacts, HostEvent, HostOps};
 use crate::runtime::jobs::scripts::Scripts;
 use crate::runtime::jobs::{Jobs, Tools, addresses};
@@ -258,7 +258,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
         }
         self.pace.look(|| {
             self.service.turned(machine, self.clock);
-            *crate::runtime::mutex::lock(&self.hanging_lock) = machine.hanging_lock().map(str::to_owned);
+            *crate::os::mutex::lock(&self.hanging_lock) = machine.hanging_lock().map(str::to_owned);
             let moved = self.moves.as_mut().map(|moves| moves.turned(machine)).unwrap_or_default();
             if let Some(metrics) = &mut self.metrics {
                 moved.iter().for_each(|one| metrics.moved(metrics::cause(&one.reason)));

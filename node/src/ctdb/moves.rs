@@ -15,7 +15,7 @@ use standin_core::host::FileError;
 use standin_core::time::{Duration, Instant};
 
 use super::plain_words::node_name;
-use crate::runtime::clock::Clock;
+use crate::clock::Clock;
 use crate::runtime::moves_file::MovesFile;
 
 pub use crate::compat::host_ops::*;

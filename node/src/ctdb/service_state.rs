@@ -6,8 +6,8 @@ use standin_core::leases::timing::Timing;
 use standin_core::time::{Duration, Instant};
 
 use super::plain_words::connected_nodes;
+use crate::clock::Clock;
 use crate::os::systemd::{Service, serving, waiting};
-use crate::runtime::clock::Clock;
 
 /// A node that cannot serve counts as started after this: it may be the first of its cluster, or ill on all nodes.
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -17,7 +17,7 @@ use standin_core::cluster::Connection;
 use standin_core::host::Placed;
 
 use super::tcp_sockets::{AWAITED, LocalEnd, TcpSockets};
-use crate::runtime::clock;
+use crate::clock;
 
 /// The counters of this thread's network namespace. The file stays open, which saves a path lookup at each poll.
 const SNMP: &str = "/proc/thread-self/net/snmp";

@@ -8,10 +8,10 @@ use nix::errno::Errno;
 use standin_core::leases::timing::Timing;
 use standin_core::time::{Duration, Instant};
 
+use crate::clock::Clock;
 use crate::net::Net;
 use crate::net::packet_fence::{Owner, PacketFence, Started, inspect};
 use crate::os::startup_error::{StartupError, system};
-use crate::runtime::clock::Clock;
 
 /// What keeps addresses off the network after a lease has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

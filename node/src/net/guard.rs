@@ -42,6 +42,7 @@ use nix::sys::time::{TimeVal, time_t};
 use nix::unistd::{chdir, setsid};
 use standin_core::host::Placed;
 
+use crate::clock::{a_tenth_early, steady_now};
 #[doc(hidden)]
 pub use crate::compat::guard::*;
 use crate::net::guard_instructions::Instructions;
@@ -50,7 +51,6 @@ use crate::net::tcp_kill::kill_connections;
 use crate::net::tcp_sockets::LocalEnd;
 use crate::net::{Kernel, drop_everywhere, routes};
 use crate::os::{log, realtime};
-use crate::runtime::clock::{a_tenth_early, steady_now};
 
 /// The argument that makes this program a guard.
 pub const ARGUMENT: &str = "--guard";

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use socket2::{Domain, SockRef, Socket, Type};
 
 use crate::net::packet_fence::FenceHandle;
-use crate::runtime::priority::prioritise;
+use crate::net::priority::prioritise;
 
 /// So many changes fit into one message.
 const CHANGES_MAX: usize = 16;

@@ -14,12 +14,12 @@ use tokio::sync::Notify;
 use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::{Instant, timeout};
 
+use crate::clock::Clock;
 use crate::net::addresses::{drop_everywhere, has_any};
 use crate::net::guard::Guard;
 use crate::net::guard_instructions::Instructions;
 use crate::net::kernel_state::Kernel;
 use crate::os::blocking;
-use crate::runtime::clock::Clock;
 
 /// Shortest time between two starts of a guard.
 const RESTART_INTERVAL: Duration = Duration::from_secs(10);

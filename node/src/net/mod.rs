@@ -44,6 +44,7 @@ mod ndp;
 mod netlink;
 mod netlink_monitor;
 pub(crate) mod packet_fence;
+pub(crate) mod priority;
 mod raw_sockets;
 mod request_thread;
 pub mod routes;

@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
 use super::realtime;
-use crate::runtime::mutex::lock;
+use crate::os::mutex::lock;
 
 /// Threads that can wait for one path. A few, so that a file that was replaced or remounted can be tried again.
 const THREADS_PER_PATH: usize = 4;

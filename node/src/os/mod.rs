@@ -5,6 +5,7 @@ pub mod daemon;
 mod descendants;
 pub mod lockfile;
 pub mod log;
+pub(crate) mod mutex;
 pub(crate) mod process;
 pub mod process_one;
 pub mod realtime;

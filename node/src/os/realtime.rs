@@ -124,7 +124,7 @@ extern "C" fn slice_ended(_: libc::c_int) {
 }
 
 fn now() -> u64 {
-    crate::runtime::clock::read(ClockId::CLOCK_MONOTONIC)
+    crate::clock::read(ClockId::CLOCK_MONOTONIC)
 }
 
 fn schedule(policy: libc::c_int, priority: libc::c_int) -> Result<(), Errno> {

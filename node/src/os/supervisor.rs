@@ -22,7 +22,7 @@ use tokio::net::unix::pipe::Sender;
 use tokio::sync::watch;
 
 use super::descendants;
-use crate::runtime::clock::steady_now;
+use crate::clock::steady_now;
 
 const ARGUMENT: &str = "--supervise";
 

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::runtime::mutex::lock;
+use crate::os::mutex::lock;
 
 /// How often a flush checks whether the worker is idle.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);

@@ -11,7 +11,7 @@ use standin_core::machine::{
 use standin_core::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
-use crate::runtime::clock::Clock;
+use crate::clock::Clock;
 use crate::runtime::datagrams::Datagrams;
 use crate::runtime::links::{LinkEvent, Links};
 use crate::runtime::pace::Pace;

@@ -3,16 +3,14 @@
 //! | module | job |
 //! |---|---|
 //! | `driver` | the main loop: passes inputs in and executes effects |
-//! | `clock`, `timer` | the only clock, and its timers |
+//! | `timer` | waits for a machine's next deadline |
 //! | `links`, `datagrams` | numbered streams with bounded queues; UDP, with a send socket for each peer |
-//! | `priority` | DSCP and socket priority of traffic between nodes |
 //! | `streams` | the kernel's sockets, optionally with TLS or the cluster key, or madsim's |
 //! | `cluster_key` | authenticates traffic between nodes |
 //! | `jobs` | files, scripts and the cluster lock |
 //! | `private_files` | text that only root and `status-group` may read |
 //! | `metrics` | the Prometheus server |
 
-pub mod clock;
 #[cfg(feature = "tokio")]
 pub mod cluster_key;
 #[cfg(any(feature = "tokio", madsim))]
@@ -27,12 +25,8 @@ pub mod links;
 pub mod metrics;
 #[cfg(feature = "tokio")]
 pub(crate) mod moves_file;
-#[cfg(feature = "tokio")]
-pub(crate) mod mutex;
 #[cfg(any(feature = "tokio", madsim))]
 pub(crate) mod pace;
-#[cfg(feature = "tokio")]
-pub(crate) mod priority;
 #[cfg(feature = "tokio")]
 pub(crate) mod private_files;
 #[cfg(any(feature = "tokio", madsim))]

@@ -20,9 +20,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use standin_core::cluster::{MoveRecord, MoveStage};
 
-use super::mutex::lock;
 use super::private_files::{self, private_path, public_reason};
 use crate::os::blocking;
+use crate::os::mutex::lock;
 
 /// Moves that are kept.
 pub const KEPT: usize = 1000;

@@ -12,7 +12,7 @@ use std::sync::Mutex;
 use serde::Serialize;
 
 use super::jobs::files::write_json;
-use super::mutex::lock;
+use crate::os::mutex::lock;
 
 /// Stands for private text.
 pub(crate) const WITHHELD: &str = "[details only for root and status-group]";

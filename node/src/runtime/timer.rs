@@ -11,7 +11,7 @@ use standin_core::time::Instant;
 #[cfg(not(madsim))]
 use tokio::io::{Interest, unix::AsyncFd};
 
-use crate::runtime::clock::Clock;
+use crate::clock::Clock;
 
 /// The kernel's timer: tokio's timers wake the process twice for a time that is further away than 64 ms.
 #[cfg(not(madsim))]

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Verdict, failed, not_started, within};
 use crate::os::blocking::on_file;
-use crate::runtime::mutex::lock;
+use crate::os::mutex::lock;
 
 /// Results of this period are reported together.
 const BATCH: Duration = Duration::from_millis(10);

@@ -19,8 +19,8 @@ use tokio_rustls::rustls::{
 };
 
 use crate::os::blocking::on_file;
+use crate::os::mutex::lock;
 use crate::runtime::jobs::files::read_now;
-use crate::runtime::mutex::lock;
 
 /// Where Debian, Red Hat, SUSE and Alpine keep the system's certificate authorities.
 const SYSTEM_BUNDLES: [&str; 4] = [

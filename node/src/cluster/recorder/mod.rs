@@ -50,8 +50,8 @@ use self::shadow::Shadow;
 use self::triggers::Triggers;
 use super::restart::recorder_change;
 use super::{RUN, STATE};
+use crate::clock::Clock;
 use crate::os::worker::RUN_FILES;
-use crate::runtime::clock::Clock;
 use crate::runtime::metrics::recorder::RecorderCounts;
 
 /// The options of `[recorder]`.

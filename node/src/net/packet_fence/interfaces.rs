@@ -17,7 +17,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use super::super::netlink::{LINK_HEADER, Link, Message, Netlink, find_attribute};
 use super::Verdict;
 use super::attach::{Failure, Hook, Programs};
-use crate::runtime::mutex::lock;
+use crate::os::mutex::lock;
 
 /// A fence that needs so many repairs, each within this time of the one before, is not relied on until they stop.
 const CONTESTED_REPAIRS: u32 = 3;

@@ -27,8 +27,8 @@ pub(crate) use self::view::{FenceHandle, FenceView};
 use super::addresses::drop_everywhere;
 use super::kernel_state::Kernel;
 use super::netlink::Netlink;
+use crate::clock;
 use crate::os::realtime::has_capabilities;
-use crate::runtime::clock;
 
 mod attach;
 mod bpf;
@@ -108,7 +108,7 @@ impl PacketFence {
         Ok(Started { fence, verdict, verdicts })
     }
 
-    /// Lets packets pass until then, by [`Clock::kernel_deadline`](crate::runtime::clock::Clock::kernel_deadline). With
+    /// Lets packets pass until then, by [`Clock::kernel_deadline`](crate::clock::Clock::kernel_deadline). With
     /// none it is closed.
     pub(crate) fn open_until(&mut self, deadline: Option<u64>) -> Result<(), Errno> {
         self.deadline = deadline.map_or(0, |deadline| deadline.saturating_add_signed(self.clock_offset));

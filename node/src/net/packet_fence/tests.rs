@@ -9,7 +9,7 @@ use standin_testbed::{Error, Namespace, test_has};
 
 use super::program::Direction;
 use super::*;
-use crate::runtime::clock::Clock;
+use crate::clock::Clock;
 
 const OWN: [&str; 2] = ["10.0.0.1", "fd00::1"];
 const PUBLIC: [&str; 2] = ["10.0.0.100", "fd00::100"];

@@ -13,7 +13,7 @@ use super::super::link_scope::is_among;
 use super::attach::{Hook, Programs};
 use super::bpf::Map;
 use super::interfaces::Interface;
-use crate::runtime::clock;
+use crate::clock;
 
 /// How another process finds a fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

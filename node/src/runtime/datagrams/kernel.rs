@@ -15,7 +15,7 @@ use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, SockRef, Type};
 use tokio::io::{Interest, unix::AsyncFd};
 
-use crate::runtime::priority::prioritise;
+use crate::net::priority::prioritise;
 
 /// More destinations than a cluster has nodes share the receiving socket.
 const SENDERS_MAX: usize = 256;

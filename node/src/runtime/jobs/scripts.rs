@@ -382,7 +382,7 @@ impl Scripts {
     }
 
     fn history(&self) -> MutexGuard<'_, EventHistory> {
-        crate::runtime::mutex::lock(&self.shared.history)
+        crate::os::mutex::lock(&self.shared.history)
     }
 }
 

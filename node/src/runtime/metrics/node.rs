@@ -11,8 +11,8 @@ use super::claims::{self, CallCounts, ClaimCalls};
 use super::page::Page;
 use super::recorder::RecorderCounts;
 use super::{Metrics, State};
+use crate::clock::Clock;
 use crate::net::fence::Fence;
-use crate::runtime::clock::Clock;
 
 /// The least that was left of a lease is that of this time at least, and of twice as much at most.
 const MINUTE: Duration = Duration::from_secs(60);

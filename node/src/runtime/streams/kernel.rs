@@ -20,7 +20,7 @@ use super::fd_limit::{self, Caller, LogLimiter};
 use super::socket_file::SocketFile;
 use super::tls::{Handshake, Stream};
 use super::{Connected, Cut, Sockets, why};
-use crate::runtime::priority::prioritise;
+use crate::net::priority::prioritise;
 
 /// Connections the kernel accepts ahead of us.
 const BACKLOG: u32 = 1024;

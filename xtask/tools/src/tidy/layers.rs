@@ -1,4 +1,4 @@
-//! Which module may name which inside a crate of `core`: paths through `crate::` and `super::` against a table.
+//! Which module may name which inside `node` or a crate of `core`: paths through `crate::` and `super::` against a table.
 //! The manifests decide which crate may use which.
 //!
 //! Comments and strings do not count; test modules do. A module that the table does not know
@@ -57,6 +57,18 @@ const CLUSTER_SHARED: &[&str] = &[
     "cluster::stored",
     "cluster::testing",
 ];
+
+/// What the daemon's modes share.
+const HOST: &[&str] = &[
+    "node::VERSION",
+    "node::clock",
+    "node::config",
+    "node::os",
+    "node::net",
+    "node::runtime",
+    "node::compat",
+];
+const MODES: &[&str] = &["node::cluster", "node::ctdb", "node::gossip"];
 
 /// The layers, lowest first.
 const TABLE: &[Row] = &[
@@ -207,16 +219,36 @@ const TABLE: &[Row] = &[
     Row { module: "gossip::table", may: &[WORDS, &["gossip::hash_index"]] },
     Row { module: "gossip::bus_links", may: &[WORDS, &["gossip::hash_index"]] },
     Row { module: "gossip::*", may: &[WORDS] },
+    Row { module: "node::clock", may: &[] },
+    Row { module: "node::config", may: &[] },
+    Row { module: "node::os", may: &[&["node::VERSION", "node::clock", "node::compat"]] },
+    Row { module: "node::net", may: &[&["node::clock", "node::os", "node::compat"]] },
+    Row {
+        module: "node::runtime",
+        may: &[&["node::VERSION", "node::clock", "node::config", "node::os", "node::net", "node::compat"]],
+    },
+    Row { module: "node::cluster", may: &[HOST] },
+    Row { module: "node::ctdb", may: &[HOST] },
+    Row { module: "node::gossip", may: &[HOST] },
+    Row { module: "node::cli", may: &[HOST, MODES] },
+    Row { module: "node::bin", may: &[] },
+    // Released names and adapters, which the modules that had them export again.
+    Row { module: "node::compat", may: &[HOST, MODES, &["node::cli"]] },
+    // A test of every mode's log events.
+    Row { module: "node::os::log::surface", may: &[HOST, MODES] },
 ];
 
 pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
-    for (file, text) in repo.below(ROOT, ".rs") {
+    for (file, text) in repo.below(ROOT, ".rs").chain(repo.below("node/src/", ".rs")) {
         let module = module_of(file);
         if module.len() < 2 {
             continue; // lib.rs: the map names everything
         }
         let Some((me, may)) = reach(&module) else {
-            let what = format!("`{}` has no row in the table of xtask/tools/src/tidy/layers.rs", module[0]);
+            let what = format!(
+                "`{}` has no row in the table of xtask/tools/src/tidy/layers.rs",
+                module[..2].join("::")
+            );
             found.push(Finding { file: file.into(), line: 0, check: CHECK, what });
             continue;
         };
@@ -248,14 +280,11 @@ fn module_of(file: &str) -> Vec<&str> {
 /// What a module counts as, and what that may use.
 fn reach(module: &[&str]) -> Option<(String, Vec<&'static str>)> {
     let row = |name: &str| TABLE.iter().find(|row| row.module == name).map(|row| row.may.concat());
-    let top = module.first()?;
-    if let Some(part) = module.get(1) {
-        let part = format!("{top}::{part}");
-        if let Some(may) = row(&part).or_else(|| row(&format!("{top}::*"))) {
-            return Some((part, may));
-        }
-    }
-    Some(((*top).into(), row(top)?))
+    (1..=module.len()).rev().find_map(|depth| {
+        let name = module[..depth].join("::");
+        let may = row(&name).or_else(|| row(&format!("{}::*", module[..depth - 1].join("::"))))?;
+        Some((name, may))
+    })
 }
 
 fn within(path: &[String], module: &str) -> bool {
@@ -424,11 +453,29 @@ mod tests {
     }
 
     #[test]
+    fn the_daemons_modes_are_strangers_and_its_layers_point_down() {
+        assert_eq!(refused("node/src/cluster/start.rs", "use crate::{ctdb, net};"), ["crate::ctdb"]);
+        assert_eq!(refused("node/src/os/log.rs", "use crate::{clock, runtime};"), ["crate::runtime"]);
+    }
+
+    #[test]
+    fn the_rows_of_the_daemon_and_the_cluster_machine_allow_no_cycle() {
+        let is_checked = |row: &Row| row.module.starts_with("node::") || row.module.starts_with("cluster::");
+        for (index, row) in TABLE.iter().enumerate().filter(|(_, row)| is_checked(row)) {
+            for later in TABLE[index + 1..].iter().filter(|later| later.module != "node::compat") {
+                assert!(!row.may.concat().contains(&later.module), "{} uses {}", row.module, later.module);
+            }
+        }
+    }
+
+    #[test]
     fn a_module_without_a_layer_is_found() {
         let said = said(check, &[("core/odds/src/a.rs", "")]);
         assert_eq!(
             said,
-            ["core/odds/src/a.rs: layers: `odds` has no row in the table of xtask/tools/src/tidy/layers.rs"]
+            [
+                "core/odds/src/a.rs: layers: `odds::a` has no row in the table of xtask/tools/src/tidy/layers.rs"
+            ]
         );
     }
 }
