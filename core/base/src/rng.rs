@@ -19,6 +19,7 @@ pub struct Rng {
 impl Rng {
     /// The stream number `stream` of `seed`.
     #[must_use]
+    #[inline]
     pub fn new(seed: u64, stream: u64) -> Self {
         let mut chacha = ChaCha8Rng::seed_from_u64(seed);
         chacha.set_stream(stream);
@@ -50,16 +51,19 @@ impl Rng {
     }
 
     /// A span in `low..=high`.
+    #[inline]
     pub fn span(&mut self, low: Duration, high: Duration) -> Duration {
         Duration(self.between(low.0, high.0))
     }
 
     /// True in `parts` of a million draws.
+    #[inline]
     pub fn chance(&mut self, parts_per_million: u32) -> bool {
         self.below(1_000_000) < u64::from(parts_per_million)
     }
 
     /// An index into something with `len` elements, or `None` if it has none.
+    #[inline]
     pub fn index(&mut self, len: usize) -> Option<usize> {
         (len > 0).then(|| self.below(len as u64) as usize)
     }

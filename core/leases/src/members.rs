@@ -15,11 +15,13 @@ impl Members {
 
     /// Whether the set contains a node.
     #[must_use]
+    #[inline]
     pub const fn contains(self, member: Member) -> bool {
         member.0 < Self::MAX && self.0[member.0 as usize / 64] >> (member.0 % 64) & 1 == 1
     }
 
     /// Adds a node. A number that does not fit is ignored.
+    #[inline]
     pub const fn insert(&mut self, member: Member) {
         if member.0 < Self::MAX {
             self.0[member.0 as usize / 64] |= 1 << (member.0 % 64);
@@ -28,12 +30,14 @@ impl Members {
 
     /// The number of nodes in the set.
     #[must_use]
+    #[inline]
     pub fn len(self) -> u32 {
         self.0.iter().map(|word| word.count_ones()).sum()
     }
 
     /// Whether the set is empty.
     #[must_use]
+    #[inline]
     pub fn is_empty(self) -> bool {
         self.len() == 0
     }

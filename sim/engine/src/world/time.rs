@@ -25,6 +25,7 @@ impl Moment {
 
     /// How long after `earlier` this is; zero if it is not after it.
     #[must_use]
+    #[inline]
     pub const fn since(self, earlier: Self) -> Duration {
         Duration(self.0.saturating_sub(earlier.0))
     }
@@ -56,12 +57,14 @@ pub fn micros_if<S: serde::Serializer>(span: &Option<Duration>, to: S) -> Result
 
 impl Add<Duration> for Moment {
     type Output = Self;
+    #[inline]
     fn add(self, span: Duration) -> Self {
         Self(self.0.saturating_add(span.0))
     }
 }
 
 impl AddAssign<Duration> for Moment {
+    #[inline]
     fn add_assign(&mut self, span: Duration) {
         *self = *self + span;
     }
