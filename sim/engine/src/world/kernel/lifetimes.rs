@@ -76,9 +76,12 @@ impl Kernel {
 
     /// The `public` addresses that are here stay, or get another lifetime, as their daemon has it.
     pub fn renew(&mut self, public: &[IpAddr], expire: bool) {
-        let here: Vec<_> = self.addresses().filter(|placed| public.contains(&placed.address)).collect();
+        let (here, own): (Vec<_>, Vec<_>) =
+            self.addresses().partition(|placed| public.contains(&placed.address));
         for placed in here {
-            let options = self.public_options(&placed, expire, public);
+            let beside = own.iter().filter(|other| other.interface == placed.interface);
+            let beside = beside.map(|other| (other.address, other.prefix));
+            let options = AddressOptions::public(placed.address, placed.prefix, expire, beside);
             let changed = self.change(&placed, options);
             assert_eq!(changed, Ok(()), "it is there");
         }
