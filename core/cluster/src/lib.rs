@@ -26,6 +26,7 @@
 //!
 //! A module uses only those above it in this table. A part owns its state, takes the other parts that it needs as
 //! arguments, and never receives `Node`. If it changes something that is reported, it returns `Changed`, which `Node` records.
+//! The exceptions are `LocalAddresses`, which counts its revisions, and the pins of `OwnReport`, which outdate its offers.
 //!
 //! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
 #![no_std]

@@ -176,6 +176,29 @@ impl LocalAddresses {
         self.chosen.keys().for_each(|address| self.reconciler.mark(*address));
     }
 
+    /// Clients cannot reach these interfaces from now on.
+    pub(crate) fn set_problems(&mut self, cx: &mut Context<'_>, problems: BTreeMap<String, String>) {
+        let before = core::mem::replace(&mut self.problems, problems);
+        if before == self.problems {
+            return;
+        }
+        for (name, problem) in self.problems.iter().filter(|(name, now)| before.get(*name) != Some(now)) {
+            cx.notice(Notice::InterfaceUnreachable { interface: name.clone(), problem: problem.clone() });
+        }
+        for interface in before.into_keys() {
+            if self.problems.contains_key(&interface) {
+                continue;
+            }
+            let is_there = |address: &IpAddr| self.held_places(*address).any(|at| at.interface == interface);
+            let there: Vec<IpAddr> = self.held.keys().copied().filter(is_there).collect();
+            // Reconciling announces them again.
+            there.into_iter().for_each(|address| self.stop_announcing(address));
+            cx.notice(Notice::InterfaceReachable { interface });
+        }
+        self.link_revision += 1;
+        self.mark_all();
+    }
+
     /// The next address that needs [`reconcile`](Self::reconcile).
     pub(crate) fn next_marked(&mut self) -> Option<IpAddr> {
         self.reconciler.next_dirty()
@@ -383,12 +406,6 @@ impl LocalAddresses {
         let next = cx.now + announce::interval(round, self.announcements.len());
         held.announcement = Some((round + 1, next));
         self.announcements.insert((next, address));
-    }
-
-    fn stop_announcing(&mut self, address: IpAddr) {
-        if let Some((_, at)) = self.held.get_mut(&address).and_then(|held| held.announcement.take()) {
-            self.announcements.remove(&(at, address));
-        }
     }
 
     /// The kernel has dropped an announcement. If that goes on, the address is left to other nodes.

@@ -9,7 +9,21 @@ use super::rust_tokens::{Token, code, tokens};
 use super::{Finding, Repo};
 
 const CHECK: &str = "circles";
-const MACHINES: &[&str] = &["core/cluster/src/node/", "core/ctdb/src/machine/", "core/gossip/src/machine/"];
+const MACHINES: &[&str] = &[
+    "core/cluster/src/addresses/",
+    "core/cluster/src/clients/",
+    "core/cluster/src/commands/",
+    "core/cluster/src/health/",
+    "core/cluster/src/history/",
+    "core/cluster/src/maintenance/",
+    "core/cluster/src/node/",
+    "core/cluster/src/placement/",
+    "core/cluster/src/quorum/",
+    "core/cluster/src/report/",
+    "core/cluster/src/transport/",
+    "core/ctdb/src/machine/",
+    "core/gossip/src/machine/",
+];
 
 /// A call from one file into another.
 struct Call<'a> {

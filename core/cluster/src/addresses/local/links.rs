@@ -3,7 +3,6 @@
 //! A link-local address belongs to its interfaces: elsewhere on the host the same bits are the host's own address. It
 //! may be on several links at once, under one lease. An interface that clients cannot reach is used last.
 
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -141,6 +140,12 @@ impl LocalAddresses {
         }
     }
 
+    pub(super) fn stop_announcing(&mut self, address: IpAddr) {
+        if let Some((_, at)) = self.held.get_mut(&address).and_then(|held| held.announcement.take()) {
+            self.announcements.remove(&(at, address));
+        }
+    }
+
     /// The routes and rules of the held addresses.
     pub(crate) fn routes(&self) -> Vec<RouteSet> {
         let has_routes = |one: &&AddressConfig| !one.routes.is_empty() || !one.rules.is_empty();
@@ -173,28 +178,5 @@ impl LocalAddresses {
         self.configured.get(&address).is_some_and(|one| {
             any_works(&one.interfaces) && one.links.iter().all(|link| any_works(&link.interfaces))
         })
-    }
-
-    /// Clients cannot reach these interfaces from now on.
-    pub(crate) fn set_problems(&mut self, cx: &mut Context<'_>, problems: BTreeMap<String, String>) {
-        let before = core::mem::replace(&mut self.problems, problems);
-        if before == self.problems {
-            return;
-        }
-        for (name, problem) in self.problems.iter().filter(|(name, now)| before.get(*name) != Some(now)) {
-            cx.notice(Notice::InterfaceUnreachable { interface: name.clone(), problem: problem.clone() });
-        }
-        for interface in before.into_keys() {
-            if self.problems.contains_key(&interface) {
-                continue;
-            }
-            let is_there = |address: &IpAddr| self.held_places(*address).any(|at| at.interface == interface);
-            let there: Vec<IpAddr> = self.held.keys().copied().filter(is_there).collect();
-            // Reconciling announces them again.
-            there.into_iter().for_each(|address| self.stop_announcing(address));
-            cx.notice(Notice::InterfaceReachable { interface });
-        }
-        self.link_revision += 1;
-        self.mark_all();
     }
 }
