@@ -15,7 +15,7 @@ use super::{output, root};
 /// The name and the sentence of each check that is printed.
 fn listed_checks(protocol: &str, asked: &str) -> Vec<(String, String)> {
     let text = output(&format!("sim --protocol {protocol} --checks {asked}"));
-    let rows = text.lines().skip(1).map(|line| line.trim().split_once(' ').expect("a name and a sentence"));
+    let rows = text.lines().skip(1).map(|line| line.trim().split_once("  ").expect("a name and a sentence"));
     rows.map(|(name, sentence)| (name.to_owned(), sentence.trim().to_owned())).collect()
 }
 
@@ -24,7 +24,12 @@ fn every_check_of_every_protocol_has_a_name_of_its_own_and_a_sentence() {
     for protocol in [CtdbKit::NAME, GossipKit::NAME, ClusterKit::NAME] {
         for (name, sentence) in listed_checks(protocol, "list") {
             assert!(sentence.ends_with('.') && sentence.len() < 100, "{name}: {sentence}");
-            assert_eq!(listed_checks(protocol, &name), [(name, sentence)]);
+            let mut command = Command::new(env!("CARGO_BIN_EXE_standin-sim"));
+            let found = command.args(["sim", "--protocol", protocol, "--checks", &name]).output().unwrap();
+            assert_eq!(
+                String::from_utf8(found.stdout).unwrap(),
+                format!("{protocol}\n  {name}  {sentence}\n")
+            );
         }
     }
 }

@@ -82,6 +82,7 @@ pub const NOTICES: &[&str] = &[
     "version-clash",
     "stopping",
     "flags-changed",
+    "nodes-reloaded",
     "reload-refused",
     "reload-failed",
     "request-failed",
