@@ -5,6 +5,7 @@ pub mod backlog;
 
 use standin_base::machine::Machine;
 use standin_base::text::parse_duration;
+use standin_base::time::Duration;
 
 pub use crate::compat::check::*;
 use crate::history::ClientOperation;
@@ -142,6 +143,17 @@ pub trait Checker<M: Machine> {
 
     /// The documented exceptions that have excused a split brain in this run, each as a clause for reports.
     fn exceptions(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    /// The [assumptions](crate::kit::Kit::ASSUMPTIONS) that this run has broken, by their clauses. They include all
+    /// [`exceptions`](Self::exceptions).
+    fn broken_assumptions(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
+    /// For each main invariant: its name, for how long it was checked, and for how long it applied.
+    fn coverage(&self) -> Vec<(&'static str, Duration, Duration)> {
         Vec::new()
     }
 

@@ -84,6 +84,9 @@ pub trait Kit: Sized {
     /// When the protocol permits split brain, as sentences for reports; none if it never does, or has no such notion.
     const SPLIT_BRAIN: Option<&'static str> = None;
 
+    /// What its guarantee against split brain assumes: a stable name, and a clause that describes a breach.
+    const ASSUMPTIONS: &'static [(&'static str, &'static str)] = &[];
+
     /// A kit for one run.
     ///
     /// # Errors
@@ -117,6 +120,12 @@ pub trait Kit: Sized {
     /// Undoes every fault, the world's and the protocol's own.
     fn heal(&mut self, world: &mut World<Self::Machine>) {
         world.inject(&Fault::Heal);
+    }
+
+    /// What an operator would do next if the healed cluster has settled without recovering. The cluster then gets time to
+    /// settle again, and this is called again, so it must return `None` eventually.
+    fn remedy(&mut self, world: &mut World<Self::Machine>) -> Option<Self::Action> {
+        None
     }
 
     /// What undoes an action, if anything has to.

@@ -312,8 +312,16 @@ impl<K: Kit> Run<K> {
         self.digest();
     }
 
-    /// Asks every checker for the last time. `settled`: all faults were healed long enough ago.
+    /// Asks every checker for the last time. `settled`: all faults were healed long enough ago. In that case the kit's
+    /// [remedies](Kit::remedy) are applied first, which takes time.
     pub fn finish(&mut self, settled: bool) {
+        while settled
+            && self.broken.is_none()
+            && let Some(action) = self.kit.remedy(&mut self.world)
+        {
+            self.apply(&StepAction::Protocol(action));
+            self.until(self.world.now() + self.kit.settles_within(), |_| true);
+        }
         for checker in &mut self.checkers {
             if self.broken.is_none()
                 && let Err(violation) = checker.end(&self.world, settled)
