@@ -88,8 +88,8 @@ pub use self::api::notice::Notice;
 pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
 pub use self::api::status::{
-    AddressStatus, CheckStatus, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder, PathStatus,
-    PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,
+    AddressStatus, CheckStatus, HostList, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder,
+    PathStatus, PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,
 };
 pub use self::api::timing_status::TimingStatus;
 use self::boot::Boot;

@@ -180,6 +180,9 @@ impl Membership {
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
+        if let Message::Nodes { list, in_use: true } = &message {
+            self.assume_active(now, from, list);
+        }
         self.handle_lists(now, (from, true), &message, leases, out);
     }
 

@@ -268,6 +268,12 @@ impl Leases {
         self.lease.is_held().then(|| self.lease.end(self.grants_needed(Instant::START), self.timing.lease))?
     }
 
+    /// Whether this node has a lease, and its start-up silence is over.
+    #[must_use]
+    pub fn is_active(&self, now: Instant) -> bool {
+        self.lease.is_held() && self.has_lease(now) && !self.is_quarantined(now)
+    }
+
     /// Whether a node is this one, or has an unexpired grant from it.
     #[must_use]
     pub fn is_live(&self, now: Instant, member: Member) -> bool {
@@ -417,7 +423,7 @@ impl Leases {
 
     /// How many grants from other voters make a quorum together with this node.
     fn grants_needed(&self, now: Instant) -> usize {
-        if !self.voters.contains(self.me) {
+        if !self.voters.contains(self.me) || self.voters.is_abstaining() {
             return usize::MAX;
         }
         let others = self.voters.quorum() - 1;
@@ -441,6 +447,7 @@ impl Leases {
         // A lease under the two-node rule does not show that the others have stopped serving.
         self.quarantine.applies(now, &self.timing, self.lease.is_held() && !self.voters.one_suffices())
             && !self.plants.has(Plant::NewcomerSpeaks)
+            || self.voters.is_abstaining()
     }
 
     fn has_lease(&self, now: Instant) -> bool {

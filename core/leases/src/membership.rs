@@ -17,6 +17,8 @@
 mod adoption;
 mod changes;
 mod force;
+mod heartbeats;
+mod other_lists;
 mod rivals;
 mod storage;
 
@@ -28,7 +30,7 @@ use core::net::IpAddr;
 use standin_base::sorted::SortedSet;
 use standin_base::time::{Duration, Instant};
 
-use self::adoption::{Adoption, Answer};
+use self::adoption::Adoption;
 use self::changes::Proposal;
 #[doc(hidden, alias = "internal")]
 pub use self::force::Refusal;
@@ -71,21 +73,22 @@ pub struct Membership {
     configured_digest: u32,
     /// The last heartbeat of each running node.
     peers: BTreeMap<IpAddr, Peer>,
-    /// The last heartbeat, if its sender is neither listed nor configured.
-    stranger: Option<(IpAddr, Peer)>,
-    /// The last heartbeat of each such host, while this node has no committed list.
-    unnamed: BTreeMap<IpAddr, Peer>,
-    /// The committed list that each configured node has sent lately.
-    answers: BTreeMap<IpAddr, Answer>,
+    /// The same for hosts that are neither listed nor configured.
+    strangers: BTreeMap<IpAddr, Peer>,
+    /// The list that each configured node has sent lately, and when.
+    received: BTreeMap<IpAddr, (NodeList, Instant)>,
+    /// When each known node last answered that it is active under another list.
+    active_elsewhere: BTreeMap<IpAddr, Instant>,
     /// The nodes that have been sent the committed list since the last poll.
     informed: BTreeSet<IpAddr>,
     /// Nodes removed since this node started, which may not know it.
     removed_nodes: SortedSet<IpAddr>,
     /// A later committed list that omits this node.
     removed_by: Option<NodeList>,
-    /// When this node last considered sending its list unasked.
-    announced_at: Instant,
-    had_lease: bool,
+    /// When this node last considered asking for the others' lists.
+    asked_at: Instant,
+    /// The option `new-cluster`.
+    new_cluster: bool,
     /// When the configured nodes last changed.
     configured_at: Instant,
     mismatch_reported: bool,
@@ -110,6 +113,10 @@ pub struct Advertisement {
     pub storage_failed: bool,
     /// When its cluster was founded, in the unit of incarnations; 0 if its list has no identity.
     pub founded: u64,
+    /// Whether it has a lease but [is not active](Leases::is_active) yet. [`Membership::advertisement`] leaves this to the caller.
+    pub silent: bool,
+    /// Whether it gives no vote, because it has no committed list and [may not found a cluster](Membership::set_new_cluster).
+    pub abstains: bool,
 }
 
 /// A node's last heartbeat.
@@ -124,6 +131,12 @@ struct Peer {
     generation: u64,
     hears_me: bool,
     says: Advertisement,
+}
+
+impl Peer {
+    const fn is_active(&self) -> bool {
+        self.leased && !self.says.silent
+    }
 }
 
 impl Membership {
@@ -145,14 +158,14 @@ impl Membership {
             configured: configured.to_vec(),
             configured_digest: nodes_digest(configured),
             peers: BTreeMap::new(),
-            stranger: None,
-            unnamed: BTreeMap::new(),
-            answers: BTreeMap::new(),
+            strangers: BTreeMap::new(),
+            received: BTreeMap::new(),
+            active_elsewhere: BTreeMap::new(),
             informed: BTreeSet::new(),
             removed_nodes: SortedSet::new(),
             removed_by: None,
-            announced_at: Instant::START,
-            had_lease: false,
+            asked_at: Instant::START,
+            new_cluster: true,
             configured_at: Instant::START,
             mismatch_reported: false,
             outvoted_since: None,
@@ -173,12 +186,14 @@ impl Membership {
         let (me, voters) = (self.list.find(self.me)?, self.list.voters().collect());
         let mut leases =
             Leases::new(Config { me, voters, timing, life: incarnation, pairs: true, plants }, now);
-        self.constrain(&mut leases);
+        self.constrain(now, &mut leases);
         Some(leases)
     }
 
-    /// Passes on to the leases whether two voters are a pair, and the earliest term in which a list can be proposed.
-    fn constrain(&self, leases: &mut Leases) {
+    /// Passes on to the leases whether this node votes, whether two voters are a pair, and the earliest term in which a list can be proposed.
+    fn constrain(&self, now: Instant, leases: &mut Leases) {
+        // A reload takes no address from a cluster that is just being founded.
+        leases.voters.set_abstaining(self.is_blank() && !self.trusts_file(leases) && !leases.is_active(now));
         leases.voters.set_pair(self.is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair));
         leases.skip_to_term(self.list.made.max(self.promised).term);
     }
@@ -193,10 +208,7 @@ impl Membership {
             (nodes_digest(&self.configured), self.list.name()),
             "the digests are up to date"
         );
-        assert!(
-            self.is_unconfirmed() || self.list.find(self.me).is_some(),
-            "the committed list names this node"
-        );
+        assert!(self.is_blank() || self.list.find(self.me).is_some(), "the committed list names this node");
         assert!(
             self.removed_nodes.iter().all(|node| self.list.find(*node).is_none()),
             "removed nodes are not listed"
@@ -252,6 +264,8 @@ impl Membership {
             upgraded: true,
             storage_failed: self.storage.has_failed(),
             founded: self.list.identity.map_or(0, |identity| identity.founded),
+            silent: false,
+            abstains: self.is_blank() && !self.new_cluster,
         }
     }
 
@@ -262,6 +276,12 @@ impl Membership {
             (self.configured_at, self.mismatch_reported) = (now, false);
             self.is_pair |= self.list.is_pair_of(nodes);
         }
+    }
+
+    /// Sets whether this node may take its configuration's nodes for the voters, as it does by default. If not, and it has no
+    /// committed list, it only joins a cluster that is active.
+    pub const fn set_new_cluster(&mut self, is_allowed: bool) {
+        self.new_cluster = is_allowed;
     }
 
     /// A running node whose different configuration has been blocking the change to this node's. It is returned once
@@ -293,7 +313,7 @@ impl Membership {
         out: &mut Vec<Effect>,
     ) -> bool {
         let (name, message) = (envelope.voters, &envelope.message);
-        self.stranger = None;
+
         if let Message::Heartbeat { report, term, .. } = message {
             let (generation, hears_me) = (term.number >> GENERATION_SHIFT, report.hears.contains(leases.me));
             self.record(
@@ -313,39 +333,17 @@ impl Membership {
         if self.ignores(now, from, message, leases) {
             return true;
         }
+        if *message == (Message::ServedElsewhere { by_sender: true }) && self.is_known(from) {
+            self.active_elsewhere.insert(from, now);
+            if self.is_removed() {
+                return true;
+            }
+        }
         if name != self.name || self.is_removed() {
             let is_heartbeat = matches!(message, Message::Heartbeat { .. });
             self.handle_foreign_list(now, (from, name), is_heartbeat, leases, out);
         }
         self.handle_lists(now, (from, name == self.name), message, leases, out)
-    }
-
-    /// Records a heartbeat of which only the [`nodes_digest`] of its sender's configuration is known.
-    #[doc(hidden, alias = "internal")]
-    pub fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
-        // A node that has just started also sends version 1, which carries no digest.
-        let configured = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
-        let says = Advertisement { configured, upgraded: configured != 0, ..Advertisement::default() };
-        self.record(
-            from,
-            Peer { at: now, list: self.name, leased: false, generation: 0, hears_me: false, says },
-        );
-    }
-
-    fn record(&mut self, from: IpAddr, peer: Peer) {
-        match self.peers.get_mut(&from) {
-            Some(known) => *known = peer,
-            None => {
-                if self.is_known(from) {
-                    self.peers.insert(from, peer);
-                } else {
-                    self.stranger = Some((from, peer));
-                    if self.is_unconfirmed() && self.unnamed.len() < NODES_MAX {
-                        self.unnamed.insert(from, peer);
-                    }
-                }
-            }
-        }
     }
 
     /// Whether a host is in the list or in the configuration.
@@ -357,22 +355,14 @@ impl Membership {
         self.list.iter().any(|(_, entry)| entry.address == host && !entry.votes)
     }
 
-    /// Another node's last heartbeat; `None` if the node is down.
-    fn peer(&self, now: Instant, node: IpAddr) -> Option<&Peer> {
-        self.peers.get(&node).filter(|peer| now.since(peer.at) < PEER_TIMEOUT)
-    }
-
-    /// A node's configuration digest; `None` if the node is down.
-    fn digest_of(&self, now: Instant, node: IpAddr) -> Option<u32> {
-        if node == self.me {
-            return Some(self.configured_digest);
-        }
-        self.peer(now, node).map(|peer| peer.says.configured)
+    /// The latest list of its cluster that this node knows.
+    fn latest(&self) -> &NodeList {
+        self.removed_by.as_ref().unwrap_or(&self.list)
     }
 
     /// Whether the list comes from the configuration alone. Other nodes may know a committed one.
-    fn is_unconfirmed(&self) -> bool {
-        self.list.made == ListVersion::default()
+    fn is_blank(&self) -> bool {
+        !self.list.is_committed()
     }
 
     /// Handles a message whose header carries the [name](NodeList::name) of another list. That shows an accepted
@@ -395,7 +385,7 @@ impl Membership {
     /// Sends the committed list to a host that uses another, unless it has nothing to do with this cluster.
     fn inform(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
         // A node that waits to be added must answer nodes that it has never heard of.
-        if self.is_known(to) || self.removed_nodes.contains(&to) || self.is_unconfirmed() {
+        if self.is_known(to) || self.removed_nodes.contains(&to) || self.is_blank() {
             self.send_list(to, out);
         }
     }
@@ -403,7 +393,7 @@ impl Membership {
     /// Sends the latest committed list, at most once per poll. A removed node may be the only one left that knows it.
     fn send_list(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
         if self.informed.len() < 2 * NODES_MAX && self.informed.insert(to) {
-            let list = Box::new(self.removed_by.as_ref().unwrap_or(&self.list).clone());
+            let list = Box::new(self.latest().clone());
             out.push(Effect::Tell(to, Message::Nodes { list, in_use: true }));
         }
     }
@@ -421,13 +411,10 @@ impl Membership {
     ) -> bool {
         match message {
             Message::Nodes { list, in_use: true } => {
-                if self.configured.contains(&from) {
-                    self.answers.insert(from, Answer { at: now, cluster: list.identity, version: list.made });
-                }
                 if let Some(adoption) = self.adoption(now, from, list, leases) {
                     self.activate(now, NodeList::clone(list), adoption, leases, out);
-                } else if list.name() != self.name {
-                    self.inform(from, out);
+                } else {
+                    self.list_refused(now, (from, list), leases, out);
                 }
             }
             Message::Nodes { list, in_use: false } => {
@@ -453,14 +440,18 @@ impl Membership {
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        if self.is_removed() || list.made <= self.list.made || list.made < self.promised {
+        if self.is_removed()
+            || leases.voters.is_abstaining()
+            || list.made <= self.list.made
+            || list.made < self.promised
+        {
             return;
         }
         leases.observe_term(list.made.term);
         if core::mem::replace(&mut self.promised, list.made) != list.made {
             self.storage.invalidate();
         }
-        if self.is_unconfirmed() {
+        if self.is_blank() {
             // Should this node lead next, it founds no second cluster: the proposer may have committed this one.
             self.list.identity = list.identity;
         }
@@ -502,7 +493,7 @@ impl Membership {
             || !list.has_same_numbers(&self.list);
         if adoption == Adoption::Foreign {
             self.promised = ListVersion::default();
-        } else if !self.is_unconfirmed() {
+        } else if !self.is_blank() {
             // A leader of the previous release drops the identity.
             list.identity = list.identity.or(self.list.identity);
         }
@@ -516,7 +507,7 @@ impl Membership {
         }
         leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
         (self.name, self.list, self.removed_by, self.changed) = (list.name(), list, None, true);
-        self.constrain(leases);
+        self.constrain(now, leases);
         self.informed.clear();
         if self.list.made.max(self.promised) != ListVersion::default() {
             self.storage.invalidate();
@@ -534,7 +525,7 @@ impl Membership {
             let me = leases.me;
             let voters = list.voters().filter(|voter| *voter != me).collect();
             leases.adopt_voters(now, (me, voters), start_over, out);
-            self.constrain(leases);
+            self.constrain(now, leases);
         }
     }
 
@@ -546,23 +537,16 @@ impl Membership {
         self.polled_at = now;
         self.informed.clear();
         self.peers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
-        self.unnamed.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
-        self.answers.retain(|_, answer| now.since(answer.at) < PEER_TIMEOUT);
-        self.had_lease |= leases.lease_end().is_some();
-        self.constrain(leases);
+        self.strangers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
+        self.constrain(now, leases);
         self.store(now, leases, out);
-        self.announce_list(now, leases, out);
+        self.ask_for_lists(now, leases, out);
         if leases.leads() && leases.lease_end().is_some() {
             return self.lead(now, leases, out);
         }
         (self.proposal, self.outvoted_since) = (None, None);
-        if self.is_unconfirmed()
-            && !self.list.matches(&self.configured)
-            && self.configured.contains(&self.me)
-            && let Some(adoption) = self.adoption_of_configured(now, leases)
-        {
-            self.had_lease = false;
-            self.activate(now, NodeList::from_config(&self.configured), adoption, leases, out);
+        if let Some(list) = self.list_of_changed_file(now, leases) {
+            self.activate(now, list, Adoption::Foreign, leases, out);
         }
     }
 }

@@ -98,6 +98,18 @@ impl NodeList {
         self.identity.is_some() && self.identity == other.identity
     }
 
+    /// Whether a leader has committed it, or an operator has forced it. Otherwise it comes from a configuration.
+    #[must_use]
+    pub fn is_committed(&self) -> bool {
+        self.made != ListVersion::default()
+    }
+
+    /// When its cluster was founded, in the unit of incarnations; `None` if that is not known.
+    #[must_use]
+    pub fn founded(&self) -> Option<u64> {
+        self.identity.filter(|_| self.is_committed()).map(|identity| identity.founded)
+    }
+
     /// 0 until a quorum is forced, and greater after each force. A list of a later generation has a later version.
     #[must_use]
     pub const fn generation(&self) -> u64 {
@@ -160,7 +172,8 @@ impl NodeList {
         self.iter().filter(|(_, entry)| entry.votes).map(|(member, _)| member)
     }
 
-    pub(super) fn voter_addresses(&self) -> impl Iterator<Item = IpAddr> {
+    /// The voters' addresses.
+    pub fn voter_addresses(&self) -> impl Iterator<Item = IpAddr> {
         self.nodes.values().filter(|entry| entry.votes).map(|entry| entry.address)
     }
 
@@ -170,13 +183,12 @@ impl NodeList {
 
     /// Whether the voters are two, and exactly these.
     pub(super) fn is_pair_of(&self, nodes: &[IpAddr]) -> bool {
-        nodes.len() == 2 && self.voters().count() == 2 && nodes.iter().all(|node| self.is_voter(*node))
+        nodes.len() == 2 && self.has_voters(nodes)
     }
 
-    /// Whether both lists have the same nodes, in whichever order.
-    pub(super) fn matches_nodes_of(&self, other: &Self) -> bool {
-        self.nodes.len() == other.nodes.len()
-            && self.nodes.values().all(|entry| other.find(entry.address).is_some())
+    /// Whether the voters are exactly these.
+    pub(super) fn has_voters(&self, nodes: &[IpAddr]) -> bool {
+        self.voters().count() == nodes.len() && nodes.iter().all(|node| self.is_voter(*node))
     }
 
     /// The node with this number.
@@ -204,12 +216,20 @@ impl NodeList {
             entry.stays = nodes.contains(&entry.address);
         }
         for address in nodes {
-            if self.find(*address).is_none() {
-                let free = (0..).map(Member).find(|number| !self.nodes.contains_key(number));
-                let entry = Entry { address: *address, votes: false, stays: true };
-                self.nodes.insert(free.expect("numbers do not end"), entry);
-            }
+            self.admit(*address);
         }
+    }
+
+    /// The number of a node, which is added as a non-voter if it is not listed.
+    pub(super) fn admit(&mut self, address: IpAddr) -> Member {
+        self.find(address).unwrap_or_else(|| {
+            let free = (0..)
+                .map(Member)
+                .find(|number| !self.nodes.contains_key(number))
+                .expect("numbers do not end");
+            self.nodes.insert(free, Entry { address, votes: false, stays: true });
+            free
+        })
     }
 
     pub(super) fn promote(&mut self, member: Member) {

@@ -62,7 +62,7 @@ plants! {
     ClocksAreNotCompared "clocks-are-not-compared",
     /// A node goes on serving when a node of an older cluster tells it to stop.
     RivalIgnoresTheVerdict "rival-ignores-the-verdict",
-    /// A node without a list waits for heartbeats of nodes that have been removed, and send none.
+    /// Has no effect: the rule that it broke is gone.
     RemovedNodesAreNotHeard "removed-nodes-are-not-heard",
     /// The leader of a pair excludes a silent partner until its lease expires, which it never does once that is back.
     PartnerStaysExcluded "partner-stays-excluded",
@@ -98,11 +98,11 @@ plants! {
     ReturningNodeRevivesPause "returning-node-revives-pause",
     /// A persistent drain is stored, but the next daemon does not start drained.
     StoredDrainIsIgnored "stored-drain-is-ignored",
-    /// A node without a list gives its vote to a list that a running node has superseded.
+    /// A node without a list gives its vote to any list that names it, although no node is active under that.
     OutdatedListIsRevived "outdated-list-is-revived",
-    /// A node joins another cluster only if that has the configured nodes, although no cluster has a majority.
+    /// A node with a committed list follows no other cluster.
     StuckListsWait "stuck-lists-wait",
-    /// A removed node sends nothing, although its configuration names it.
+    /// Has no effect: the rule that it broke is gone.
     RemovedNodeIsSilent "removed-node-is-silent",
     /// A node ignores the heartbeats of one that has another fence: in a pair too, and although it leads.
     OtherFenceIsIgnored "other-fence-is-ignored",
@@ -142,12 +142,16 @@ plants! {
     PlacementOutlivesRestart "placement-outlives-restart",
     /// An expiry query that has overtaken a death notice is repeated only after the usual interval.
     EarlyQueryWaits "early-query-waits",
-    /// A node keeps an uncommitted first list that half of its voters have abandoned.
+    /// Has no effect: the rule that it broke is gone.
     AbandonedListIsKept "abandoned-list-is-kept",
-    /// A removed node prefers its superseded list to that of a cluster which needs its vote.
+    /// Has no effect: the rule that it broke is gone.
     RemovedNodeKeepsItsList "removed-node-keeps-its-list",
     /// A node of a pair yields to a delayed heartbeat from a partition that has healed.
     PairYieldsToStaleHeartbeat "pair-yields-to-stale-heartbeat",
-    /// A node without a list withholds its vote from a list whose other voters its configuration does not name.
+    /// Has no effect: the rule that it broke is gone.
     UnnamedVotersAreIgnored "unnamed-voters-are-ignored",
+    /// A node ignores `new-cluster = false`.
+    JoiningNodeFounds "joining-node-founds",
+    /// A node with a committed list waits for any cluster that serves, whatever its addresses.
+    UnrelatedClusterSilences "unrelated-cluster-silences",
 }

@@ -20,6 +20,8 @@ pub(super) struct Voters {
     two_node_rule: bool,
     /// Whether that rule is suspended, because two voters are only a stage of a change.
     suspended: bool,
+    /// Whether this node neither gives nor counts grants, because these may not be the real voters.
+    abstaining: bool,
     /// Whether leases granted by an earlier set have to be waited out.
     changed: bool,
     /// When a quorum of this set first renewed this node's lease.
@@ -120,6 +122,7 @@ impl Voters {
             all: all.into_iter().collect(),
             two_node_rule,
             suspended: false,
+            abstaining: false,
             changed: false,
             active_since: None,
         }
@@ -142,6 +145,14 @@ impl Voters {
     /// Sets whether two voters are a pair, if the two-node rule is enabled.
     pub(super) const fn set_pair(&mut self, is_pair: bool) {
         self.suspended = !is_pair;
+    }
+
+    pub(super) const fn set_abstaining(&mut self, abstaining: bool) {
+        self.abstaining = abstaining;
+    }
+
+    pub(super) const fn is_abstaining(&self) -> bool {
+        self.abstaining
     }
 
     /// Whether a single node is a quorum.

@@ -16,7 +16,6 @@ use core::net::IpAddr;
 
 use standin_base::host::{AddressError, FileError};
 use standin_base::time::Instant;
-use standin_leases::lists::Lists;
 use standin_leases::{Leases, Member, Plant};
 
 use self::claims::Claims;
@@ -167,12 +166,6 @@ impl Addresses {
             let held: Vec<IpAddr> = self.local.held().map(|place| place.address).collect();
             held.into_iter().for_each(|address| self.local.announce(cx, address));
         }
-    }
-
-    /// Whether a node holds addresses, and none of ours: it only has an outdated line in its file.
-    pub(crate) fn belongs_to_another_cluster(&self, lists: &Lists) -> bool {
-        let is_ours = |address: &IpAddr| self.local.configured(*address).is_some();
-        !lists.holds.is_empty() && self.local.configured_count() > 0 && !lists.holds.iter().any(is_ours)
     }
 
     pub(crate) fn check(&self) {

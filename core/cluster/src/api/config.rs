@@ -46,6 +46,9 @@ pub struct Config {
     pub names: BTreeMap<IpAddr, HostName>,
     /// Nodes that vote, but serve no address and run no check.
     pub witnesses: Vec<IpAddr>,
+    /// Whether hosts without a stored node list may found a cluster. If not, they only join one that is active.
+    #[cfg_attr(feature = "serde", serde(default = "enabled"))]
+    pub new_cluster: bool,
     /// The port of all nodes; none for the default.
     pub port: Option<u16>,
     /// How soon a silent node counts as lost.
@@ -73,6 +76,11 @@ pub struct Config {
     pub sections: BTreeMap<String, String>,
 }
 
+#[cfg(feature = "serde")]
+const fn enabled() -> bool {
+    true
+}
+
 impl Default for Config {
     fn default() -> Self {
         Self {
@@ -80,6 +88,7 @@ impl Default for Config {
             additional_addresses: BTreeMap::new(),
             names: BTreeMap::new(),
             witnesses: Vec::new(),
+            new_cluster: true,
             port: None,
             timing: TimingProfile::Normal,
             fence: None,

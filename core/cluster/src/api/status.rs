@@ -54,6 +54,31 @@ pub struct Status {
     /// The edit of [`Warning::NotReloaded`] is valid and less than a minute old, so its reload is probably under way.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
     pub reload_expected: bool,
+    /// The node lists of this host, first, and of the file's other nodes that answer. Empty if all use one list.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
+    pub node_lists: Vec<HostList>,
+    /// This node has no stored node list, and `new-cluster = false` makes it wait for an active cluster.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
+    pub waits_to_join: bool,
+}
+
+/// The latest node list that a host knows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct HostList {
+    /// The host's node address.
+    pub address: IpAddr,
+    /// The list's voters.
+    pub voters: Vec<IpAddr>,
+    /// Whether a cluster has agreed on it. Otherwise the host has only its file.
+    pub committed: bool,
+    /// When that cluster was founded, in seconds since 1970.
+    pub founded: Option<u64>,
+    /// Whether the list omits the host itself.
+    pub removed: bool,
+    /// Whether the host is known to have a quorum under it.
+    pub active: bool,
 }
 
 /// One node. Of a node that is down only its identity, `witness`, `votes`, `problems` and `paths` are known.

@@ -5,13 +5,11 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::net::IpAddr;
 
 use standin_base::host::Placed;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 use standin_leases::membership::Refusal;
-use standin_leases::node_list::NodeList;
 
 use super::Commands;
 use crate::addresses::Addresses;
@@ -128,7 +126,7 @@ impl Commands {
         quorum.force_list(cx.now, u64::try_from(host.unix_micros(cx.now) / 1_000_000).unwrap_or(0));
         let list = quorum.membership().list();
         self.forcing.logged = Some(list.generation());
-        cx.notice(Notice::QuorumForced { voters: voters(list), probed });
+        cx.notice(Notice::QuorumForced { voters: list.voter_addresses().collect(), probed });
     }
 
     /// Logs that this node has begun to use a forced list, or that its last lost node has returned or was removed.
@@ -137,7 +135,7 @@ impl Commands {
         let generation = list.is_forced().then(|| list.generation());
         if core::mem::replace(&mut self.forcing.logged, generation) != generation {
             cx.notice(match generation {
-                Some(_) => Notice::ForcedQuorumJoined { voters: voters(list) },
+                Some(_) => Notice::ForcedQuorumJoined { voters: list.voter_addresses().collect() },
                 None => Notice::ForcedQuorumEnded,
             });
         }
@@ -154,8 +152,8 @@ fn force_objection(now: Instant, probes: bool, overview: &Overview<'_>) -> Optio
             format!("node {node} still has a majority: repair this host's connection to the other nodes")
         }
         Some(Refusal::ServedElsewhere(None)) => "nodes with another node list are serving the addresses".into(),
-        Some(Refusal::Removed) => "the other nodes have removed this one; if they are all gone, restart its daemon \
-            with a file that names it".into(),
+        Some(Refusal::Removed) => "the other nodes have removed this one; if they are all gone, add it to `nodes` \
+            and run `standin reload` first".into(),
         None if !probes => return None,
         None if settings.config.witnesses.contains(&settings.endpoint.ip()) => {
             match overview.views().iter().find(|view| !view.state.witness) {
@@ -201,8 +199,4 @@ fn places_to_probe(settings: &Settings, addresses: &Addresses) -> Vec<Placed> {
 
 const fn refused(reason: String) -> Response {
     Response::Refused { reason }
-}
-
-fn voters(list: &NodeList) -> Vec<IpAddr> {
-    list.iter().filter(|(_, entry)| entry.votes).map(|(_, entry)| entry.address).collect()
 }

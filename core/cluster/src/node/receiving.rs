@@ -6,7 +6,7 @@ use standin_base::machine::Datagram;
 use standin_base::time::Duration;
 use standin_leases::Input;
 use standin_leases::membership::Advertisement;
-use standin_leases::message::{Envelope, Message, Report, VERSION};
+use standin_leases::message::{Envelope, Message, VERSION};
 
 use super::Node;
 use super::sending::PROBE;
@@ -152,7 +152,7 @@ impl Node {
             return;
         }
         if peer != Some(said.from) || said.voters != self.quorum.list_name() {
-            return self.other_list_message(cx, from, &said);
+            return self.other_list_message(cx, from, &said, fields);
         }
         if let Some((of, incarnation)) = said.message.as_death_notice() {
             self.quorum.input(cx.now, Input::Heard(said.from, said.message));
@@ -207,12 +207,10 @@ impl Node {
     }
 
     /// Handles a message from a node that uses another list, and may not be a peer.
-    fn other_list_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope) {
+    fn other_list_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope, fields: &[u8]) {
         self.changes.record(self.peers.other_list_heard(cx.now, from));
         let member = self.peers.get(from).map(|peer| peer.member);
-        if let Message::Heartbeat { report: Report { lists: Some(lists), .. }, .. } = &said.message
-            && self.addresses.belongs_to_another_cluster(lists)
-        {
+        if !self.quorum.concerns_own_addresses(&said.message, fields, &self.settings) {
             return;
         }
         let prevail = self.quorum.membership().prevails_over(cx.now, from, said.voters);

@@ -108,12 +108,13 @@ impl Node {
         message.encode(self.quorum.me(), self.quorum.list_name(), &mut bytes);
         datagram::put_counter(&mut bytes, self.addresses.serials().counter());
         if matches!(message, Message::Heartbeat { .. }) {
-            let founded = self.quorum.membership().advertisement().founded;
             let mut trailer = Vec::with_capacity(u8::MAX.into());
-            trailer.extend(self.own.state().trailer(now, founded));
+            trailer.extend(self.own.state().trailer(now, self.quorum.advertisement(now)));
             self.maintenance.advertise_pause(now, &mut trailer);
             self.pace.advertised_limit().put(&mut trailer);
             datagram::finish(&mut bytes, &trailer);
+        } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {
+            datagram::finish(&mut bytes, &self.quorum.served_field(&self.settings.config));
         } else if let Some(field) = self.peers.stop_field(message) {
             datagram::finish(&mut bytes, &field);
         } else {

@@ -55,7 +55,7 @@ impl Node {
             // The lease is checked against the clock before any address is added or announced.
             self.quorum.poll(cx.now);
             self.pace.follow_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
-            if self.quorum.poll_membership(cx, &self.settings.config.nodes) {
+            if self.quorum.poll_membership(cx, &self.settings.config) {
                 self.alerts.nodes_wait(cx.now);
             }
             self.apply_lease_effects(cx);

@@ -4,6 +4,7 @@
 pub(crate) mod disk_stalls;
 mod fence;
 mod grant_limit;
+mod other_clusters;
 mod stalls;
 pub(crate) mod timing;
 
@@ -22,6 +23,7 @@ use standin_leases::timing::Timing;
 use standin_leases::{Effect, Input, Leases, Member, Plants, node_list_file};
 
 use self::disk_stalls::WriteWatch;
+use crate::api::config::Config;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::changes::Changed;
@@ -31,7 +33,7 @@ use crate::transport::peers::Peers;
 /// What a node needs to join the protocol.
 pub(crate) struct Joining<'a> {
     pub(crate) own: IpAddr,
-    pub(crate) file: &'a [IpAddr],
+    pub(crate) file: &'a Config,
     pub(crate) stored: Option<NodeList>,
     pub(crate) timing: Timing,
     /// Higher than at any earlier start.
@@ -53,6 +55,8 @@ pub(crate) struct Quorum {
     effects: Vec<Effect>,
     list_write: WriteWatch,
     logged: Logged,
+    /// An address of this node's file that the last heartbeat under another list has named.
+    contested: Option<IpAddr>,
 }
 
 /// The state of the leases as it was last logged.
@@ -83,7 +87,8 @@ impl Quorum {
     /// Joins with the stored list if that names this node, else with the file's nodes. None if neither names it.
     pub(crate) fn new(now: Instant, joining: Joining<'_>) -> Option<Self> {
         let Joining { own, file, stored, timing, incarnation, plants } = joining;
-        let membership = Membership::new(own, file, stored);
+        let mut membership = Membership::new(own, &file.nodes, stored);
+        membership.set_new_cluster(file.new_cluster);
         let leases = membership.start_leases(now, timing, incarnation, plants)?;
         let (me, list_name) = (membership.list().find(own)?, membership.list().name());
         Some(Self {
@@ -94,6 +99,7 @@ impl Quorum {
             effects: Vec::new(),
             list_write: WriteWatch::default(),
             logged: Logged::default(),
+            contested: None,
         })
     }
 
@@ -109,9 +115,10 @@ impl Quorum {
     }
 
     /// Works towards the `nodes` of the file. Returns whether another node's file has turned out to hold that up.
-    pub(crate) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &[IpAddr]) -> bool {
+    pub(crate) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &Config) -> bool {
         if self.membership.is_due(cx.now) {
-            self.membership.set_configured(cx.now, file);
+            self.membership.set_configured(cx.now, &file.nodes);
+            self.membership.set_new_cluster(file.new_cluster);
             self.membership.poll(cx.now, &mut self.leases, &mut self.effects);
             if let Some(at) = self.membership.take_mismatch(cx.now) {
                 cx.notice(Notice::NodesWait { at });
@@ -119,6 +126,13 @@ impl Quorum {
             }
         }
         false
+    }
+
+    /// What this node's heartbeats say to the others' membership.
+    pub(crate) fn advertisement(&self, now: Instant) -> Advertisement {
+        let mut says = self.membership.advertisement();
+        says.silent = self.leases.lease_end().is_some() && !self.leases.is_active(now);
+        says
     }
 
     /// Passes the membership what concerns it of a message. Returns whether that was all of it.
@@ -354,7 +368,7 @@ mod tests {
         pub(crate) fn for_test() -> Self {
             let (own, config, plants) = (host(1), startup().config, startup().plants);
             let timing = config.lease_timing(own, Fence::Packets);
-            let joining = Joining { own, file: &config.nodes, stored: None, timing, incarnation: 1, plants };
+            let joining = Joining { own, file: &config, stored: None, timing, incarnation: 1, plants };
             Self::new(Instant::START, joining).unwrap()
         }
     }

@@ -10,7 +10,7 @@ use standin_leases::Member;
 use super::Overview;
 use super::view::View;
 use crate::api::claim_types::{ClaimState, ClaimStatus};
-use crate::api::status::{AddressStatus, NodeName, NodeStatus, Problem, Score, Status};
+use crate::api::status::{AddressStatus, HostList, NodeName, NodeStatus, Problem, Score, Status};
 use crate::transport::Transport;
 
 impl Overview<'_> {
@@ -56,6 +56,9 @@ impl Overview<'_> {
             log_lines_dropped: self.host.log_lines_dropped,
             timing: Some(self.pace.timing_status(self.peers)),
             reload_expected: false,
+            node_lists: self.differing_lists(now),
+            waits_to_join: self.quorum.advertisement(now).abstains
+                && self.quorum.leases().lease_end().is_none(),
         };
         status.warnings = self.warnings(&status, &views);
         status.warnings.extend(self.timing_warnings(&views));
@@ -67,6 +70,23 @@ impl Overview<'_> {
             self.settings,
         );
         status
+    }
+
+    fn differing_lists(&self, now: Instant) -> Vec<HostList> {
+        let membership = self.quorum.membership();
+        let known = || membership.known_lists(now, self.quorum.leases());
+        if known().all(|(_, list, _)| list == membership.list()) {
+            return Vec::new();
+        }
+        let described = known().map(|(address, list, active)| HostList {
+            address,
+            voters: list.voter_addresses().collect(),
+            committed: list.is_committed(),
+            founded: list.founded().map(|micros| micros / 1_000_000),
+            removed: list.find(address).is_none(),
+            active,
+        });
+        described.collect()
     }
 
     fn address_statuses(&self, views: &[View<'_>]) -> Vec<AddressStatus> {

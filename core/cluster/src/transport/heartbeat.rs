@@ -52,14 +52,16 @@ impl NodeState {
     }
 
     /// The trailer: u64 clock, u8 bits, u64 `founded`. [Tagged fields](Trailer::tagged) may follow.
-    pub(crate) fn trailer(&self, now: Instant, founded: u64) -> [u8; 17] {
+    pub(crate) fn trailer(&self, now: Instant, says: Advertisement) -> [u8; 17] {
         let mut fields = [0; 17];
         fields[..8].copy_from_slice(&now.0.to_le_bytes());
         fields[8] = u8::from(self.starting)
             | u8::from(self.stopping) << 1
             | u8::from(self.storage_failed) << 2
-            | u8::from(self.drain_persists) << 3;
-        fields[9..].copy_from_slice(&founded.to_le_bytes());
+            | u8::from(self.drain_persists) << 3
+            | u8::from(says.silent) << 4
+            | u8::from(says.abstains) << 5;
+        fields[9..].copy_from_slice(&says.founded.to_le_bytes());
         fields
     }
 }
@@ -72,6 +74,8 @@ pub(crate) fn advertisement(word: u64, trailer: Option<Trailer>) -> Advertisemen
     advertisement.upgraded = trailer.is_some();
     advertisement.storage_failed = storage_failed;
     advertisement.founded = trailer.map_or(0, |trailer| trailer.founded);
+    [advertisement.silent, advertisement.abstains] =
+        [4, 5].map(|at| trailer.is_some_and(|it| it.bits >> at & 1 != 0));
     advertisement
 }
 
@@ -125,7 +129,9 @@ mod tests {
             let [cluster_started, witness, starting, stopping, storage_failed, drain_persists] = bits;
             let flags = NodeFlags::from_bits_truncate(flags);
             let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists };
-            let trailer = Trailer::of(&state.trailer(Instant(clock), !clock));
+            let mut says = Advertisement::default();
+            says.founded = !clock;
+            let trailer = Trailer::of(&state.trailer(Instant(clock), says));
             prop_assert_eq!(trailer.map(|trailer| (trailer.clock, trailer.founded)), Some((clock, !clock)));
             prop_assert_eq!(NodeState::decode(state.word(), trailer), state);
         }

@@ -155,7 +155,7 @@ impl Membership {
         let all_say =
             |test: fn(&super::Advertisement) -> bool| self.peers.values().all(|peer| test(&peer.says));
         let all_upgraded = all_say(|says| says.upgraded);
-        if self.is_unconfirmed() || self.list.identity.is_none() && all_upgraded {
+        if self.is_blank() || self.list.identity.is_none() && all_upgraded {
             return all_say(|says| says.configured != 0).then(|| self.list.clone());
         }
         if !all_upgraded || !self.all_configured_agree(now) {

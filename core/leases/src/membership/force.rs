@@ -27,7 +27,7 @@ pub enum Refusal {
     AlreadyForced,
     /// Another node has a lease: the one with this address, if that is known.
     ServedElsewhere(Option<IpAddr>),
-    /// The cluster has removed this node.
+    /// The cluster has removed this node, and its own configuration does not name it.
     Removed,
 }
 
@@ -35,13 +35,18 @@ impl Membership {
     /// Why a quorum is not to be forced now; `None` if, as far as this node can tell, no node has one.
     #[doc(hidden, alias = "internal")]
     pub fn force_refusal(&self, now: Instant, leases: &Leases) -> Option<Refusal> {
-        let has_majority = leases.lease_end().is_some() || self.hears_own_majority(now);
+        let votes =
+            !self.is_removed() && !leases.voters.is_abstaining() && !leases.defers_to_foreign_list(now);
+        let has_majority = leases.lease_end().is_some() || votes && self.hears_own_majority(now);
+        let mut members = self.latest().voter_addresses().filter(|_| self.is_removed());
+        let remover = members.find(|node| self.says_it_is_active(now, *node));
         let leased = self.peers.keys().find_map(|node| {
             self.peer(now, *node).filter(|peer| peer.leased).map(|peer| (*node, peer.list == self.name))
         });
         let is_served = has_majority || leased.is_some_and(|(_, same_list)| same_list);
         match leased {
-            _ if self.is_removed() => Some(Refusal::Removed),
+            _ if self.is_removed() && !self.configured.contains(&self.me) => Some(Refusal::Removed),
+            _ if remover.is_some() => Some(Refusal::ServedElsewhere(remover)),
             _ if is_served && self.list.is_forced() => Some(Refusal::AlreadyForced),
             _ if has_majority => Some(Refusal::HasMajority),
             Some((node, _)) => Some(Refusal::ServedElsewhere(Some(node))),
@@ -55,22 +60,23 @@ impl Membership {
     pub fn force(&mut self, now: Instant, unix_seconds: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
         // A node without a committed list follows only a leader with a lease, so it gets its vote afterwards.
         let follows = |node: IpAddr| {
-            !self.is_unconfirmed()
+            !self.is_blank()
+                && !self.is_removed()
                 && self.peer(now, node).is_some_and(|peer| peer.list == self.name && peer.hears_me)
         };
-        let mut list = self.list.clone();
+        let mut list = self.latest().clone();
+        let me = list.admit(self.me);
         list.force(|entry| entry.address == self.me || entry.votes && follows(entry.address));
-        let latest = self.list.made.term.max(self.promised.term).max(leases.term());
-        let number = first_term(latest.number, unix_seconds, leases.me);
-        list.made =
-            ListVersion { term: Term { number, leader: leases.me, life: leases.incarnation }, number: 0 };
+        let latest = list.made.term.max(self.promised.term).max(leases.term());
+        let number = first_term(latest.number, unix_seconds, me);
+        list.made = ListVersion { term: Term { number, leader: me, life: leases.incarnation }, number: 0 };
         list.identity = list.identity.or_else(|| Some(Identity::of_first(&list)));
-        self.activate(now, list, Adoption::First, leases, out);
+        self.activate(now, list, Adoption::Restart, leases, out);
     }
 
     /// Whether a force lies between this node's list and `list`, so that leases of the one mean nothing under the other.
     pub(super) fn is_other_generation(&self, list: &NodeList) -> bool {
-        !self.is_unconfirmed() && list.generation() != self.list.generation()
+        !self.is_blank() && list.generation() != self.list.generation()
     }
 
     /// Whether a planted bug drops a host's message.

@@ -19,8 +19,7 @@ impl Membership {
     #[must_use]
     pub fn prevails_over(&self, now: Instant, other: IpAddr, name: u64) -> bool {
         let rank = |founded: u64, name: u64| (founded != 0, Reverse(founded), name);
-        let stranger = self.stranger.as_ref().filter(|(host, _)| *host == other).map(|(_, peer)| peer);
-        match stranger.or_else(|| self.peer(now, other)).filter(|peer| peer.list == name) {
+        match self.heartbeat_of(now, other).filter(|peer| peer.list == name) {
             // Within a cluster the latest forced quorum prevails: the other node is about to adopt it.
             Some(peer)
                 if peer.says.founded == self.advertisement().founded
@@ -61,7 +60,8 @@ impl Membership {
 
     pub(super) fn hears_own_majority(&self, now: Instant) -> bool {
         let uses_list = |voter: &IpAddr| {
-            *voter == self.me || self.peer(now, *voter).is_some_and(|peer| peer.list == self.name)
+            *voter == self.me
+                || self.peer(now, *voter).is_some_and(|peer| peer.list == self.name && !peer.says.abstains)
         };
         self.list.voter_addresses().filter(uses_list).count() > self.list.voters().count() / 2
     }

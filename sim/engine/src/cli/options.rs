@@ -192,7 +192,9 @@ impl Sim {
     /// What is fixed of every plan.
     pub(crate) fn overrides<K: Kit>(&self) -> Result<Overrides, Refusal> {
         let plants: Vec<&str> = K::PLANTS.iter().map(|(name, _)| *name).collect();
-        if let Some(plant) = self.plant.as_deref().filter(|plant| !plants.contains(plant)) {
+        if let Some(plant) =
+            self.plant.as_deref().filter(|plant| !plants.contains(plant) && !K::FORMER_PLANTS.contains(plant))
+        {
             return Err(Refusal::unknown("--plant", plant, "planted bug", &plants));
         }
         let known = families::<K>(self.dense);

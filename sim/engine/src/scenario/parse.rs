@@ -316,7 +316,7 @@ impl<'t, K: Kit> Reader<'t, K> {
     fn plant(&mut self) {
         let Some(word) = self.plant else { return };
         let known: Vec<_> = K::PLANTS.iter().map(|(name, _)| *name).collect();
-        if known.contains(&word.text) {
+        if known.contains(&word.text) || K::FORMER_PLANTS.contains(&word.text) {
             self.scenario.setup.plant = Some(word.text.to_owned());
         } else {
             let expected = if known.is_empty() { "none: there are none".into() } else { listed(&known) };

@@ -1,0 +1,47 @@
+//! Tells a rival for this node's addresses from an unrelated cluster, which may run on a host that is still in `nodes`.
+
+use core::net::{IpAddr, Ipv6Addr};
+
+use standin_leases::Plant;
+use standin_leases::message::{Message, Report};
+
+use super::Quorum;
+use crate::api::config::Config;
+use crate::settings::Settings;
+
+impl Quorum {
+    /// Whether a message under another node list is about an address of this node's file, as far as it shows.
+    pub(crate) fn concerns_own_addresses(
+        &mut self,
+        message: &Message,
+        fields: &[u8],
+        settings: &Settings,
+    ) -> bool {
+        let own = || settings.config.addresses.iter().map(|one| one.address);
+        if let Message::Heartbeat { report: Report { lists: Some(lists), .. }, .. } = message {
+            let holds = |address: &IpAddr| lists.holds.contains(address);
+            let could = |address: &IpAddr| {
+                [&lists.offers, &lists.failed, &lists.refused].iter().any(|it| it.contains(address))
+            };
+            let held = own().find(holds);
+            self.contested = held.or_else(|| own().find(could));
+            held.is_some() || lists.holds.is_empty()
+        } else if matches!(message, Message::ServedElsewhere { .. }) && self.membership.list().is_committed()
+        {
+            let named = fields.first_chunk().map(|octets: &[u8; 16]| Ipv6Addr::from(*octets).to_canonical());
+            own().any(|address| Some(address) == named)
+                || settings.plants.has(Plant::UnrelatedClusterSilences)
+        } else {
+            true
+        }
+    }
+
+    /// The field after [`Message::ServedElsewhere`]: an address of this cluster, if possible one that the receiver wants.
+    pub(crate) fn served_field(&self, file: &Config) -> [u8; 16] {
+        match self.contested.or_else(|| file.addresses.first().map(|one| one.address)) {
+            Some(IpAddr::V4(four)) => four.to_ipv6_mapped().octets(),
+            Some(IpAddr::V6(six)) => six.octets(),
+            None => [0; 16],
+        }
+    }
+}

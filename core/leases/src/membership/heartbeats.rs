@@ -1,0 +1,68 @@
+//! The last heartbeat of each other host, under whichever list.
+
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+
+use super::{Advertisement, Membership, PEER_TIMEOUT, Peer};
+use crate::node_list::{NODES_MAX, NodeList};
+
+impl Membership {
+    /// Records a heartbeat of which only the [`nodes_digest`] of its sender's configuration is known.
+    #[doc(hidden, alias = "internal")]
+    pub fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
+        // A node that has just started also sends version 1, which carries no digest.
+        let configured = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
+        let says = Advertisement { configured, upgraded: configured != 0, ..Advertisement::default() };
+        self.record(
+            from,
+            Peer { at: now, list: self.name, leased: false, generation: 0, hears_me: false, says },
+        );
+    }
+
+    /// For the released interface whose heartbeats carry no lease: a host that invites this blank node counts as active.
+    pub(crate) fn assume_active(&mut self, now: Instant, from: IpAddr, list: &NodeList) {
+        if self.is_blank() && !list.is_voter(self.me) {
+            let says = self.heartbeat_of(now, from).map(|peer| peer.says).unwrap_or_default();
+            self.record(
+                from,
+                Peer { at: now, list: list.name(), leased: true, generation: 0, hears_me: false, says },
+            );
+        }
+    }
+
+    pub(super) fn record(&mut self, from: IpAddr, peer: Peer) {
+        match self.peers.get_mut(&from) {
+            Some(known) => *known = peer,
+            None => {
+                if self.is_known(from) {
+                    self.peers.insert(from, peer);
+                } else {
+                    if self.strangers.len() >= NODES_MAX {
+                        self.strangers.pop_first();
+                    }
+                    self.strangers.insert(from, peer);
+                }
+            }
+        }
+    }
+
+    /// Another node's last heartbeat; `None` if the node is down.
+    pub(super) fn peer(&self, now: Instant, node: IpAddr) -> Option<&Peer> {
+        self.peers.get(&node).filter(|peer| now.since(peer.at) < PEER_TIMEOUT)
+    }
+
+    /// The same for any host.
+    pub(super) fn heartbeat_of(&self, now: Instant, host: IpAddr) -> Option<&Peer> {
+        self.peer(now, host)
+            .or_else(|| self.strangers.get(&host).filter(|peer| now.since(peer.at) < PEER_TIMEOUT))
+    }
+
+    /// A node's configuration digest; `None` if the node is down.
+    pub(super) fn digest_of(&self, now: Instant, node: IpAddr) -> Option<u32> {
+        if node == self.me {
+            return Some(self.configured_digest);
+        }
+        self.peer(now, node).map(|peer| peer.says.configured)
+    }
+}
