@@ -168,10 +168,7 @@ fn replace_node_list(world: &mut World<impl Simulated>, host: HostId, list: Opti
     if list == node_list(world, host) {
         return;
     }
-    if host::replaced_list(world, host).is_none() {
-        let replaced = host::stored_list(world, host).map(|list| (world.host(host).lives, list));
-        host::files_mut(world, host).replaced_list = replaced;
-    }
+
     match list {
         Some(list) => world.disk(host).edit(NODE_LIST, &list),
         None => drop(world.disk(host).remove(NODE_LIST)),

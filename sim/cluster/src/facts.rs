@@ -56,6 +56,8 @@ pub(super) const FACTS: &[&str] = &[
     "problem",
     "warning",
     "status-ok",
+    "quorum-lost",
+    "node-lists",
     "log-dropped",
     "response",
     "noticed",
@@ -156,6 +158,8 @@ pub(crate) enum Claim {
     Problem(HostId, HostId, fn(&NodeProblem) -> bool),
     Warning(HostId, fn(&Warning) -> bool),
     StatusOk(HostId),
+    QuorumLost(HostId),
+    NodeLists(HostId, u32),
     LogDropped(HostId),
     Response(HostId, fn(&Response) -> bool),
     Noticed(HostId, String),
@@ -261,6 +265,8 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
         "problem" => Claim::Problem(words.host()?, words.host()?, words.one_of("a problem", &PROBLEMS)?),
         "warning" => Claim::Warning(words.host()?, words.one_of("a warning", &WARNINGS)?),
         "log-dropped" => Claim::LogDropped(words.host()?),
+        "quorum-lost" => Claim::QuorumLost(words.host()?),
+        "node-lists" => Claim::NodeLists(words.host()?, count(words)?),
         "status-ok" => Claim::StatusOk(words.host()?),
         "response" => Claim::Response(words.host()?, words.one_of("a response", &RESPONSES)?),
         "noticed" => Claim::Noticed(words.host()?, words.notice_kind(Notice::KINDS)?),
@@ -395,6 +401,10 @@ impl<M: Simulated> View<'_, M> {
                 self.node(*at, *of).is_some_and(|node| node.problems.iter().any(is))
             }
             Claim::Warning(host, is) => status(host).is_some_and(|status| status.warnings.iter().any(is)),
+            Claim::QuorumLost(host) => status(host).is_some_and(|status| status.quorum_lost),
+            Claim::NodeLists(host, count) => {
+                status(host).is_some_and(|it| it.node_lists.len() == *count as usize)
+            }
             Claim::StatusOk(host) => status(host).is_some_and(|status| status.is_healthy()),
             Claim::LogDropped(host) => status(host).is_some_and(|status| status.log_lines_dropped > 0),
             Claim::Response(host, is) => activity(host).and_then(|it| it.response.as_ref()).is_some_and(is),

@@ -26,6 +26,7 @@ use standin_sim_engine::world::{News, Translator, World};
 
 use super::clients::{self, Clients};
 use super::provider::{self, Provider, ProviderFault};
+use super::remedy::Remedy;
 use super::settings::Layout;
 use crate::compat::leases_only;
 use crate::daemon::{RunsCluster as _, Simulated, daemon};
@@ -68,8 +69,7 @@ pub(super) struct Files {
     pub(super) saved_list: Option<Vec<u8>>,
     /// How often the stored node list was deleted or replaced by hand.
     pub(super) list_replacements: u32,
-    /// The list that was last deleted or replaced, with the number of daemon starts until then.
-    pub(super) replaced_list: Option<(u32, NodeList)>,
+
     /// The last serial that a daemon has begun to store.
     pub(super) serial_written: Option<String>,
     /// Where each address went last, according to the history of moves.
@@ -129,6 +129,7 @@ struct State {
     /// Only the first host has these, for all.
     clients: Clients,
     provider: Provider,
+    remedy: Option<Remedy>,
 }
 
 pub(super) fn files(world: &World<impl Simulated>, host: HostId) -> &Files {
@@ -163,6 +164,15 @@ pub(super) fn provider_mut(world: &mut World<impl Simulated>) -> &mut Provider {
     &mut world.attachment(HostId(0)).get_mut::<State>().provider
 }
 
+/// The last remedy that was applied after the heal.
+pub(super) fn remedy(world: &World<impl Simulated>) -> Option<Remedy> {
+    world.host(HostId(0)).attachment.get::<State>().remedy
+}
+
+pub(super) fn remedy_mut(world: &mut World<impl Simulated>) -> &mut Option<Remedy> {
+    &mut world.attachment(HostId(0)).get_mut::<State>().remedy
+}
+
 /// What the daemon that was started last has done; none if it has done nothing.
 pub(super) fn activity(world: &World<impl Simulated>, host: HostId) -> Option<&Activity> {
     let state: &State = world.host(host).attachment.get();
@@ -193,12 +203,6 @@ pub(super) fn status(world: &World<impl Simulated>, host: HostId) -> Option<Stat
 pub(super) fn stored_list(world: &World<impl Simulated>, host: HostId) -> Option<NodeList> {
     let bytes = world.host(host).disk.read(NODE_LIST).ok()?;
     node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
-}
-
-/// The list that was deleted or replaced under a host's present daemon, which uses it until it stores another.
-pub(super) fn replaced_list(world: &World<impl Simulated>, host: HostId) -> Option<&NodeList> {
-    let (starts, list) = files(world, host).replaced_list.as_ref()?;
-    (*starts == world.host(host).lives).then_some(list)
 }
 
 /// Whether a disk has the mark of a persistent drain.
@@ -388,10 +392,7 @@ impl<M: Simulated> HostModel<M> for Layout {
                 files_mut(world, host).serial_written = Some(text.clone());
                 return Some(what);
             }
-            Job::WriteNodeList(_) => {
-                files_mut(world, host).replaced_list = None;
-                return Some(what);
-            }
+
             Job::ActivateConfig => None,
             // The first job of a daemon.
             Job::ReadNodeList if faults(world, host).lacks_uplink => {

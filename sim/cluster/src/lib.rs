@@ -24,6 +24,7 @@ mod host;
 pub mod options;
 #[doc(hidden, alias = "internal")]
 pub mod provider;
+mod remedy;
 mod seeds;
 pub(crate) mod settings;
 #[cfg(test)]
@@ -93,6 +94,7 @@ impl Kit for ClusterKit {
         "Leases permit split brain only in the cases that docs/reference/leases.md lists, such as a partition \
          between the two nodes of a pair, a clock that is more than 1% off, or an address added by hand.",
     );
+    const ASSUMPTIONS: &'static [(&'static str, &'static str)] = check::ASSUMPTIONS;
     const LEGEND: &'static [ColumnMeaning] = &[
         ColumnMeaning { shown: '.', means: "has a lease", well: true },
         ColumnMeaning { shown: '!', means: "a health check fails", well: false },
@@ -117,10 +119,8 @@ impl Kit for ClusterKit {
         (Plant::FirstMoveOfAGroupWins.name(), 2_000),
         (Plant::ClocksAreNotCompared.name(), 2_000),
         (Plant::RivalIgnoresTheVerdict.name(), 2_000),
-        (Plant::RemovedNodesAreNotHeard.name(), 2_000),
         (Plant::OutdatedListIsRevived.name(), 2_000),
         (Plant::StuckListsWait.name(), 2_000),
-        (Plant::RemovedNodeIsSilent.name(), 2_000),
         (Plant::OtherFenceIsIgnored.name(), 2_000),
         (Plant::OutdatedReportIsAMove.name(), 2_000),
         (Plant::HalfOpenStreamIsKept.name(), 2_000),
@@ -158,10 +158,16 @@ impl Kit for ClusterKit {
         (Plant::CandidateCountsAsLeader.name(), 2_000),
         (Plant::PlacementOutlivesRestart.name(), 2_000),
         (Plant::EarlyQueryWaits.name(), 2_000),
-        (Plant::AbandonedListIsKept.name(), 2_000),
-        (Plant::RemovedNodeKeepsItsList.name(), 2_000),
         (Plant::PairYieldsToStaleHeartbeat.name(), 2_000),
-        (Plant::UnnamedVotersAreIgnored.name(), 2_000),
+        (Plant::JoiningNodeFounds.name(), 2_000),
+        (Plant::UnrelatedClusterSilences.name(), 2_000),
+    ];
+    const FORMER_PLANTS: &'static [&'static str] = &[
+        Plant::RemovedNodesAreNotHeard.name(),
+        Plant::RemovedNodeIsSilent.name(),
+        Plant::AbandonedListIsKept.name(),
+        Plant::RemovedNodeKeepsItsList.name(),
+        Plant::UnnamedVotersAreIgnored.name(),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
@@ -182,6 +188,10 @@ impl Kit for ClusterKit {
 
     fn heal(&mut self, world: &mut World<Cluster>) {
         act::heal(&self.layout, world);
+    }
+
+    fn remedy(&mut self, world: &mut World<Cluster>) -> Option<Action> {
+        remedy::next(&self.layout, world)
     }
 
     fn undo(&self, action: &Action) -> Option<Action> {

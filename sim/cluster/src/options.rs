@@ -26,6 +26,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
         "second-path",
         "`all`, `none`, or the hosts that have an address on the clients' network in `nodes`: `n0,n1`",
     ),
+    ("new-cluster", "`true` or `false`"),
     ("port", "a number from 1 to 65535"),
     ("timing", "`normal`, `fast`, or a time from 30ms to 5s"),
     ("fence", "`packets`, `guard`, `kernel` or `auto`"),
@@ -103,6 +104,7 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
                 |host: HostId| (scope.hosts[host.index()], vec![usual_address(Net::Public, false, host.0)]);
             config.additional_addresses = hosts.into_iter().map(entry).collect();
         }
+        "new-cluster" => config.new_cluster = choice(value, "false", "true")?,
         "port" => config.port = Some(number(value, 1..=65_535)? as u16),
         "timing" if value == "normal" => config.timing = TimingProfile::Normal,
         "timing" if value == "fast" => config.timing = TimingProfile::Fast,

@@ -18,7 +18,7 @@ use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{Translator, World};
 
 use crate::daemon::Simulated;
-use crate::{Action, ClusterKit, Fact, act, build, check, column, downtime, duties};
+use crate::{Action, ClusterKit, Fact, act, build, check, column, downtime, duties, remedy};
 
 /// How a daemon wraps its cluster machine.
 pub trait Wrapper {
@@ -53,8 +53,10 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
     const SEQUENCES: &'static [&'static str] = ClusterKit::SEQUENCES;
     const PROMISES: &'static [Promise] = ClusterKit::PROMISES;
     const SPLIT_BRAIN: Option<&'static str> = ClusterKit::SPLIT_BRAIN;
+    const ASSUMPTIONS: &'static [(&'static str, &'static str)] = ClusterKit::ASSUMPTIONS;
     const LEGEND: &'static [ColumnMeaning] = ClusterKit::LEGEND;
     const PLANTS: &'static [(&'static str, u64)] = ClusterKit::PLANTS;
+    const FORMER_PLANTS: &'static [&'static str] = ClusterKit::FORMER_PLANTS;
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         Ok(Self(ClusterKit::new(setup)?, PhantomData))
@@ -74,6 +76,10 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
 
     fn heal(&mut self, world: &mut World<W::Machine>) {
         act::heal(&self.0.layout, world);
+    }
+
+    fn remedy(&mut self, world: &mut World<W::Machine>) -> Option<Action> {
+        remedy::next(&self.0.layout, world)
     }
 
     fn undo(&self, action: &Action) -> Option<Action> {

@@ -1,8 +1,12 @@
 //! Small sets of hosts.
 
+use std::net::IpAddr;
 use std::ops::{BitAnd, BitOr, Sub};
+use std::rc::Rc;
 
 use standin_sim_engine::world::ids::HostId;
+
+use crate::settings::Layout;
 
 const WORDS: usize = 5;
 
@@ -84,5 +88,32 @@ impl Sub for HostSet {
 
     fn sub(self, other: Self) -> Self {
         self.combine(other, |one, other| one & !other)
+    }
+}
+
+/// Turns node addresses into sets of hosts.
+#[derive(Debug)]
+pub(super) struct Numbering {
+    pub(super) layout: Rc<Layout>,
+    /// The nodes that files name and that are no hosts.
+    absent: Vec<IpAddr>,
+}
+
+impl Numbering {
+    pub(super) const fn new(layout: Rc<Layout>) -> Self {
+        Self { layout, absent: Vec::new() }
+    }
+
+    pub(super) fn set_of(&mut self, nodes: impl IntoIterator<Item = IpAddr>) -> HostSet {
+        let number = |node: IpAddr| {
+            self.layout.host_at(node).unwrap_or_else(|| {
+                let at = self.absent.iter().position(|known| *known == node).unwrap_or_else(|| {
+                    self.absent.push(node);
+                    self.absent.len() - 1
+                });
+                HostId(HostSet::MAX.min((self.layout.hosts.len() + at) as u32))
+            })
+        };
+        nodes.into_iter().map(number).collect()
     }
 }

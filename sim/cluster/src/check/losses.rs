@@ -10,7 +10,7 @@ use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
 use super::host_set::HostSet;
-use super::observer::{DRIFT_MAX, Daemon, Link, Observer};
+use super::observer::{Daemon, Link, Observer};
 use super::timeline::before;
 use super::{Rule, TICK, Verdict};
 use crate::daemon::Simulated;
@@ -31,8 +31,8 @@ struct Lease {
 #[derive(Clone, Debug, Default)]
 struct HostState {
     leases: Vec<Lease>,
-    /// Its addresses may have outlasted a lease at some time, by one of the manual's exceptions.
-    was_unfenced: bool,
+    /// Its time of day was changed, so its incarnations may be out of order.
+    was_set_back: bool,
     /// How far its time of day is ahead of the run's.
     time_of_day: Option<i64>,
     /// The start of the daemon whose hooks are counted, and how many it has run.
@@ -44,7 +44,7 @@ struct HostState {
 #[derive(Default)]
 pub(super) struct Losses {
     hosts: Vec<HostState>,
-    had_wrong_clock: bool,
+
     /// When all nodes that ran were last seen undisturbed, and which those were.
     calm: Option<(Moment, HostSet)>,
     looked: u64,
@@ -56,11 +56,7 @@ impl Losses {
         for (host, state) in world.members().zip(&mut self.hosts) {
             let there = world.host(host);
             let offset = there.time_of_day(Moment::START);
-            self.had_wrong_clock |= there.clock.jumps() > 0
-                || there.clock.drift_ppm().unsigned_abs() > DRIFT_MAX
-                || *state.time_of_day.get_or_insert(offset) != offset;
-            state.was_unfenced |=
-                there.suspended.is_some() || there.fence_defeated || world.is_guard_killed(host);
+            state.was_set_back |= *state.time_of_day.get_or_insert(offset) != offset;
             if state.counted.0 != there.lives {
                 (state.counted, state.reported) = ((there.lives, 0), vec![(0, None); count]);
             }
@@ -101,7 +97,14 @@ impl Losses {
         }
 
         let (state, there) = (&self.hosts[lost.index()], world.host(lost));
-        let is_excused = self.had_wrong_clock || state.was_unfenced || seen.membership.was_rival(lost);
+        // A slow hook may have waited since any time.
+        let from = seen.horizon(now).filter(|_| is_prompt).unwrap_or(Moment::START);
+        let (own, its) = (seen.lists.of(host), seen.lists.served_under(lost));
+        let is_excused = state.was_set_back
+            || seen.assumptions.on(lost).is_unfenced(from)
+            || own.is_some_and(|own| {
+                has_wrong_clock(seen, own.voters, from) || its.is_some_and(|its| !its.continues(own))
+            });
         let answers = |address: &_| {
             world.public_holders(*address).any(|it| it == lost) && !world.is_added_by_hand(lost, *address)
         };
@@ -140,7 +143,8 @@ impl Losses {
                 && !it.eligibility.had_slow_hooks
                 && survivors.without(host).iter().all(is_linked)
         };
-        if self.had_wrong_clock
+        if has_wrong_clock(seen, nodes, calm)
+            || lost.iter().any(|host| self.hosts[host.index()].was_set_back)
             || seen.lists_changed > calm
             || hosts.steady(calm) & survivors != survivors
             || !(hosts.running - nodes).is_empty()
@@ -161,6 +165,10 @@ impl Losses {
         }
         Ok(())
     }
+}
+
+fn has_wrong_clock(seen: &Observer, voters: HostSet, from: Moment) -> bool {
+    (voters & seen.hosts.everyone()).iter().any(|voter| seen.assumptions.on(voter).has_wrong_clock(from))
 }
 
 /// Whether `host` has surely received what `other` sent at `sent`.

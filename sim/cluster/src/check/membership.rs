@@ -10,8 +10,10 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::host_set::HostSet;
+use super::lists::{Lists, share_addresses};
 use super::observer::{Daemon, Hosts};
 use super::timeline::before;
+use crate::settings::Layout;
 
 /// For this long the others may not know that a daemon has ended, or has loaded another file.
 const HEARSAY: Duration = Duration::from_millis(1_500);
@@ -31,25 +33,16 @@ struct Host {
     has_started: bool,
     /// Its list was removed or replaced, or it was a voter and has restarted before it could store one.
     has_forgotten: bool,
-    /// The list that it has started with is a backup, or another host's.
-    is_restored: bool,
-    /// Its list may be that of another cluster.
+
+    /// It has had another cluster's list, or has abstained, and may not have joined yet.
     is_foreign: bool,
+    /// When it last ran without a committed list of this cluster.
+    outside_at: Option<Moment>,
     list_replacements: u32,
     /// The nodes of the pairs that its daemon's files have named.
     pair: HostSet,
     /// The nodes of its earlier files, each with the time of its replacement.
     earlier: Vec<(HostSet, Moment)>,
-}
-
-/// Voters that are no longer in force.
-#[derive(Clone, Debug)]
-struct Former {
-    voters: HostSet,
-    /// The hosts whose disk may still name them.
-    followers: HostSet,
-    /// No change has ended them: their hosts were lost, and others have founded a new cluster.
-    is_abandoned: bool,
 }
 
 #[derive(Debug, Default)]
@@ -58,11 +51,10 @@ pub(super) struct Membership {
     possible: Vec<HostSet>,
     /// The nodes of the last file that a majority has agreed on.
     target: HostSet,
-    former: Vec<Former>,
-    /// Hosts that trust their file may have founded a second cluster.
+    /// The branch of lists that this follows, and when its cluster was founded, once it has been.
+    cluster: (usize, Option<u64>),
+    /// A second cluster for the same addresses is active.
     has_rival: bool,
-    /// The nodes of all such clusters so far, which may still have their list.
-    rivals: HostSet,
     /// When a cluster was last founded, or two have merged.
     founded: Moment,
     /// A change may have begun, even if it has touched no vote yet.
@@ -89,8 +81,6 @@ impl Membership {
         if is_replaced || stored.is_none() {
             (it.is_new, it.is_foreign, it.trusts) = (true, false, stored.into_iter().collect());
             it.has_forgotten |= is_replaced || was_voter;
-            it.is_restored |= stored.is_some();
-            self.former.iter_mut().for_each(|former| former.followers = former.followers.without(host));
         }
     }
 
@@ -120,116 +110,49 @@ impl Membership {
                 || !it.nodes.value.is_empty() && hosts.now.since(it.daemon.since) < HEARSAY
         };
         let present = (0..self.hosts.len() as u32).map(HostId).filter(is_recent).collect();
-        self.find_other_clusters(hosts, present);
+
         self.follow_changes(hosts, present);
         self.complete_change(hosts);
     }
 
-    /// Hosts that trust their file found a cluster, or revive a former one, unless they reach the present one.
-    fn find_other_clusters(&mut self, hosts: &Hosts, present: HostSet) {
-        let can_run = |hosts: HostSet, voters: HostSet| {
-            hosts.is_majority_of(voters) || voters.len() == 2 && !(hosts & voters).is_empty()
+    /// Follows the cluster that is active. If that is another than before, nothing that was known of its voters holds.
+    pub(super) fn follow_lists(&mut self, layout: &Layout, hosts: &Hosts, lists: &Lists) {
+        let active = || {
+            let all = lists.active(before(hosts.now, HEARSAY).unwrap_or(Moment::START));
+            all.filter(|(host, _)| share_addresses(&hosts.get(*host).file, &layout.files[host.index()]))
+                .map(|(_, known)| known)
         };
-        let trusted: Vec<_> =
-            present.iter().flat_map(|host| self.hosts[host.index()].trusts.clone()).collect();
-        for nodes in trusted {
-            if self.settled() == Some(nodes) || self.has_rival && self.possible.contains(&nodes) {
-                continue;
-            }
-            let founders = (present & nodes).filter(|host| self.hosts[host.index()].trusts.contains(&nodes));
-            let followers = match self.former.iter().find(|former| former.voters == nodes) {
-                _ if self.possible.contains(&nodes) => nodes,
-                former => former.map(|former| former.followers).unwrap_or_default(),
-            };
-            let revives = nodes != self.target
-                && !can_run(founders, nodes)
-                && founders.iter().any(|host| self.hosts[host.index()].has_forgotten)
-                && (founders | followers & present).is_majority_of(nodes);
-            if !revives && !can_run(founders, nodes) || self.reach_cluster(hosts, founders, nodes) {
-                continue;
-            }
-            let still_runs = |voters: &HostSet| {
-                let strangers = founders.filter(|host| !self.hosts[host.index()].trusts.contains(voters));
-                // Founders that it lists may also give it a majority again, before they have one of their own.
-                can_run(present - strangers, *voters)
-                    || present.is_majority_of(*voters) && !((present - founders) & *voters).is_empty()
-                    // During a change, a node that was left running may offer a list in which they await their vote.
-                    || self.is_changing
-                        && !(founders & *voters).is_empty()
-                        && !((hosts.running - founders) & *voters).is_empty()
-            };
-            // A daemon that has been part of a cluster need not follow a reloaded file, even before it has stored a list.
-            let may_stay = |host: HostId| {
-                self.hosts[host.index()]
-                    .trusts
-                    .iter()
-                    .any(|voters| *voters != nodes && self.possible.contains(voters))
-            };
-            if self.has_rival
-                || revives
-                || self.possible.iter().any(still_runs)
-                || founders.iter().any(may_stay)
-            {
-                self.add_rival(hosts.now, nodes);
-            } else {
-                self.found(hosts.now, nodes, founders);
+        let first =
+            || hosts.running.iter().find_map(|host| lists.of(host)).filter(|_| self.possible.is_empty());
+        if let Some(current) = active().max_by_key(|known| known.list.made).or_else(first) {
+            let had_rival =
+                std::mem::replace(&mut self.has_rival, active().any(|other| !other.continues(current)));
+            let (branch, founded) =
+                std::mem::replace(&mut self.cluster, (current.branch, current.list.founded()));
+            let is_another = branch != current.branch || founded.is_some() && founded != self.cluster.1;
+            if self.possible.is_empty() {
+                (self.possible, self.target, self.founded) =
+                    (vec![current.voters], current.voters, hosts.now);
+            } else if had_rival || self.has_rival || is_another {
+                (self.possible, self.target) =
+                    (vec![current.voters, lists.head(current.branch).voters], current.voters);
+                self.possible.dedup();
+                (self.founded, self.grown, self.completed, self.is_changing) =
+                    (hosts.now, hosts.now, hosts.now, true);
             }
         }
-        let wakes =
-            |former: &mut Former| former.is_abandoned && can_run(former.followers & present, former.voters);
-        for former in self.former.extract_if(.., wakes).collect::<Vec<_>>() {
-            self.add_rival(hosts.now, former.voters);
+        for (host, it) in (0..).map(HostId).zip(&mut self.hosts) {
+            let Some(known) = lists.of(host) else { continue };
+            let (branch, founded) = self.cluster;
+            let is_foreign = match known.list.founded() {
+                None => !hosts.get(host).file.new_cluster,
+                Some(its) => known.branch != branch || founded.is_some_and(|founded| founded != its),
+            };
+            it.is_foreign |= is_foreign;
+            if is_foreign || !known.list.is_committed() {
+                it.outside_at = Some(hosts.now);
+            }
         }
-    }
-
-    /// Whether each of `founders` can talk to one of `nodes` that belongs to a running majority.
-    fn reach_cluster(&self, hosts: &Hosts, founders: HostSet, nodes: HostSet) -> bool {
-        let Some(from) = before(hosts.now, hosts.reaction()) else { return false };
-        let members = hosts.steady(from).filter(|host| !self.hosts[host.index()].is_new && self.counts(host));
-        let serving = (members & nodes).filter(|host| {
-            let clique = hosts.clique(host, members, from);
-            self.is_majority(clique)
-        });
-        founders.iter().all(|founder| {
-            let it = hosts.get(founder);
-            it.daemon.was(Daemon::Running, it.started.max(from))
-                && serving.iter().any(|host| hosts.are_linked(founder, host, it.started.max(from)))
-        })
-    }
-
-    fn add_rival(&mut self, now: Moment, voters: HostSet) {
-        (self.has_rival, self.rivals, self.grown) = (true, self.rivals | voters, now);
-        if !self.possible.contains(&voters) {
-            self.possible.push(voters);
-        }
-    }
-
-    /// A quorum of these `voters` was forced among these `nodes`. Until all have met, that is a second cluster.
-    pub(super) fn forced(&mut self, now: Moment, voters: HostSet, nodes: HostSet) {
-        self.add_rival(now, voters);
-        (self.rivals, self.is_changing) = (self.rivals | nodes, true);
-    }
-
-    /// A cluster begins where none runs.
-    fn found(&mut self, now: Moment, nodes: HostSet, founders: HostSet) {
-        for host in (0..self.hosts.len() as u32).map(HostId).filter(|host| !founders.contains(*host)) {
-            self.hosts[host.index()].is_foreign |= self.possible.iter().any(|voters| voters.contains(host));
-        }
-        self.retire(nodes, founders, true);
-        self.founded = now;
-    }
-
-    /// Makes `nodes` the only voters; the `informed` hosts know that.
-    fn retire(&mut self, nodes: HostSet, informed: HostSet, is_abandoned: bool) {
-        for voters in std::mem::replace(&mut self.possible, vec![nodes]) {
-            self.former.retain(|former| former.voters != voters && former.voters != nodes);
-            self.former.extend((voters != nodes).then_some(Former {
-                voters,
-                followers: voters - informed,
-                is_abandoned,
-            }));
-        }
-        self.target = nodes;
     }
 
     /// A vote may be added or removed if a majority has read a file that says so, and a majority of the result runs.
@@ -281,7 +204,6 @@ impl Membership {
         if self.settled().is_some()
             && !self.is_changing
             && hosts.running.iter().all(|host| is_plain(&self.hosts[host.index()]))
-            && self.former.iter().all(|former| (former.followers & hosts.running).is_empty())
         {
             return;
         }
@@ -309,6 +231,13 @@ impl Membership {
                     && ready.iter().next().is_some_and(|first| hosts.clique(first, ready, from) == ready)
             })
         };
+        // Hosts without this cluster's list join it only once it has a quorum without them.
+        let votes = concerned.filter(|host| {
+            self.hosts[host.index()].outside_at.is_none_or(|at| hosts.now.since(at) >= hosts.reaction())
+        });
+        if self.has_rival {
+            return;
+        }
         if self.settled().is_none() {
             let steps =
                 self.possible.iter().map(|voters| ((*voters - nodes) | (nodes - *voters)).len()).max();
@@ -316,12 +245,7 @@ impl Membership {
             let step = if is_slow { STEP + KERNEL_FENCE } else { STEP };
             let can_commit = |voters: &HostSet| {
                 let is_survivor = |host: HostId| voters.len() == 2 && self.pair(host) == *voters;
-                // A host that has lost its list takes one that its file does not match only if it hears all nodes.
-                let votes = concerned.filter(|host| {
-                    !self.hosts[host.index()].has_forgotten
-                        || *voters == nodes
-                        || (nodes - concerned).is_empty()
-                });
+
                 (votes.is_majority_of(*voters) || (votes & *voters).iter().any(is_survivor))
                     && (nodes - *voters - concerned).is_empty()
             };
@@ -331,33 +255,21 @@ impl Membership {
             {
                 return;
             }
-            let had_rival = std::mem::take(&mut self.has_rival);
-            if had_rival {
-                self.founded = hosts.now;
-                let absent = (voters - concerned).iter().filter(|host| host.index() < self.hosts.len());
-                absent
-                    .collect::<Vec<_>>()
-                    .into_iter()
-                    .for_each(|host| self.hosts[host.index()].is_foreign = true);
-            }
-            self.retire(nodes, concerned & nodes, had_rival);
-            self.completed = hosts.now;
+            (self.possible, self.target, self.completed) = (vec![nodes], nodes, hosts.now);
         }
-        if self.settled() != Some(nodes) || !concerned.is_majority_of(nodes) || !have_agreed(hosts.reaction())
-        {
+        if self.settled() != Some(nodes) || !votes.is_majority_of(nodes) || !have_agreed(hosts.reaction()) {
             return;
         }
         self.is_changing = false;
         let pair_ends = nodes.len() > 2 && (nodes - concerned).is_empty() && have_agreed(PAIR_ENDS);
-        for host in (concerned & nodes).iter() {
+        for host in (votes & nodes).iter() {
             let it = &mut self.hosts[host.index()];
             (it.is_new, it.has_forgotten, it.is_foreign, it.trusts) = (false, false, false, Vec::new());
-            it.is_restored = false;
+
             if pair_ends {
                 it.pair = HostSet::default();
             }
         }
-        self.former.iter_mut().for_each(|former| former.followers = former.followers - (concerned & nodes));
     }
 
     /// The voters, unless a change may be under way.
@@ -372,24 +284,12 @@ impl Membership {
 
     /// Whether the voters have been the same throughout the run, so that every node has kept its number.
     pub(super) fn has_never_changed(&self) -> bool {
-        self.grown == Moment::START && self.former.is_empty()
+        self.grown == Moment::START
     }
 
-    /// Whether hosts that trust their file may have founded a second cluster.
+    /// Whether a second cluster for the same addresses is active.
     pub(super) const fn has_rival(&self) -> bool {
         self.has_rival
-    }
-
-    /// Whether a host that has lost its list may vote for an earlier one than that of these voters: its list comes from
-    /// elsewhere, or its file is outdated.
-    pub(super) fn may_revive_before(&self, voters: HostSet) -> bool {
-        let is_outdated = |nodes: &HostSet| !(voters - *nodes).is_empty();
-        self.hosts.iter().any(|it| it.is_restored || it.has_forgotten && it.trusts.iter().any(is_outdated))
-    }
-
-    /// Whether a host may ever have been a node of such a cluster.
-    pub(super) fn was_rival(&self, host: HostId) -> bool {
-        self.rivals.contains(host)
     }
 
     /// Whether there has been exactly one cluster since `from`.

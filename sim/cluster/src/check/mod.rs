@@ -1,11 +1,13 @@
-//! The invariants of a cluster. They follow the manual, and judge by files, faults, requests, kernels and disks; none
-//! relies on a machine's own idea of its leases or voters.
+//! The invariants of a cluster. They follow the manual, and judge by files, faults, requests, kernels and disks. A
+//! daemon's node list counts only as evidence: of which majority it belongs to, and of a second cluster.
 //!
-//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests`, `pauses` and `membership`. Each of the other
-//! files has one family of promises, as a [`Rule`].
+//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests`, `pauses`, `lists`, `membership` and
+//! `assumptions`. Each of the other files has one family of promises, as a [`Rule`].
 
 mod address_checks;
+mod adoption;
 mod announced;
+mod assumptions;
 mod claims;
 mod clients;
 mod clocks;
@@ -16,6 +18,7 @@ mod forced;
 mod history;
 mod host_set;
 mod lapses;
+mod lists;
 mod losses;
 mod maintenance;
 mod membership;
@@ -46,6 +49,8 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
+pub(super) use self::assumptions::ASSUMPTIONS;
+use self::assumptions::Assumption;
 pub(super) use self::clocks::COMPARISON;
 use self::observer::Observer;
 use super::settings::Layout;
@@ -56,6 +61,9 @@ pub(super) const PROMISES: &[Promise] = &[
     ("no-split-brain", "one-holder", "docs/reference/leases.md, Guarantees"),
     ("served-by-majority", "availability", "docs/reference/leases.md, Guarantees"),
     ("force-is-refused", "forced-quorum", "docs/reference/standin-command.md, `force-quorum`"),
+    ("adoption-follows-rules", "adoption", "docs/development/lease-protocol.md, Adoption"),
+    ("joining-node-waits", "adoption", "docs/guides/maintenance.md, Avoid a second cluster"),
+    ("remedy-is-needed", "recovery", "docs/development/lease-protocol.md, Adoption"),
     ("served-after-heal", "recovery", "docs/reference/leases.md, Guarantees"),
     ("nodes-follow-files", "recovery", "docs/guides/maintenance.md, What happens during a change"),
     ("routes-follow-address", "recovery", "docs/guides/addresses.md, Routes, rules and labels"),
@@ -102,6 +110,21 @@ const TICK: Duration = Duration::from_millis(250);
 
 type Verdict = Result<(), Violation>;
 
+/// For how long an invariant was checked, of the time for which it applied.
+#[derive(Clone, Copy, Debug, Default)]
+struct Coverage {
+    checked: Duration,
+    applied: Duration,
+}
+
+impl Coverage {
+    /// Counts a tick at which the invariant applied.
+    fn count(&mut self, is_checked: bool) {
+        self.applied = self.applied + TICK;
+        self.checked = self.checked + TICK.times(is_checked.into());
+    }
+}
+
 /// One family of promises.
 #[expect(unused_variables, reason = "defaults name what they are given")]
 trait Rule: Default {
@@ -138,8 +161,13 @@ trait Rule: Default {
     fn looked(&self) -> u64;
 
     /// As [`Checker::exceptions`].
-    fn exceptions(&self) -> Vec<&'static str> {
+    fn exceptions(&self) -> Vec<Assumption> {
         Vec::new()
+    }
+
+    /// As [`Checker::coverage`].
+    fn coverage(&self) -> Option<(&'static str, Coverage)> {
+        None
     }
 }
 
@@ -165,6 +193,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<forced::Refusals>::boxed(&observer, false),
         RuleChecker::<lapses::Lapses>::boxed(&observer, false),
         RuleChecker::<deaths::Deaths>::boxed(&observer, false),
+        RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
     ]
 }
 
@@ -235,6 +264,16 @@ impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
     }
 
     fn exceptions(&self) -> Vec<&'static str> {
-        self.rule.exceptions()
+        self.rule.exceptions().into_iter().map(Assumption::clause).collect()
+    }
+
+    fn broken_assumptions(&self) -> Vec<&'static str> {
+        let mut broken = self.observer.borrow().assumptions.broken.clone();
+        broken.extend(self.rule.exceptions());
+        broken.iter().filter(|_| self.is_first).map(|one| one.clause()).collect()
+    }
+
+    fn coverage(&self) -> Vec<(&'static str, Duration, Duration)> {
+        self.rule.coverage().into_iter().map(|(name, it)| (name, it.checked, it.applied)).collect()
     }
 }

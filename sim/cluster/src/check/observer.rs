@@ -13,9 +13,10 @@ use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
 use super::super::settings::{Layout, long_timing};
+use super::assumptions::Assumptions;
 use super::eligibility::Eligibility;
-use super::forced::Forced;
-use super::host_set::HostSet;
+use super::host_set::{HostSet, Numbering};
+use super::lists::Lists;
 use super::membership::Membership;
 use super::paths::{self, Paths};
 use super::pauses::Pauses;
@@ -102,6 +103,10 @@ impl Hosts {
         &self.all[host.index()]
     }
 
+    pub(super) fn everyone(&self) -> HostSet {
+        (0..self.all.len() as u32).map(HostId).collect()
+    }
+
     pub(super) fn link(&self, one: HostId, other: HostId) -> Since<Link> {
         let (low, high) = (one.index().min(other.index()), one.index().max(other.index()));
         self.links[high].get(low).map(|(link, _)| *link).unwrap_or_default()
@@ -142,7 +147,8 @@ pub(super) struct Observer {
     pub(super) layout: Rc<Layout>,
     pub(super) hosts: Hosts,
     pub(super) membership: Membership,
-    pub(super) forced: Forced,
+    pub(super) lists: Lists,
+    pub(super) assumptions: Assumptions,
     pub(super) requests: Requests,
     pub(super) pauses: Pauses,
     /// In the order of [`World::watched`].
@@ -155,8 +161,7 @@ pub(super) struct Observer {
     pub(super) stepped: Moment,
     /// How many have been.
     pub(super) steps: u64,
-    /// The nodes that files name and that are no hosts.
-    absent: Vec<IpAddr>,
+    numbering: Numbering,
     network_revision: u64,
     /// The sum of the kernels' changes, the hosts that are awake and the number of addresses, when `holders` was updated.
     kernels: (u64, HostSet, usize),
@@ -169,7 +174,9 @@ impl Observer {
         Self {
             hosts: Hosts { all: vec![Host::default(); count], links, ..Hosts::default() },
             membership: Membership::new(count),
-            forced: Forced::default(),
+            lists: Lists::new(count),
+            assumptions: Assumptions::new(count),
+            numbering: Numbering::new(layout.clone()),
             requests: Requests::new(count),
             pauses: Pauses::default(),
             layout,
@@ -178,7 +185,7 @@ impl Observer {
             lists_changed: Moment::START,
             stepped: Moment::START,
             steps: 0,
-            absent: Vec::new(),
+
             network_revision: 0,
             kernels: Default::default(),
         }
@@ -195,7 +202,8 @@ impl Observer {
         if differs {
             self.refresh_links(world);
         }
-        self.forced.refresh(&self.layout, world);
+        self.refresh_lists(world);
+        self.refresh_assumptions(world);
         self.requests.refresh(&self.layout, world);
         let are_reliable = self.hosts.all.iter().all(|it| it.daemon.value != Daemon::Unreliable);
         if let Some(from) = self.pauses.refresh(world, are_reliable).and_then(|asked| self.horizon(asked)) {
@@ -228,11 +236,11 @@ impl Observer {
 
     pub(super) fn notice(&mut self, world: &World<impl Simulated>, host: HostId, notice: &Notice) {
         self.hosts.now = world.now();
-        self.forced.notice(&self.layout, world, host, notice);
-        if let Notice::QuorumForced { voters, .. } = notice {
-            let voters = self.set_of(voters);
-            self.membership.forced(world.now(), voters, self.forced.nodes_of(host));
+        if self.hosts.get(host).life != world.host(host).lives {
+            self.refresh(world);
         }
+        self.refresh_lists(world);
+        self.lists.notice(host, notice);
         if matches!(notice, Notice::QuorumForced { .. } | Notice::ForcedQuorumJoined { .. }) {
             self.changed = world.now();
         } else if matches!(notice, Notice::Reloaded { .. }) {
@@ -263,12 +271,26 @@ impl Observer {
 
     pub(super) fn tick(&mut self, world: &World<impl Simulated>) {
         self.hosts.now = world.now();
-        self.forced.refresh(&self.layout, world);
+        self.refresh_lists(world);
+        self.membership.follow_lists(&self.layout, &self.hosts, &self.lists);
         self.membership.update(&self.hosts);
+        self.refresh_assumptions(world);
         let is_settled = |from: &Moment| self.pauses.answered().is_some_and(|answered| answered <= *from);
         if let Some(from) = self.horizon(world.now()).filter(is_settled) {
             self.spread_pause(from);
         }
+    }
+
+    fn refresh_lists(&mut self, world: &World<impl Simulated>) {
+        if self.lists.refresh(world, &self.hosts, &mut self.numbering) {
+            self.membership.follow_lists(&self.layout, &self.hosts, &self.lists);
+        }
+    }
+
+    fn refresh_assumptions(&mut self, world: &World<impl Simulated>) {
+        let mut assumptions = std::mem::take(&mut self.assumptions);
+        assumptions.refresh(self, world);
+        self.assumptions = assumptions;
     }
 
     /// Returns whether its daemon's state or its port has changed.
@@ -313,10 +335,8 @@ impl Observer {
             (it.started, it.stopping) = (now, None);
             it.has_kernel_fence = host::active_config(world, host).fence == Some(Fence::Kernel);
             self.requests.started(world, host);
-            let stored = host::stored_list(world, host).map(|list| {
-                let voters: Vec<_> = list.voters().filter_map(|it| Some(list.get(it)?.address)).collect();
-                self.set_of(&voters)
-            });
+            let stored =
+                host::stored_list(world, host).map(|list| self.numbering.set_of(list.voter_addresses()));
             self.membership.started(host, stored, host::files(world, host).list_replacements);
             self.load(world, host);
         }
@@ -326,7 +346,7 @@ impl Observer {
     /// A daemon has loaded its file.
     fn load(&mut self, world: &World<impl Simulated>, host: HostId) {
         let (now, active) = (world.now(), host::active_config(world, host));
-        let nodes = self.set_of(&active.nodes);
+        let nodes = self.numbering.set_of(active.nodes.iter().copied());
         self.hosts.long_timing = self.hosts.long_timing.max(long_timing(active));
         // Equal files are shared, so that they can be compared by their pointers.
         let known = self.hosts.all.iter().map(|it| &it.file).find(|file| ***file == *active).cloned();
@@ -341,19 +361,6 @@ impl Observer {
         let has_list = world.host(host).disk.read(host::NODE_LIST).is_ok();
         self.membership.loaded(now, host, (it.nodes.value, nodes), has_list);
         it.nodes.set(now, nodes);
-    }
-
-    fn set_of(&mut self, nodes: &[IpAddr]) -> HostSet {
-        let number = |node: &IpAddr| {
-            self.layout.host_at(*node).unwrap_or_else(|| {
-                let at = self.absent.iter().position(|known| known == node).unwrap_or_else(|| {
-                    self.absent.push(*node);
-                    self.absent.len() - 1
-                });
-                HostId(HostSet::MAX.min((self.layout.hosts.len() + at) as u32))
-            })
-        };
-        nodes.iter().map(number).collect()
     }
 
     fn refresh_links(&mut self, world: &World<impl Simulated>) {

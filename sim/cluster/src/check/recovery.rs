@@ -1,11 +1,10 @@
-//! After every fault has been healed, the cluster does what its files say. A daemon does not give up its start too early.
-
-use std::net::IpAddr;
+//! After every fault has been healed, the cluster does what its files say. That may take a [remedy](crate::remedy), but only
+//! if a list or a voter was lost. A daemon does not give up its start too early.
 
 use standin_base::sorted::SortedSet;
 use standin_base::time::Duration;
 use standin_cluster::{Config, Notice};
-use standin_leases::node_list::{ListVersion, NodeList};
+
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::kit_helpers::hosts_in_sentence;
 use standin_sim_engine::world::World;
@@ -21,6 +20,8 @@ const ADDRESS_WAIT: Duration = Duration::from_secs(4);
 
 #[derive(Default)]
 pub(super) struct Recovery {
+    /// Whether a voter of some running daemon was not running at the last tick before any remedy.
+    lacks_voter: bool,
     looked: u64,
 }
 
@@ -47,54 +48,6 @@ impl Recovery {
         }
         Ok(())
     }
-}
-
-/// Whether a second cluster serves from a host that the file does not name. The nodes wait until an operator stops it.
-fn rival_serves(seen: &Observer, world: &World<impl Simulated>, file: &Config) -> bool {
-    let mut holders = file.addresses.iter().flat_map(|one| world.public_holders(one.address));
-    holders.any(|host| seen.membership.was_rival(host) && !file.nodes.contains(&seen.layout.address(host)))
-}
-
-/// Whether every list that the file's nodes have stored lacks a majority, because its voters are hosts that the file no
-/// longer names, and that do not run or belong to another cluster. The manual leaves that to the operator.
-fn voters_are_gone(seen: &Observer, world: &World<impl Simulated>, file: &Config) -> bool {
-    let lacks_majority = |list: NodeList| {
-        let is_foreign = |own: NodeList| {
-            own.made.min(list.made) != ListVersion::default() && !own.is_of_same_cluster(&list)
-        };
-        let can_vote = |node: &IpAddr| {
-            seen.layout.host_at(*node).is_some_and(|host| {
-                world.host(host).runs() && !host::stored_list(world, host).is_some_and(is_foreign)
-            })
-        };
-        let voters = || list.iter().filter(|(_, entry)| entry.votes).map(|(_, entry)| entry.address);
-        voters().filter(|voter| can_vote(voter) || file.nodes.contains(voter)).count() <= voters().count() / 2
-    };
-    let hosts = file.nodes.iter().filter_map(|node| seen.layout.host_at(*node));
-    let mut lists = hosts.filter_map(|host| host::stored_list(world, host)).peekable();
-    lists.peek().is_some() && lists.all(lacks_majority)
-}
-
-/// Whether only hosts that the file does not name have the current list, and its unfinished change lacks a majority without
-/// hosts that have lost theirs. By the manual, those do not count.
-fn change_is_stranded(seen: &Observer, world: &World<impl Simulated>, file: &Config) -> bool {
-    let stored = |node: IpAddr| host::stored_list(world, seen.layout.host_at(node)?);
-    let unnamed = seen.layout.hosts.iter().filter(|host| !file.nodes.contains(host));
-    let is_unserved = file.addresses.iter().all(|one| world.public_holders(one.address).next().is_none());
-    let latest = unnamed.filter_map(|host| stored(*host)).max_by_key(|list| list.made);
-    latest.filter(|_| is_unserved).is_some_and(|list| {
-        let voters = || list.iter().filter(|(_, entry)| entry.votes).map(|(_, entry)| entry.address);
-        let has_no_say = |node: &IpAddr| {
-            stored(*node).is_none_or(|own| {
-                own.is_of_same_cluster(&list) && own.made < list.made && list.find(*node).is_none()
-            })
-        };
-        let founders = file.nodes.iter().filter(|node| stored(**node).is_none()).count();
-        list.iter().any(|(_, entry)| !entry.votes || !entry.stays)
-            && file.nodes.iter().all(has_no_say)
-            && founders <= if file.nodes.len() == 2 { 0 } else { file.nodes.len() / 2 }
-            && voters().filter_map(stored).count() <= voters().count() / 2
-    })
 }
 
 fn check_nodes(world: &World<impl Simulated>, host: HostId, file: &Config) -> Verdict {
@@ -134,23 +87,31 @@ impl Rule for Recovery {
         Ok(())
     }
 
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        if host::remedy(world).is_none() {
+            let mut lists = seen.hosts.running.iter().filter_map(|host| seen.lists.of(host));
+            self.lacks_voter = lists.any(|known| !(known.voters - seen.hosts.running).is_empty());
+        }
+        Ok(())
+    }
+
     fn healed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         for host in world.members() {
             let file = &host::files(world, host).config;
-            if file.nodes.contains(&seen.layout.address(host))
-                && !voters_are_gone(seen, world, file)
-                && !change_is_stranded(seen, world, file)
-            {
+            if file.nodes.contains(&seen.layout.address(host)) {
                 self.check_addresses(seen, world, host, file)?;
-                if !rival_serves(seen, world, file) {
-                    check_nodes(world, host, file)?;
-                }
+                check_nodes(world, host, file)?;
             }
             let activity = host::activity(world, host).filter(|_| world.host(host).runs());
             if let Some(id) = activity.and_then(|activity| activity.unanswered.first()) {
                 let what = format!("{host} has not answered request {}", id.0);
                 return Err(Violation::liveness("request-is-answered", what));
             }
+        }
+        if host::remedy(world).is_some() && !seen.lists.any_lost && !self.lacks_voter {
+            let what =
+                "the cluster needed an operator after healing, although no node list and no voter was lost";
+            return Err(Violation::liveness("remedy-is-needed", what.to_owned()));
         }
         Ok(())
     }

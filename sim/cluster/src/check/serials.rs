@@ -15,7 +15,7 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
-use super::observer::{DRIFT_MAX, Daemon, Holders, Observer};
+use super::observer::{Daemon, Holders, Observer};
 use super::timeline::Lingering;
 use super::{Rule, Verdict};
 use crate::daemon::{RunsCluster as _, Simulated};
@@ -41,7 +41,7 @@ struct Use {
 #[derive(Clone, Debug, Default)]
 struct HostState {
     life: u32,
-    clock_jumps: u32,
+
     list_replacements: u32,
     /// Its disk has failed since all nodes last ran together.
     disk_failed: bool,
@@ -79,10 +79,9 @@ impl Serials {
         let (there, pair) = (world.host(host), seen.membership.pair(host));
         let state = &mut self.hosts[host.index()];
         state.disk_failed |= !there.disk.works();
-        let mut is_exception = std::mem::replace(&mut state.clock_jumps, there.clock.jumps())
-            != there.clock.jumps()
-            || there.powered && there.clock.drift_ppm().unsigned_abs() > DRIFT_MAX
-            || there.suspended.is_some();
+        let votes = seen.lists.of(host).is_some_and(|known| known.voters.contains(host));
+        let mut is_exception =
+            votes && (seen.assumptions.on(host).has_wrong_clock(world.now()) || there.suspended.is_some());
         if there.runs() && !pair.is_empty() {
             is_exception |= seen.membership.settled() != Some(pair)
                 || (pair & seen.hosts.running).len() > 1 && !seen.hosts.are_well;

@@ -1,6 +1,6 @@
 //! While faults last: where a majority has run and been connected for a few seconds, every address that one of its nodes
-//! can serve is served. What happens to the other hosts meanwhile is no excuse. A forced quorum counts as a majority while
-//! all other hosts are out of its reach.
+//! can serve is served. What happens to the other hosts meanwhile is no excuse. Each cluster is judged by its own voters and
+//! addresses. It may wait only for a rival that is active, and that it can hear.
 
 use standin_base::time::Duration;
 use standin_sim_engine::check::Violation;
@@ -11,9 +11,10 @@ use standin_sim_engine::world::time::Moment;
 
 use super::address_checks::Demands;
 use super::host_set::HostSet;
+use super::lists::share_addresses;
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::timeline::before;
-use super::{Rule, Verdict};
+use super::{Coverage, Rule, Verdict};
 use crate::daemon::Simulated;
 
 /// Beyond the usual reaction: the time to exclude a node that only some can reach.
@@ -21,27 +22,81 @@ const EXCLUSION: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Served {
+    coverage: Coverage,
     looked: u64,
 }
 
-/// The hosts with which `server` has been a quorum since `from`.
-fn quorum_of(seen: &Observer, server: HostId, steady: HostSet, from: Moment) -> Option<HostSet> {
-    let cliques = steady.iter().filter(|second| seen.hosts.are_linked(server, *second, from)).map(|second| {
-        let linked = steady.filter(|host| seen.hosts.are_linked(server, host, from));
-        seen.hosts.clique(second, linked, from)
-    });
+/// The hosts among `steady` with which `server` has been a quorum since `from`. `pair` is the voters, if they are known.
+fn quorum_of(
+    seen: &Observer,
+    server: HostId,
+    (steady, from): (HostSet, Moment),
+    pair: Option<HostSet>,
+    is_majority: impl Fn(HostSet) -> bool,
+) -> Option<HostSet> {
+    if !steady.contains(server) {
+        return None;
+    }
     let is_gone = |partner: HostId| {
         partner.index() >= seen.layout.hosts.len()
             || seen.hosts.get(partner).daemon.was(Daemon::Down, from)
             || seen.hosts.link(server, partner).was(Link::Severed, from)
     };
-    let is_survivor = seen.membership.settled().is_some_and(|pair| {
+    let is_survivor = pair.is_some_and(|pair| {
         pair.len() == 2
             && seen.hosts.get(server).nodes.was(pair, from)
             && pair.without(server).iter().all(is_gone)
     });
     let alone = is_survivor.then(|| HostSet::default().with(server));
-    alone.or_else(|| cliques.into_iter().find(|clique| seen.membership.is_majority(*clique)))
+    let linked = steady.filter(|host| seen.hosts.are_linked(server, host, from));
+    alone.or_else(|| {
+        linked
+            .iter()
+            .map(|second| seen.hosts.clique(second, linked, from))
+            .find(|clique| is_majority(*clique))
+    })
+}
+
+/// A quorum of the voters that the files call for, whichever lists the daemons use.
+fn quorum_by_files(seen: &Observer, server: HostId, steady: HostSet, from: Moment) -> Option<HostSet> {
+    let membership = &seen.membership;
+    (membership.is_one_cluster(from) && membership.stays(server)).then_some(())?;
+    let steady = steady.filter(|host| membership.adds_to_majority(host));
+    quorum_of(seen, server, (steady, from), membership.settled(), |hosts| membership.is_majority(hosts))
+}
+
+/// A quorum of the list that `server` uses. That covers forced quorums, changes under way, and second clusters.
+fn quorum_by_list(seen: &Observer, server: HostId, steady: HostSet, from: Moment) -> Option<HostSet> {
+    let own = seen.lists.of(server)?;
+    own.list.get(own.list.find(seen.layout.address(server))?).filter(|entry| entry.votes && entry.stays)?;
+    let takes_part = |host: HostId| {
+        let (it, state) = (seen.hosts.get(host), seen.lists.get(host));
+        let founds = || it.file.new_cluster && it.loaded <= from;
+        state.voters_since <= from
+            && !state.has_left
+            && seen.lists.of(host).is_some_and(|its| {
+                its.voters == own.voters && its.continues(own) && (its.list.is_committed() || founds())
+            })
+    };
+    quorum_of(seen, server, (steady.filter(takes_part), from), Some(own.voters), |hosts| {
+        hosts.is_majority_of(own.voters)
+    })
+}
+
+/// The hosts that may have been waiting for another cluster since `from`: for a rival, or without a list for any node of
+/// their file.
+fn waiting(seen: &Observer, steady: HostSet, from: Moment) -> HostSet {
+    steady.filter(|host| {
+        let (it, Some(own)) = (seen.hosts.get(host), seen.lists.of(host)) else { return false };
+        seen.lists.active(from).any(|(other, its)| {
+            !its.continues(own)
+                && (own.nodes.contains(other) || its.nodes.contains(host))
+                && !seen.hosts.link(host, other).was(Link::Severed, from)
+                && (seen.lists.get(host).since > from
+                    || !own.list.is_committed()
+                    || share_addresses(&it.file, &seen.hosts.get(other).file))
+        })
+    })
 }
 
 impl Rule for Served {
@@ -49,27 +104,34 @@ impl Rule for Served {
     const PROMISE: &'static str = "A connected majority serves every address it can, within seconds.";
 
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
-        let patience = seen.hosts.reaction() + EXCLUSION;
-        let Some(from) = before(world.now(), patience) else { return Ok(()) };
-        let forced = seen.forced.quorum(&seen.hosts, from);
-        if forced.is_none() && !seen.membership.is_one_cluster(from) {
-            return Ok(());
+        let allowance = seen.hosts.reaction() + EXCLUSION;
+        let Some(from) = before(world.now(), allowance) else { return Ok(()) };
+        let connected = seen.hosts.steady(from);
+        let waiting = waiting(seen, connected, from);
+        // A node that waits passes that on to the others with its list.
+        let voters = |host: HostId| seen.lists.of(host).map(|known| known.voters);
+        let steady = connected.filter(|host| waiting.iter().all(|other| voters(other) != voters(host)));
+        let quorum = |server: HostId| {
+            seen.hosts.get(server).nodes.value.contains(server).then_some(())?;
+            quorum_by_files(seen, server, steady, from).or_else(|| quorum_by_list(seen, server, steady, from))
+        };
+        // The share that is checked is measured against the plainest reading: a connected majority of some file's nodes.
+        let has_majority = |host: HostId| {
+            let nodes = seen.hosts.get(host).nodes.value;
+            let readers = connected.filter(|other| seen.hosts.get(other).nodes.was(nodes, from));
+            quorum_of(seen, host, (readers, from), None, |hosts| hosts.is_majority_of(nodes)).is_some()
+        };
+        let is_checked = steady.iter().any(|server| quorum(server).is_some());
+        if is_checked || connected.iter().any(has_majority) {
+            self.coverage.count(is_checked);
         }
-        self.looked += 1;
+        self.looked += u64::from(is_checked);
         let unserved = || seen.addresses(world).filter(|(_, holders)| holders.was(Holders::None, from));
         if unserved().next().is_none() {
             return Ok(());
         }
-        let steady = seen.hosts.steady(from).filter(|host| seen.membership.adds_to_majority(host));
-        let servers = forced.unwrap_or_else(|| steady.filter(|host| seen.membership.stays(host)));
-        for server in servers.iter().filter(|host| seen.can_serve(*host, from)) {
-            let it = seen.hosts.get(server);
-            let Some(quorum) = forced
-                .or_else(|| quorum_of(seen, server, steady, from))
-                .filter(|_| it.nodes.value.contains(server))
-            else {
-                continue;
-            };
+        for server in steady.iter().filter(|host| seen.can_serve(*host, from)) {
+            let (it, Some(quorum)) = (seen.hosts.get(server), quorum(server)) else { continue };
             let can_serve = |address| {
                 it.file.addresses.iter().any(|one| one.address == address)
                     && Demands::of(seen, &it.file, address).permit(server, from)
@@ -77,7 +139,7 @@ impl Rule for Served {
             if let Some((address, _)) = unserved().find(|(address, _)| can_serve(*address)) {
                 let quorum = hosts_in_sentence(&quorum.iter().collect::<Vec<_>>());
                 let what = format!(
-                    "{address} has been on no host for {patience}, although {server} can serve it and has a quorum: {quorum}"
+                    "{address} has been on no host for {allowance}, although {server} can serve it and has a quorum: {quorum}"
                 );
                 return Err(Violation::liveness("served-by-majority", what));
             }
@@ -87,5 +149,9 @@ impl Rule for Served {
 
     fn looked(&self) -> u64 {
         self.looked
+    }
+
+    fn coverage(&self) -> Option<(&'static str, Coverage)> {
+        Some(("served-by-majority", self.coverage))
     }
 }

@@ -13,6 +13,7 @@ mod leaders;
 mod lost_lists;
 mod maintenance;
 mod membership;
+mod neighbours;
 mod operations;
 mod paths;
 mod script;
@@ -56,7 +57,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 58] = [
+const SEQUENCES: [Sequence; 60] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -162,6 +163,8 @@ const SEQUENCES: [Sequence; 58] = [
     sequence(lost_lists::ABANDON, |_| 0, lost_lists::abandon_first_list),
     sequence(lost_lists::NEED_REMOVED, |_| 0, lost_lists::need_removed_node),
     sequence(lost_lists::NEED_UNNAMED, |_| 0, lost_lists::need_unnamed_host),
+    sequence(neighbours::UNRELATED, |_| 0, neighbours::unrelated_cluster),
+    sequence(neighbours::JOIN_ONLY, |_| 0, neighbours::join_only),
     sequence("lose-uplink", |_| 0, operations::lose_uplink),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
@@ -185,6 +188,9 @@ pub(super) fn draw_sequences(
 ) -> Vec<Step<Action>> {
     let mut script = Script::new(layout, time.start);
     force::draw(&mut script, rng.clone().bits(), wanted);
+    if script.steps.is_empty() {
+        neighbours::draw(&mut script, rng.clone().bits(), wanted);
+    }
     if script.steps.is_empty() {
         first::draw(&mut script, rng.clone().bits(), wanted);
     }
