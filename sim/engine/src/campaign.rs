@@ -15,11 +15,12 @@ use standin_base::time::Duration;
 pub use self::addresses::{Addresses, Worst};
 use crate::check::{SOMETIMES, Violation};
 pub use crate::compat::campaign::*;
+use crate::explanation::Evidence;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::aim::Aim;
 use crate::plan::{Generator, Overrides, Plan, Setup, dense, episodes, expand, minority};
-use crate::run::{Run, play, play_aimed};
+use crate::run::{Run, play, play_aimed, play_with_evidence};
 use crate::trace::diff::first_difference;
 use crate::world::Counts;
 use crate::world::time::Moment;
@@ -97,6 +98,23 @@ pub fn run_seed<K: Kit>(seed: u64, overrides: &Overrides, keep_trace: bool) -> R
     Ok(play_aimed(Run::new(kit, &plan.setup, keep_trace), &mut plan, aims))
 }
 
+/// Runs one seed of a campaign.
+pub(crate) fn examine<K: Kit>(seed: u64, overrides: &Overrides) -> Result<(Outcome, Evidence), WrongSetting> {
+    let (kit, mut plan, aims) = draw::<K>(seed, overrides)?;
+    Ok(play_with_evidence(Run::new(kit, &plan.setup, false), &mut plan, aims))
+}
+
+/// [`examine`], where a second run that differs is a failure.
+pub(crate) fn examine_twice<K: Kit>(
+    seed: u64,
+    overrides: &Overrides,
+) -> Result<(Outcome, Evidence), WrongSetting> {
+    let (kit, mut plan) = prepare::<K>(seed, overrides)?;
+    let (first, evidence) = play_with_evidence(Run::new(kit, &plan.setup, true), &mut plan, Vec::new());
+    let outcome = repeat::<K>(&plan, first)?.unwrap_or_else(Difference::into_outcome);
+    Ok((Outcome { lines: Vec::new(), ..outcome }, evidence))
+}
+
 /// Two runs of one seed that were not the same.
 #[derive(Clone, Debug)]
 pub struct Difference {
@@ -132,7 +150,14 @@ pub fn check_determinism<K: Kit>(
 /// # Errors
 /// As [`check_determinism`].
 pub fn check_plan<K: Kit>(plan: &Plan<K::Action>) -> Result<Result<Outcome, Difference>, WrongSetting> {
-    let first = run_plan::<K>(plan, true)?;
+    repeat::<K>(plan, run_plan::<K>(plan, true)?)
+}
+
+/// Runs a plan again, and compares that with its `first` run.
+fn repeat<K: Kit>(
+    plan: &Plan<K::Action>,
+    first: Outcome,
+) -> Result<Result<Outcome, Difference>, WrongSetting> {
     let second = run_plan::<K>(plan, true)?;
     let what = first_difference(&first.lines, &second.lines).or_else(|| {
         let [one, other] = [&first, &second].map(|run| run.verdict.signature());

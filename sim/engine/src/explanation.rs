@@ -23,8 +23,7 @@ pub struct Explanation {
     permitted: Option<&'static str>,
     /// When the protocol permits it in general.
     in_general: Option<&'static str>,
-    /// The documented exceptions that applied in this run.
-    exceptions: Vec<&'static str>,
+    pub(crate) evidence: Evidence,
     /// The name and the statement of each invariant that was checked at least once.
     pub(crate) checked: Vec<(&'static str, &'static str)>,
     /// The invariants whose preconditions the run never met.
@@ -39,6 +38,37 @@ pub struct Explanation {
     warnings: BTreeMap<HostId, String>,
     /// For each address, since when which cause applies should it be down.
     causes: BTreeMap<IpAddr, Vec<(Moment, &'static str)>>,
+}
+
+/// What the checkers of a run have recorded about the guarantee against split brain.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Evidence {
+    /// [`Kit::ASSUMPTIONS`].
+    pub(crate) assumptions: &'static [(&'static str, &'static str)],
+    /// The clauses of those that the run has broken.
+    pub(crate) broken: Vec<&'static str>,
+    /// The clauses that have excused a split brain.
+    pub(crate) exceptions: Vec<&'static str>,
+    /// [`Checker::coverage`].
+    pub(crate) coverage: Vec<(&'static str, Duration, Duration)>,
+}
+
+impl Evidence {
+    pub(crate) fn of<K: Kit>(checkers: &[Box<dyn Checker<K::Machine>>]) -> Self {
+        Self {
+            assumptions: K::ASSUMPTIONS,
+            broken: checkers.iter().flat_map(|one| one.broken_assumptions()).collect(),
+            exceptions: checkers.iter().flat_map(|one| one.exceptions()).collect(),
+            coverage: checkers.iter().flat_map(|one| one.coverage()).collect(),
+        }
+    }
+
+    /// A sentence that names the broken assumptions, if there are any.
+    pub(crate) fn breaches(&self) -> Option<String> {
+        let broken = self.assumptions.iter().filter(|(_, clause)| self.broken.contains(clause));
+        let broken: Vec<_> = broken.map(|(name, clause)| format!("{name} ({clause})")).collect();
+        (!broken.is_empty()).then(|| format!("Assumptions that this run broke: {}.", broken.join("; ")))
+    }
 }
 
 /// What a run that passed has to admit about split brain; the greater is worse.
@@ -97,7 +127,7 @@ impl Explanation {
         checkers: &[Box<dyn Checker<K::Machine>>],
     ) {
         (self.permitted, self.in_general) = (kit.permits_split_brain(), K::SPLIT_BRAIN);
-        self.exceptions = checkers.iter().flat_map(|one| one.exceptions()).collect();
+        self.evidence = Evidence::of::<K>(checkers);
         self.operations = checkers.iter().flat_map(|one| one.operations()).collect();
         let (checked, unchecked): (Vec<_>, Vec<_>) = checkers.iter().partition(|one| one.looked() > 0);
         self.checked = checked.iter().map(|one| (one.name(), one.promise())).collect();
@@ -113,12 +143,13 @@ impl Explanation {
 
     /// What a verdict on `outcome` has to admit about split brain, and why the protocol permits it.
     pub(crate) fn split_brain(&self, outcome: &Outcome) -> (SplitBrain, Option<String>) {
-        if outcome.addresses.iter().all(|one| one.twice.total == Duration::ZERO) {
+        if !outcome.has_split_brain() {
             let verdict = if self.permitted.is_some() { SplitBrain::Possible } else { SplitBrain::Excluded };
             return (verdict, self.permitted.map(str::to_owned));
         }
-        let applied = (!self.exceptions.is_empty())
-            .then(|| format!("A documented exception applied: {}.", self.exceptions.join("; ")));
+        let exceptions = &self.evidence.exceptions;
+        let applied = (!exceptions.is_empty())
+            .then(|| format!("A documented exception applied: {}.", exceptions.join("; ")));
         let why = match (self.permitted, applied) {
             (Some(permitted), Some(applied)) => Some(format!("{permitted} {applied}")),
             (permitted, applied) => applied.or_else(|| permitted.or(self.in_general).map(str::to_owned)),

@@ -120,6 +120,13 @@ pub struct Outcome {
     pub recording: Option<Recording>,
 }
 
+impl Outcome {
+    /// Whether two hosts ever answered a client for one address.
+    pub(crate) fn has_split_brain(&self) -> bool {
+        self.addresses.iter().any(|one| one.twice.total > Duration::ZERO)
+    }
+}
+
 /// A daemon that ended by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Exit {

@@ -14,7 +14,7 @@ use self::aiming::Aims;
 use self::kinds::Kinds;
 use crate::check::{BoundedWork, Checker, Violation};
 pub use crate::compat::run::*;
-use crate::explanation::Explanation;
+use crate::explanation::{Evidence, Explanation};
 use crate::kit::Kit;
 use crate::outcome::{AddressOutcome, Exit, Outcome, Verdict};
 use crate::plan::aim::Aim;
@@ -421,7 +421,16 @@ pub fn play_in<K: Kit>(mut run: Run<K>, plan: &Plan<K::Action>, log_from: Moment
 }
 
 /// Runs a plan and faults that wait for their moment. Those become steps of the plan, which then repeats the run.
-pub(crate) fn play_aimed<K: Kit>(mut run: Run<K>, plan: &mut Plan<K::Action>, aims: Vec<Aim>) -> Outcome {
+pub(crate) fn play_aimed<K: Kit>(run: Run<K>, plan: &mut Plan<K::Action>, aims: Vec<Aim>) -> Outcome {
+    play_with_evidence(run, plan, aims).0
+}
+
+/// [`play_aimed`], with what a campaign counts besides the outcome.
+pub(crate) fn play_with_evidence<K: Kit>(
+    mut run: Run<K>,
+    plan: &mut Plan<K::Action>,
+    aims: Vec<Aim>,
+) -> (Outcome, Evidence) {
     let mut aims = Aims::new(aims);
     let mut faults = BTreeMap::new();
     let moved = guarded(|| {
@@ -442,6 +451,7 @@ pub(crate) fn play_aimed<K: Kit>(mut run: Run<K>, plan: &mut Plan<K::Action>, ai
         run.until(settled, |_| true);
         run.finish(true);
     });
+    let evidence = Evidence::of::<K>(&run.checkers);
     let outcome = run.outcome(moved.err().map(Verdict::Crash));
-    Outcome { faults, ..outcome }
+    (Outcome { faults, ..outcome }, evidence)
 }

@@ -97,7 +97,9 @@ fn settings_and_counts_need_verbose() {
 #[test]
 fn a_campaign_ends_with_the_total_of_all_protocols() {
     let report = output("sim --seeds 6 --nodes 3 --faults none --hours 0.003 --jobs 1");
-    assert!(report.ends_with("== all protocols\nPASSED, SPLIT BRAIN POSSIBLE  6 of 6 seeds\n"), "{report}");
+    let total = "== all protocols\nPASSED  2 seeds within the assumptions, all without split brain; \
+                 other protocols permit split brain; 6 of 6 seeds passed\n";
+    assert!(report.ends_with(total), "{report}");
 }
 
 #[test]

@@ -48,7 +48,12 @@ fn check_json(list: &str, files: &[(&str, &str)], lines: &[(&str, &str)]) {
         };
         assert!(!text.is_empty(), "standin-sim {line}: {output:?}");
         for value in json::values(&text) {
-            json::add_fields(&mut found, name, &value, &["kinds", "faults", "figures_us"]);
+            json::add_fields(
+                &mut found,
+                name,
+                &value,
+                &["kinds", "faults", "figures_us", "broken", "coverage"],
+            );
         }
     }
     // What a shard keeps for `sim merge` is documented as internal.
@@ -73,6 +78,10 @@ fn json_fields_of_campaigns_stay() {
                 "sim --seed 1 --nodes 3 --hours 0.01 --faults 1 --protocol gossip --json gossip.json",
             ),
             ("campaign", "sim --seeds 1 --nodes 2 --hours 0.01 --protocol ctdb --shard 1/1 --json part.json"),
+            (
+                "campaign",
+                "sim --seed 1 --nodes 3 --hours 0.003 --faults none --protocol cluster --json cluster.json",
+            ),
             ("campaign", "sim merge part.json --json merged.json"),
             ("trace", "sim --seed 1 --nodes 2 --hours 0.01 --trace-json trace.json"),
         ],

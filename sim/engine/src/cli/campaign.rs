@@ -8,6 +8,7 @@ use std::time::Duration as Wall;
 use indicatif::{ProgressBar, ProgressStyle};
 use standin_base::time::Duration;
 
+use super::assumptions::Assumptions;
 use super::campaign_file::{CampaignFile, ClusterSize, ProtocolResult, Runs, Seeds, turn};
 use super::checkpoint::Checkpoints;
 use super::checks::{self, Check};
@@ -22,8 +23,8 @@ use super::wall_clock::Stopwatch;
 pub use super::workers::fan_out;
 use super::workers::run_seeds;
 use super::{Program, Refusal, print, report};
-use crate::campaign::{Totals, failure_groups, prepare, run_seed, run_twice};
-use crate::explanation::SplitBrain;
+use crate::campaign::{Totals, examine, examine_twice, failure_groups, prepare};
+use crate::explanation::{Evidence, SplitBrain};
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::Outcome;
 use crate::plan::Overrides;
@@ -31,13 +32,15 @@ use crate::plan::Overrides;
 /// Seeds named of each group of failures.
 const SEEDS_SHOWN: usize = 5;
 
+type RunSeed = fn(u64, &Overrides) -> Result<(Outcome, Evidence), WrongSetting>;
+
 /// A protocol that takes part in a campaign.
 pub(super) struct Participant {
     name: &'static str,
     plants: &'static [(&'static str, u64)],
     checks: Vec<Check>,
     overrides: Overrides,
-    run: fn(u64, &Overrides) -> Result<Outcome, WrongSetting>,
+    run: RunSeed,
     size: fn(u64, &Overrides) -> Result<u32, WrongSetting>,
 }
 
@@ -53,13 +56,7 @@ impl Participant {
         let overrides = args.overrides::<K>()?;
         let size = cluster_size::<K>;
         size(args.from, &overrides)?;
-        let run: fn(_, &_) -> _ = if args.check_determinism {
-            |seed, overrides| {
-                Ok(Outcome { lines: Vec::new(), ..run_twice::<K>(&prepare::<K>(seed, overrides)?.1)? })
-            }
-        } else {
-            |seed, overrides| run_seed::<K>(seed, overrides, false)
-        };
+        let run: RunSeed = if args.check_determinism { examine_twice::<K> } else { examine::<K> };
         Ok(Self { name: K::NAME, plants: K::PLANTS, checks: checks::of::<K>()?, overrides, run, size })
     }
 }
@@ -71,6 +68,7 @@ struct Tally {
     /// Trace hashes, of a shard only.
     hashes: Vec<u64>,
     sizes: Vec<ClusterSize>,
+    assumptions: Option<Assumptions>,
 }
 
 /// Runs a campaign; the answer is the worst failure's exit status. Several protocols take turns, seed by
@@ -90,8 +88,8 @@ pub(super) fn run(
     };
     let mut tallies = vec![Tally::default(); participants.len()];
     let file_of = |tallies: &[Tally]| {
-        let results =
-            participants.iter().zip(tallies).map(|(participant, Tally { totals, hashes, sizes })| {
+        let results = participants.iter().zip(tallies).map(
+            |(participant, Tally { totals, hashes, sizes, assumptions })| {
                 let Participant { name: protocol, checks, overrides, .. } = participant;
                 let runs = Runs { program, args, protocol, checks, overrides };
                 let result = ProtocolResult::new(
@@ -100,8 +98,9 @@ pub(super) fn run(
                     totals,
                     args.shard.is_some().then_some(&hashes[..]),
                 );
-                ProtocolResult { sizes: sizes.clone(), ..result }
-            });
+                ProtocolResult { sizes: sizes.clone(), assumptions: assumptions.clone(), ..result }
+            },
+        );
         CampaignFile::new(campaign, args.shard, results.collect())
     };
     let mut checkpoints = match args.json.as_deref().filter(|_| args.shard.is_some()) {
@@ -135,8 +134,9 @@ pub(super) fn run(
     let mut wrong = None;
     let mut progress = Progress::new(left.seeds, watch);
     let interrupted = run_seeds(left, jobs, until, run, |(at, ended)| match ended {
-        Ok((outcome, nodes)) => {
-            let Tally { totals, hashes, sizes } = &mut tallies[at];
+        Ok(((outcome, evidence), nodes)) => {
+            let Tally { totals, hashes, sizes, assumptions } = &mut tallies[at];
+            Assumptions::append(assumptions, Assumptions::of(&outcome, &evidence).as_ref());
             ClusterSize { nodes, seeds: 1 }.add_to(sizes);
             let before = totals.failures.len();
             if args.shard.is_some() {
@@ -193,14 +193,16 @@ pub(super) fn write_single<K: Kit>(
     args: &Sim,
     overrides: &Overrides,
     outcome: Outcome,
+    evidence: &Evidence,
     file: AtomicFile,
 ) -> Result<(), Refusal> {
     let from = outcome.seed;
     let sizes = vec![ClusterSize { nodes: cluster_size::<K>(from, overrides)?, seeds: 1 }];
+    let assumptions = Assumptions::of(&outcome, evidence);
     let mut totals = Totals::new();
     totals.add(outcome);
     let runs = Runs { program, args, protocol: K::NAME, checks: &checks::of::<K>()?, overrides };
-    let result = ProtocolResult { sizes, ..ProtocolResult::new(&runs, from, &totals, None) };
+    let result = ProtocolResult { sizes, assumptions, ..ProtocolResult::new(&runs, from, &totals, None) };
     let single = CampaignFile::new(Seeds::new(from, 1)?, None, vec![result]);
     file.finish(|out| single.write(out))
 }
@@ -332,7 +334,10 @@ impl Report<'_> {
         }
         text += &section(paint, "\"sometimes\" assertions", &report::sometimes(&result.kinds));
         text += &section(paint, "totals", &facts(&[&totals, more].concat()));
-        text += &section(paint, "split brain", &paragraph(self.exceptions(result).unwrap_or_default()));
+        text += &match self.assumptions(result) {
+            Some(assumptions) => assumptions.sections(paint, result.seeds),
+            None => section(paint, "split brain", &paragraph(self.exceptions(result).unwrap_or_default())),
+        };
         text += &format!("\ncampaign hash {}\n", result.hash);
         if self.file.protocols.len() > 1 {
             text += &format!("{}\n", self.verdict(std::slice::from_ref(result)));
@@ -360,21 +365,41 @@ impl Report<'_> {
         self.program.protocol(&result.protocol).ok()?.split_brain
     }
 
+    /// The counts by assumption, if the protocol names any.
+    fn assumptions(&self, result: &ProtocolResult) -> Option<Assumptions> {
+        let has_any = self.program.protocol(&result.protocol).is_ok_and(|it| it.has_assumptions);
+        result.assumptions.clone().or_else(|| has_any.then(Assumptions::default))
+    }
+
     fn verdict(&self, results: &[ProtocolResult]) -> String {
         let seeds = report::seeds(results.iter().map(|result| result.seeds).sum());
-        let split_brain = results.iter().map(|result| match self.exceptions(result) {
-            _ if result.addresses.worst_twice.is_some() => SplitBrain::Happened,
-            Some(_) => SplitBrain::Possible,
-            None => SplitBrain::Excluded,
-        });
-        match results.iter().map(|result| result.failures.len() as u64).sum() {
-            0 => {
-                let passed = grouped(results.iter().map(|result| result.passed).sum());
-                let verdict = self.paint.passed(split_brain.max().unwrap_or(SplitBrain::Excluded));
-                format!("{verdict}  {passed} of {seeds}")
+        // `split_brain` is about the protocols that name no assumptions.
+        let (mut assumptions, mut split_brain) = (None, SplitBrain::Excluded);
+        for result in results {
+            if let Some(more) = self.assumptions(result) {
+                Assumptions::append(&mut assumptions, Some(&more));
+            } else if result.addresses.worst_twice.is_some() {
+                split_brain = SplitBrain::Happened;
+            } else if self.exceptions(result).is_some() {
+                split_brain = split_brain.max(SplitBrain::Possible);
             }
-            failed => format!("{}  {} of {seeds}", self.paint.bad("FAILED"), grouped(failed)),
         }
+        let failed: u64 = results.iter().map(|result| result.failures.len() as u64).sum();
+        if failed > 0 {
+            return format!("{}  {} of {seeds}", self.paint.bad("FAILED"), grouped(failed));
+        }
+        let passed = grouped(results.iter().map(|result| result.passed).sum());
+        let Some(assumptions) = assumptions else {
+            return format!("{}  {passed} of {seeds}", self.paint.passed(split_brain));
+        };
+        let others = match split_brain {
+            SplitBrain::Excluded => "",
+            SplitBrain::Possible => "; other protocols permit split brain",
+            SplitBrain::Happened => "; other protocols had split brain",
+        };
+        let is_clean = others.is_empty() && assumptions.support_the_guarantee();
+        let verdict = if is_clean { self.paint.good("PASSED") } else { self.paint.caution("PASSED") };
+        format!("{verdict}  {}{others}; {passed} of {seeds} passed", assumptions.headline())
     }
 }
 

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use standin_base::time::Duration;
 
+use super::assumptions::Assumptions;
 use super::checks::Check;
 use super::option_values::Part;
 use super::options::Sim;
@@ -100,6 +101,9 @@ pub(super) struct ProtocolResult {
     pub(super) checks: BTreeMap<String, u64>,
     pub(super) figures_us: BTreeMap<String, Percentiles>,
     pub(super) addresses: Addresses,
+    /// Only of kits that name assumptions; earlier releases wrote none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) assumptions: Option<Assumptions>,
     pub(super) failures: Vec<FailureEntry>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) merge: Option<MergeData>,
@@ -209,6 +213,7 @@ impl ProtocolResult {
                 .filter_map(|(&what, samples)| Some((what.to_owned(), Percentiles::of(samples)?)))
                 .collect(),
             addresses: totals.addresses.clone(),
+            assumptions: None,
             failures: totals.failures.iter().map(entry).collect(),
             merge: hashes.map(|hashes| MergeData::new(totals, hashes, &check_order)),
             check_order,

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use standin_base::text::decode;
 
+use super::assumptions::Assumptions;
 use super::campaign::{Report, header};
 use super::campaign_file::{CampaignFile, FORMAT, MergeData, ProtocolResult, Seeds, UNKNOWN_COMMIT, turn};
 use super::option_values::Part;
@@ -289,6 +290,7 @@ fn join(results: &[&ProtocolResult]) -> ProtocolResult {
         add_up(&mut all.faults, later.faults.clone());
         add_up(&mut all.checks, later.checks.clone());
         all.addresses.append(&later.addresses);
+        Assumptions::append(&mut all.assumptions, later.assumptions.as_ref());
         all.failures.extend_from_slice(&later.failures);
     }
     all.status = worst_status(all.failures.iter().map(|entry| entry.failure.status));

@@ -15,6 +15,7 @@ use standin_base::text::nearest;
 use crate::kit::WrongSetting;
 use crate::scenario::command::REFUSED;
 
+mod assumptions;
 pub mod campaign;
 mod campaign_file;
 mod checkpoint;

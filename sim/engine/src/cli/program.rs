@@ -168,6 +168,7 @@ pub struct Protocol {
     pub(super) promises: &'static [Promise],
     pub(super) plants: &'static [(&'static str, u64)],
     pub(super) split_brain: Option<&'static str>,
+    pub(super) has_assumptions: bool,
     pub(super) participant: fn(&Sim) -> Result<Participant, Refusal>,
     pub(super) search: Search,
 }
@@ -187,6 +188,7 @@ impl Protocol {
             promises: K::PROMISES,
             plants: K::PLANTS,
             split_brain: K::SPLIT_BRAIN,
+            has_assumptions: !K::ASSUMPTIONS.is_empty(),
             participant: Participant::of::<K>,
             search: plant_bench::search::<K>,
         }

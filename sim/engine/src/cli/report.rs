@@ -46,7 +46,12 @@ impl Paint {
     /// The verdict on runs in which every invariant held: green only if that excludes split brain.
     pub(super) fn passed(self, split_brain: SplitBrain) -> String {
         let words = split_brain.passed().to_uppercase();
-        if split_brain == SplitBrain::Excluded { self.good(&words) } else { self.with("1;33", &words) }
+        if split_brain == SplitBrain::Excluded { self.good(&words) } else { self.caution(&words) }
+    }
+
+    /// For what passed with a reservation.
+    pub(super) fn caution(self, text: &str) -> String {
+        self.with("1;33", text)
     }
 
     /// For what failed.

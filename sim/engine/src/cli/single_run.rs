@@ -88,7 +88,7 @@ pub(super) fn run<K: Kit>(
     print(&(text + &footer(program, args, &outcome)));
     let status = outcome.verdict.exit_status();
     if let Some(file) = result {
-        campaign::write_single::<K>(program, args, overrides, outcome, file)?;
+        campaign::write_single::<K>(program, args, overrides, outcome, &explanation.evidence, file)?;
     }
     Ok(status)
 }
@@ -169,7 +169,9 @@ fn passed(paint: Paint, outcome: &Outcome, explanation: &Explanation, verbose: b
 
 /// What clients saw, and why.
 fn measurements(paint: Paint, outcome: &Outcome, explanation: &Explanation, verbose: bool) -> String {
-    let mut text = section(paint, "what a client saw", &addresses(&outcome.addresses));
+    let mut text =
+        section(paint, "assumptions", &paragraph(&explanation.evidence.breaches().unwrap_or_default()));
+    text += &section(paint, "what a client saw", &addresses(&outcome.addresses));
     if let Some((address, causes)) = &explanation.downtime {
         let lines = causes.iter().map(|(cause, time)| format!("  {:>7}  {cause}\n", measured(time.0)));
         text += &section(paint, &format!("why {address} was down"), &lines.collect::<String>());

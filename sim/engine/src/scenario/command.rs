@@ -373,6 +373,9 @@ impl std::fmt::Display for Report {
         for exit in self.explanation.exits(&self.outcome.exits) {
             writeln!(f, "{exit}")?;
         }
+        if let Some(breaches) = self.explanation.evidence.breaches() {
+            writeln!(f, "{breaches}")?;
+        }
         if let Some(place) = self.explained {
             writeln!(f, "explained in {place}")?;
         }

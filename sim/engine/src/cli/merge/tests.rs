@@ -10,6 +10,7 @@ use crate::campaign::{Totals, run_seed};
 use crate::check::Violation;
 use crate::cli::campaign_file::Runs;
 use crate::cli::tests::{PROGRAM, sim};
+use crate::explanation::Evidence;
 use crate::outcome::{AddressOutcome, Outcome, Verdict};
 use crate::plan::Overrides;
 use crate::test_protocol::TickerKit;
@@ -52,21 +53,39 @@ fn outcome(seed: u64) -> Outcome {
     }
 }
 
+/// Every second seed breaks an assumption, which every fourth needs as an excuse.
+fn evidence(seed: u64) -> Evidence {
+    let every = |nth| Vec::from_iter(seed.is_multiple_of(nth).then_some("a clock jumped"));
+    Evidence {
+        assumptions: &[("clocks", "a clock jumped"), ("fence", "a fence failed")],
+        broken: every(2),
+        exceptions: every(4),
+        coverage: vec![("served", Duration(seed), Duration(seed + 1))],
+    }
+}
+
 /// The file of a campaign, or of a part of it, that ended after `ran` seeds.
 fn file(campaign: Seeds, protocols: &[&'static str], part: Option<Part>, ran: u64) -> CampaignFile {
     let args = sim("--seeds 1");
     let seeds = part.map_or(campaign, |part| campaign.part(part).expect("there are enough seeds"));
     let overrides = Overrides::default();
     let result = |(place, &protocol): (usize, &&'static str)| {
-        let (mut totals, mut hashes) = (Totals::new(), Vec::new());
+        let (mut totals, mut hashes, mut assumptions) = (Totals::new(), Vec::new(), None);
         for seed in (seeds.from..=seeds.last()).take(ran as usize) {
             if turn(seed, protocols.len()) == place {
                 hashes.push(outcome(seed).hash);
                 totals.add(outcome(seed));
+                Assumptions::append(
+                    &mut assumptions,
+                    Assumptions::of(&outcome(seed), &evidence(seed)).as_ref(),
+                );
             }
         }
         let runs = Runs { program: PROGRAM, args: &args, protocol, checks: &[], overrides: &overrides };
-        ProtocolResult::new(&runs, seeds.from, &totals, part.is_some().then_some(&hashes[..]))
+        ProtocolResult {
+            assumptions,
+            ..ProtocolResult::new(&runs, seeds.from, &totals, part.is_some().then_some(&hashes[..]))
+        }
     };
     CampaignFile::new(campaign, part, protocols.iter().enumerate().map(result).collect())
 }
@@ -226,5 +245,22 @@ fn a_reader_of_the_first_files_still_reads_every_file() {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn seeds_are_counted_by_assumption_unless_an_earlier_release_ran_them() {
+    let [mut earlier, later] = [1, 2]
+        .map(|number| file(Seeds { from: 1, seeds: 8 }, &["ctdb"], Some(Part { number, of: 2 }), u64::MAX));
+    earlier.protocols[0].assumptions = None;
+    let text = report(&merged(&[written(&earlier), written(&later)]).expect("both parts are there"));
+    for line in [
+        "all held     2 seeds, but SPLIT BRAIN in 1 seed (7)\n",
+        "some broken  2 seeds\n",
+        "unknown      4 seeds, run by an earlier release\n",
+        "clocks      2 seeds, excused a split brain in 1\n",
+        "served      86.6% of the time",
+    ] {
+        assert!(text.contains(line), "{line}: {text}");
     }
 }
