@@ -7,7 +7,7 @@ use standin_base::time::{Duration, Instant};
 use super::election::Round;
 use super::holdings::Assignment;
 use super::message::{Message, Term};
-use super::timing::CONFIRMATION_VALIDITY_MAX;
+use super::timing::SUSPENSION_MAX;
 use super::{Effect, Leases, Member, Plant};
 
 /// More incarnations than a process goes through unnoticed by one of its peers.
@@ -128,7 +128,7 @@ impl Leases {
             && !self.grants.is_active(now, of)
         {
             if !self.plants.has(Plant::VoucherAnswers) {
-                self.grants.suspend(now, of, validity.min(CONFIRMATION_VALIDITY_MAX));
+                self.grants.suspend(now, of, validity.min(SUSPENSION_MAX));
             }
             out.push(Effect::Send(from, Message::Ended { of, number, term }));
         }

@@ -143,7 +143,8 @@ impl Grants {
 
     /// Denies a node all grants while this node's confirmation of its expiry is valid.
     pub(super) fn suspend(&mut self, now: Instant, member: Member, validity: Duration) {
-        self.members.entry(member).or_default().suspended_until = now + with_drift(validity);
+        let until = &mut self.members.entry(member).or_default().suspended_until;
+        *until = (*until).max(now + with_drift(validity));
     }
 
     /// Refuses an incarnation for good.
@@ -195,6 +196,17 @@ mod tests {
         assert_eq!(grants.request(at(110), node, (1, 2), EXTERNAL_GRANT, true), Verdict::Reordered);
         assert!(grants.is_active(at(800), node) && !grants.is_external(at(800), node));
         assert!(!grants.is_active(at(900), node));
+    }
+
+    #[test]
+    fn a_delayed_query_does_not_shorten_a_suspension() {
+        let (node, ms) = (Member(1), Duration::from_millis);
+        let mut grants = Grants::default();
+        grants.suspend(Instant::START, node, ms(400));
+        grants.suspend(Instant::START + ms(10), node, ms(100));
+        for (at, verdict) in [(400, Verdict::Denied), (420, Verdict::Granted)] {
+            assert_eq!(grants.request(Instant::START + ms(at), node, (1, 1), ms(419), true), verdict);
+        }
     }
 
     #[test]

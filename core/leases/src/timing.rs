@@ -23,8 +23,12 @@ pub(super) const VOTE_VALIDITY: Duration = Duration::from_millis(100);
 /// How long a confirmation that a lease has expired is valid, at first.
 pub(super) const CONFIRMATION_VALIDITY: Duration = Duration::from_millis(100);
 
-/// The limit for that validity, which doubles on slow networks.
-pub(super) const CONFIRMATION_VALIDITY_MAX: Duration = Duration::from_millis(800);
+/// The limit for that validity, which doubles on slow networks. A voter that restarts forgets its confirmations, so the
+/// shortest start-up silence must cover them.
+pub(super) const CONFIRMATION_VALIDITY_MAX: Duration = LONGEST;
+
+/// The longest validity that a voter honours. Leaders of releases up to 0.3.0 rely on this much.
+pub(super) const SUSPENSION_MAX: Duration = Duration::from_millis(800);
 
 /// How long a node delays its heartbeat for the one that it aligns with.
 pub(super) const ALIGN_WAIT: Duration = Duration::from_millis(5);

@@ -45,3 +45,31 @@ fn a_node_that_lost_assigned_addresses_is_assigned_them_again() {
     // The node used external placement meanwhile, and holds nothing.
     assert_eq!(assignments(1, &[]), [2]);
 }
+
+#[test]
+fn no_confirmation_is_valid_beyond_the_silence_of_a_restarted_voter() {
+    let (me, timing) = (Member(0), Timing::NORMAL);
+    let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 }, false);
+    let (mut grants, mut sequence, mut out) = (Grants::default(), 0, Vec::new());
+    for second in 1..10 {
+        let mut view = View {
+            now: Instant::START + Duration::from_secs(second),
+            me,
+            voters: &[0, 1, 2].map(Member),
+            timing,
+            timeout: None,
+            reaches: Members::default(),
+            peers: &Peers::default(),
+            lease: &OwnLease::default(),
+            grants: &mut grants,
+            sequence: &mut sequence,
+            plants: Plants::default(),
+        };
+        leader.poll(&mut view, &mut out);
+    }
+    let validity = |effect| {
+        let Effect::Send(_, Message::HasEnded { lasts, .. }) = effect else { return None };
+        Some(lasts)
+    };
+    assert_eq!(out.into_iter().filter_map(validity).max(), Some(timing.longest()));
+}
