@@ -6,7 +6,7 @@
 use standin_base::time::{Duration, Instant};
 
 use super::Leases;
-use super::timing::with_drift;
+use super::timing::{LONGEST, with_drift};
 
 /// How far grants may exceed the usual limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -32,6 +32,12 @@ impl Leases {
     #[doc(hidden, alias = "internal")]
     pub fn longest_grant(&self) -> Duration {
         self.timing.longest() + self.extension.any
+    }
+
+    /// What the kernel fence and many addresses add to the longest grant.
+    #[doc(hidden, alias = "internal")]
+    pub fn grant_allowance(&self) -> Duration {
+        Duration(self.timing.longest().0 - LONGEST.0)
     }
 
     /// The longest grant that this node gives.

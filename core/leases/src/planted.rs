@@ -154,4 +154,6 @@ plants! {
     JoiningNodeFounds "joining-node-founds",
     /// A node with a committed list waits for any cluster that serves, whatever its addresses.
     UnrelatedClusterSilences "unrelated-cluster-silences",
+    /// A second daemon with a running node's address counts as that node's restart.
+    CloneIsBelieved "clone-is-believed",
 }

@@ -218,8 +218,15 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             Job::StorePauseVersion(version) => self.spawn(job, async move {
                 Done::Written(maintenance_files::store_pause_version(version).await)
             }),
-            Job::StoreGrantLimit(limit) => self
-                .spawn(job, async move { Done::Written(maintenance_files::store_grant_limit(limit).await) }),
+            Job::StoreGrantLimit(limit) => {
+                self.spawn(
+                    job,
+                    async move { Done::Written(maintenance_files::store_grant_limit(&[limit]).await) },
+                )
+            }
+            Job::StoreGrantLimitWithAllowance(limit, allowance) => self.spawn(job, async move {
+                Done::Written(maintenance_files::store_grant_limit(&[limit, allowance]).await)
+            }),
             Job::LoadConfig => self.spawn(job, self.load_config()),
             Job::ActivateConfig => self.activate_config(),
             Job::AddAddress(placed) => self.spawn(job, async move {

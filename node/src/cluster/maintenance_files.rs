@@ -1,7 +1,8 @@
 //! What `drain --persist` and `pause` keep in the state directory, and the limit for long grants.
 //!
 //! `drained` counts by being there. `pause-version` has one decimal number, which orders `pause` and `resume` commands.
-//! `grant-limit` has one too: the longest `timing` for which this node may have given grants, in microseconds.
+//! `grant-limit` has one too: the longest `timing` for which this node may have given grants, in microseconds. If the
+//! kernel fence or many addresses make grants longer, a second line says by how much.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -9,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use standin_core::cluster::Startup;
 use standin_core::host::FileError;
-use standin_core::leases::timing::Timing;
+use standin_core::leases::timing::{KERNEL_FENCE, Timing};
 use standin_core::time::Duration;
 
 use super::STATE;
@@ -35,13 +36,19 @@ pub(super) fn read(startup: &mut Startup) {
     let text = files::read_now(&pause_version()).unwrap_or_default();
     startup.pause_version = String::from_utf8_lossy(&text).trim().parse().unwrap_or(0);
     // In doubt the start-up silence is the longest.
-    startup.grant_limit = match fs::symlink_metadata(grant_limit()) {
-        Err(error) if is_missing(&error) => Duration::ZERO,
+    (startup.grant_limit, startup.grant_allowance) = match fs::symlink_metadata(grant_limit()) {
+        Err(error) if is_missing(&error) => (Duration::ZERO, Duration::ZERO),
         _ => {
             let text = files::read_now(&grant_limit()).unwrap_or_default();
-            String::from_utf8_lossy(&text).trim().parse().map_or(Timing::FAILOVER_MAX, Duration::from_micros)
+            parse_grant_limit(&String::from_utf8_lossy(&text)).unwrap_or((Timing::FAILOVER_MAX, KERNEL_FENCE))
         }
     };
+}
+
+fn parse_grant_limit(text: &str) -> Option<(Duration, Duration)> {
+    let (limit, allowance) = text.trim().split_once('\n').unwrap_or((text, "0"));
+    let micros = |line: &str| line.trim().parse().ok().map(Duration::from_micros);
+    micros(limit).zip(micros(allowance))
 }
 
 /// Creates the mark of a persistent drain or removes it, durably.
@@ -63,10 +70,25 @@ pub(super) async fn store_pause_version(version: u64) -> Result<(), FileError> {
     files::write(&pause_version(), format!("{version}\n").as_bytes()).await
 }
 
-pub(super) async fn store_grant_limit(limit: Duration) -> Result<(), FileError> {
-    files::write(&grant_limit(), format!("{}\n", limit.as_micros()).as_bytes()).await
+pub(super) async fn store_grant_limit(lines: &[Duration]) -> Result<(), FileError> {
+    let text: String = lines.iter().map(|span| span.as_micros().to_string() + "\n").collect();
+    files::write(&grant_limit(), text.as_bytes()).await
 }
 
 fn is_missing(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_grant_limit_has_an_optional_allowance() {
+        assert_eq!(parse_grant_limit("1000000\n"), Some((Duration::from_secs(1), Duration::ZERO)));
+        assert_eq!(parse_grant_limit("0\n2500000\n"), Some((Duration::ZERO, KERNEL_FENCE)));
+        for damaged in ["", "1\nx\n", "1\n2\n3\n"] {
+            assert_eq!(parse_grant_limit(damaged), None);
+        }
+    }
 }

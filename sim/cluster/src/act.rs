@@ -41,6 +41,8 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::Connection(host, ..)
         | Verb::PointProvider(_, host)
         | Verb::ListConnections(host, _)
+        | Verb::Clone(_, host)
+        | Verb::Unclone(host)
         | Verb::CopyNodeList(_, host) => {
             vec![*host]
         }
@@ -117,6 +119,13 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::RestoreNodeList(_) => {
             replace_node_list(world, host, host::files(world, host).saved_list.clone());
         }
+        &Verb::Clone(original, _) => {
+            if world.make_clone(original, host) {
+                host::files_mut(world, host).copied_from = Some(original);
+                world.inject(&Fault::PowerOn(Target::One(host)));
+            }
+        }
+        Verb::Unclone(_) => world.undo_clone(host),
         Verb::Status(_) => ask(world, host, Request::Status),
         &Verb::ForceQuorum(_, no_probe) => {
             ask(world, host, Request::ForceQuorum { dry_run: false, no_probe });
@@ -249,6 +258,7 @@ fn show_services_to_clients(world: &mut World<impl Simulated>, host: HostId) {
 /// Restores every file and undoes every fault; then all daemons reload, and are undrained and resumed.
 pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
     for host in world.members() {
+        world.undo_clone(host);
         edit(layout, world, host, &Edit::Original);
         host::files_mut(world, host).drained = false;
         host::files_mut(world, host).drain_removed |= world.disk(host).remove(host::DRAINED);

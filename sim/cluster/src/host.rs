@@ -59,6 +59,8 @@ const PROBING: Duration = Duration::from_millis(900);
 pub(super) struct Files {
     /// `standin.toml`.
     pub(super) config: Arc<Config>,
+    /// The host whose disk this is a copy of, and whose node address it has.
+    pub(super) copied_from: Option<HostId>,
     /// It has a syntax error.
     pub(super) broken: bool,
     /// The marker that makes a daemon start drained.
@@ -205,6 +207,12 @@ pub(super) fn stored_list(world: &World<impl Simulated>, host: HostId) -> Option
     node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
 }
 
+/// The limit for long grants on a disk, and its allowance.
+pub(super) fn stored_grant_limit(disk: &Disk) -> [Duration; 2] {
+    let (numbers, _) = disk.read(GRANT_LIMIT).unwrap_or_default().as_chunks();
+    [0, 1].map(|at| Duration(numbers.get(at).copied().map_or(0, u64::from_le_bytes)))
+}
+
 /// Whether a disk has the mark of a persistent drain.
 pub(super) fn has_stored_drain(disk: &Disk) -> bool {
     disk.read(DRAINED).is_ok_and(|mark| !mark.is_empty())
@@ -269,13 +277,13 @@ fn kernel(layout: &Layout, own: IpAddr, host: u32) -> Kernel {
 impl Translator<Cluster> for Layout {
     fn boot(&self, host: HostId, disk: &Disk, _: u64) -> Cluster {
         let files: &Files = disk.typed.get();
-        let mut startup = Startup::new(self.address(host), Config::clone(&files.config));
+        let mut startup =
+            Startup::new(self.address(files.copied_from.unwrap_or(host)), Config::clone(&files.config));
         (startup.drained, startup.plants) = (files.drained, self.plants);
         startup.drain_persists = has_stored_drain(disk);
         let version = disk.read(PAUSE_VERSION).ok().and_then(|bytes| bytes.try_into().ok());
         startup.pause_version = version.map_or(0, u64::from_le_bytes);
-        let limit = disk.read(GRANT_LIMIT).ok().and_then(|bytes| bytes.try_into().ok());
-        startup.grant_limit = Duration(limit.map_or(0, u64::from_le_bytes));
+        [startup.grant_limit, startup.grant_allowance] = stored_grant_limit(disk);
         startup.last_holders.clone_from(&files.last_holders);
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
@@ -293,6 +301,10 @@ impl Translator<Cluster> for Layout {
             Job::StoreGrantLimit(limit) => {
                 Some(DiskJob::Replace(GRANT_LIMIT.to_owned(), limit.0.to_le_bytes().to_vec()))
             }
+            Job::StoreGrantLimitWithAllowance(limit, allowance) => Some(DiskJob::Replace(
+                GRANT_LIMIT.to_owned(),
+                [limit.0, allowance.0].map(u64::to_le_bytes).concat(),
+            )),
             Job::WriteSerial(text) => Some(DiskJob::Replace(SERIAL.to_owned(), text.clone().into_bytes())),
             Job::WriteNodeList(text) => {
                 Some(DiskJob::Replace(NODE_LIST.to_owned(), text.clone().into_bytes()))

@@ -154,6 +154,7 @@ impl Kit for ClusterKit {
         (Plant::LeaseRevives.name(), 200),
         (Plant::NoticeBeforeFence.name(), 2_000),
         (Plant::LongGrantsAreForgotten.name(), 2_000),
+        (Plant::CloneIsBelieved.name(), 2_000),
         (Plant::NeededNodeIsExcluded.name(), 2_000),
         (Plant::CandidateCountsAsLeader.name(), 2_000),
         (Plant::PlacementOutlivesRestart.name(), 2_000),

@@ -33,6 +33,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "edit n0 broken and restart n0",
         "reconfigure n0 checks web process every=2s, db",
         "reload n0 and sighup n1 and delete-node-list n2 and status n0",
+        "clone n0 n1 and unclone n1",
         "copy-node-list n0 n1 and save-node-list all and restore-node-list n2",
         "drain leader as banned for 30s force on n1",
         "undrain all",

@@ -28,6 +28,8 @@ pub(super) const VERBS: &[&str] = &[
     "copy-node-list",
     "save-node-list",
     "restore-node-list",
+    "clone",
+    "unclone",
     "status",
     "force-quorum",
     "drain",
@@ -103,6 +105,10 @@ pub(crate) enum Verb {
     /// A backup, and its return.
     SaveNodeList(Target),
     RestoreNodeList(Target),
+    /// The second host reboots with the disk and the addresses of the first.
+    Clone(HostId, HostId),
+    /// A clone reboots as itself.
+    Unclone(HostId),
     Status(Target),
     /// With `true` the network is not asked.
     ForceQuorum(Target, bool),
@@ -225,6 +231,15 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "copy-node-list" => Verb::CopyNodeList(words.host()?, words.host()?),
         "save-node-list" => Verb::SaveNodeList(words.who()?),
         "restore-node-list" => Verb::RestoreNodeList(words.who()?),
+        "clone" => match (words.host()?, words.host()?) {
+            (original, host) if original == host => {
+                return Err(
+                    first.problem(format!("{host} cannot be its own clone"), "two hosts: `clone n0 n3`")
+                );
+            }
+            (original, host) => Verb::Clone(original, host),
+        },
+        "unclone" => Verb::Unclone(words.host()?),
         "status" => Verb::Status(words.who()?),
         "force-quorum" => Verb::ForceQuorum(words.who()?, words.take_if("no-probe")),
         "drain" => {
@@ -382,6 +397,7 @@ impl Verb {
                 let whom = if whom == Whom::Leader { Whom::Hosts(Target::All) } else { whom };
                 Self::Undrain { whom, state: Maintenance::Drained, on }
             }
+            Self::Clone(_, host) => Self::Unclone(host),
             Self::PauseMoves(host, _) => Self::ResumeMoves(host),
             Self::Connection(host, connection, true) => Self::Connection(host, connection, false),
             Self::Check(who, name, Some(_)) => Self::Check(who, name, None),
@@ -427,6 +443,8 @@ impl fmt::Display for Verb {
             Self::CopyNodeList(from, to) => write!(f, "copy-node-list {from} {to}"),
             Self::SaveNodeList(who) => write!(f, "save-node-list {who}"),
             Self::RestoreNodeList(who) => write!(f, "restore-node-list {who}"),
+            Self::Clone(original, host) => write!(f, "clone {original} {host}"),
+            Self::Unclone(host) => write!(f, "unclone {host}"),
             Self::Status(who) => write!(f, "status {who}"),
             Self::ForceQuorum(who, no_probe) => {
                 write!(f, "force-quorum {who}{}", if *no_probe { " no-probe" } else { "" })

@@ -479,6 +479,9 @@ pub struct Startup {
     /// [`Timing::FAILOVER_MAX`] if it cannot be read.
     #[cfg_attr(feature = "serde", serde(default))]
     pub grant_limit: Duration,
+    /// The second value that [`Job::StoreGrantLimitWithAllowance`](crate::Job::StoreGrantLimitWithAllowance) has stored, or zero.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub grant_allowance: Duration,
     /// The last holder of each address, with its number at that time, according to the stored history of moves.
     pub last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
     /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
@@ -502,6 +505,7 @@ impl Startup {
             drain_persists: false,
             pause_version: 0,
             grant_limit: Duration::ZERO,
+            grant_allowance: Duration::ZERO,
             last_holders,
             stored_serial: Err(FileError::Missing),
             plants,

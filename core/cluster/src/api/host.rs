@@ -124,6 +124,9 @@ pub enum Job {
         /// Not validated in any way.
         bytes: Vec<u8>,
     },
+    /// Like [`Job::StoreGrantLimit`] and in the same place, with the time that the kernel fence and many addresses add to
+    /// those grants. That job resets this time to zero.
+    StoreGrantLimitWithAllowance(Duration, Duration),
 }
 
 /// The result of a [`Job`].

@@ -291,7 +291,8 @@ notices! {
     /// A node's guard process reports that its daemon has died. Its addresses fail over at once. Read that host's log
     /// to see why it ended.
     "daemon-died" Warn DaemonDied { node: u32, at: IpAddr } [node] => "the daemon of node {at} has died, as its guard reports";
-    /// `/var/lib/standin/grant-limit` cannot be written, so the cluster cannot use its long `timing`. The node retries
+    /// `/var/lib/standin/grant-limit` cannot be written, so the cluster cannot use its long `timing`, and a restart
+    /// with another `fence` may not wait long enough. The node retries
     /// every second. Check whether that directory is full or read-only.
     "grant-limit-not-stored" Warn GrantLimitNotStored { error: FileError } [error] =>
         "the grant limit cannot be written: {error}; retrying every second. Meanwhile the cluster uses a shorter `timing`";

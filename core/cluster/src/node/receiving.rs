@@ -17,7 +17,7 @@ use crate::transport::datagram::Counter;
 use crate::transport::heartbeat::{Advertised, Trailer, advertisement};
 use crate::transport::replies::Requester;
 use crate::transport::streams::{Event, Release};
-use crate::transport::{datagram, wire};
+use crate::transport::{clones, datagram, wire};
 
 impl Node {
     pub(super) fn stream_event(&mut self, cx: &mut Context<'_>, event: Event) {
@@ -159,6 +159,16 @@ impl Node {
             if self.peers.peer_died(cx, of, incarnation, self.quorum.leases()) {
                 self.poll_peers(cx);
             }
+            return;
+        }
+        if self.peers.is_from_clone(
+            cx.now,
+            from,
+            (&said.message, trailer),
+            self.quorum.me(),
+            self.quorum.leases(),
+        ) && !clones::DISABLED_BY.into_iter().any(|plant| self.settings.plants.has(plant))
+        {
             return;
         }
         let heartbeat = if let Message::Heartbeat { number, asks, report, .. } = &said.message {

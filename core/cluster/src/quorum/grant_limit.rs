@@ -3,6 +3,9 @@
 //! The start-up silence must outlast every grant of the last run, whatever the file says now. So the limit is stored before
 //! it rises, and falls only once the longer grants have expired. Limits are failover times; zero stands for all those that
 //! the usual silence covers.
+//!
+//! The *allowance* is what the kernel fence and many addresses add to grants. It is stored with the limit, but grants do not wait
+//! for that: there is no shorter timing to fall back on, so a full disk would be an outage.
 
 use alloc::vec::Vec;
 
@@ -21,6 +24,8 @@ use crate::transport::heartbeat::Advertised;
 const TAG: u8 = 8;
 /// The pause after a failed write.
 const RETRY: Duration = Duration::from_secs(1);
+/// Keeps a damaged file from silencing a node for ever.
+const ALLOWANCE_MAX: Duration = Duration::from_secs(60);
 
 impl Advertised {
     /// Appends the field, two u32 of microseconds, unless both are zero.
@@ -47,22 +52,44 @@ pub(crate) struct GrantLimit {
     wanted: Duration,
     /// Never more than the disk has, or may have after a write in flight.
     active: Duration,
-    writing: Option<Duration>,
+    /// The allowance that this node's grants need, and the one on disk.
+    allowance: Duration,
+    stored_allowance: Duration,
+    /// The limit and the allowance of the write in flight.
+    writing: Option<(Duration, Duration)>,
     /// When to try again, if the last write has failed.
     retry_at: Option<Instant>,
 }
 
 impl GrantLimit {
-    pub(crate) fn new(stored: Duration) -> Self {
-        Self { wanted: Duration::ZERO, active: limit(stored), writing: None, retry_at: None }
+    pub(crate) fn new((stored, allowance): (Duration, Duration)) -> Self {
+        Self {
+            wanted: Duration::ZERO,
+            active: limit(stored),
+            allowance: Duration::ZERO,
+            stored_allowance: allowance.min(ALLOWANCE_MAX),
+            writing: None,
+            retry_at: None,
+        }
     }
 
-    pub(crate) fn configure(&mut self, profile: TimingProfile) {
+    pub(crate) fn configure(&mut self, profile: TimingProfile, allowance: Duration) {
+        self.allowance = allowance;
         self.wanted = if let TimingProfile::Failover(time) = profile { limit(time) } else { Duration::ZERO };
     }
 
     pub(crate) const fn wanted(&self) -> Duration {
         self.wanted
+    }
+
+    /// How far the allowance of the last run exceeds the present one, until its grants have expired.
+    pub(super) const fn former_allowance(&self) -> Duration {
+        Duration(self.stored_allowance.0.saturating_sub(self.allowance.0))
+    }
+
+    /// Whether there is no long timing to agree on, and nothing to store.
+    pub(super) fn is_idle(&self, allowance: Duration) -> bool {
+        self.wanted.max(self.active) == Duration::ZERO && allowance == self.stored_allowance
     }
 
     pub(super) fn advertised(&self) -> Advertised {
@@ -72,20 +99,32 @@ impl GrantLimit {
     /// Starts a write if the limit is to change. `covers` says whether a lower limit covers the grants that are running.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, covers: impl FnOnce(Duration) -> bool) {
         let may_write = self.writing.is_none() && self.retry_at.is_none_or(|at| cx.now >= at);
-        if may_write && (self.wanted > self.active || self.wanted < self.active && covers(self.wanted)) {
-            (self.active, self.writing) = (self.active.min(self.wanted), Some(self.wanted));
-            cx.start(Purpose::StoreGrantLimit, Job::StoreGrantLimit(self.wanted));
+        let (mut limit, mut allowance) = (self.wanted, self.allowance);
+        if (limit < self.active || allowance < self.stored_allowance) && !covers(limit) {
+            (limit, allowance) = (limit.max(self.active), allowance.max(self.stored_allowance));
+        }
+        if may_write && (limit, allowance) != (self.active, self.stored_allowance) {
+            self.active = self.active.min(limit);
+            self.stored_allowance = self.stored_allowance.min(allowance);
+            self.writing = Some((limit, allowance));
+            let job = match allowance {
+                Duration::ZERO => Job::StoreGrantLimit(limit),
+                _ => Job::StoreGrantLimitWithAllowance(limit, allowance),
+            };
+            cx.start(Purpose::StoreGrantLimit, job);
         }
     }
 
     /// A write has ended. Of failures in a row the first is logged.
     pub(crate) fn written(&mut self, cx: &mut Context<'_>, result: Result<(), FileError>) {
-        let Some(written) = self.writing.take() else { return };
+        let Some((written, allowance)) = self.writing.take() else { return };
         let Err(error) = result else {
-            (self.active, self.retry_at) = (written, None);
+            (self.active, self.stored_allowance, self.retry_at) = (written, allowance, None);
             return;
         };
-        if self.retry_at.replace(cx.now + RETRY).is_none() && written > self.active {
+        if self.retry_at.replace(cx.now + RETRY).is_none()
+            && (written > self.active || allowance > self.stored_allowance)
+        {
             cx.notice(Notice::GrantLimitNotStored { error });
         }
     }

@@ -40,7 +40,8 @@ pub(crate) struct Pace {
 impl Pace {
     pub(crate) fn new(startup: &Startup, fence: Fence) -> Self {
         let forgets = startup.plants.has(Plant::LongGrantsAreForgotten);
-        let stored_limit = if forgets { Duration::ZERO } else { startup.grant_limit };
+        let stored_limit =
+            if forgets { Default::default() } else { (startup.grant_limit, startup.grant_allowance) };
         Self {
             limit: GrantLimit::new(stored_limit),
             fence,
@@ -60,12 +61,16 @@ impl Pace {
         quorum: &mut Quorum,
     ) -> Changed {
         let (limit, leases) = (&mut self.limit, &mut quorum.leases);
-        limit.configure(settings.config.timing);
+        limit.configure(settings.config.timing, leases.grant_allowance());
         let now = cx.now;
         limit.poll(cx, |lower| leases.grants_end_within(now, extension(lower)));
         let (wanted, own) = (limit.wanted(), limit.advertised());
         let any = peers.iter().map(|(_, peer)| peer.grant_limit.granted).fold(wanted, Duration::max);
-        leases.extend_grants(cx.now, extension(own.granted), extension(any));
+        leases.extend_grants(
+            cx.now,
+            extension(own.granted),
+            extension(any.max(own.granted)) + limit.former_allowance(),
+        );
         let active = match wanted {
             Duration::ZERO => settings.config.timing,
             _ => {
@@ -104,7 +109,7 @@ impl Pace {
         quorum: &mut Quorum,
     ) -> Changed {
         let mut changed = Changed::NOTHING;
-        if self.limit.wanted().max(self.limit.advertised().granted) > Duration::ZERO {
+        if !self.limit.is_idle(quorum.leases.grant_allowance()) {
             changed = self.follow_timing(cx, settings, peers, quorum);
         }
         let is_duration = matches!(settings.config.timing, TimingProfile::Failover(_));

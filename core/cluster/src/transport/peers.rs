@@ -43,7 +43,7 @@ pub(crate) struct Peer {
     /// The incarnation and number of the newest.
     newest: (u64, u64),
     /// When it was sent, by the sender's clock.
-    sent: u64,
+    pub(super) sent: u64,
     /// When the first late heartbeat arrived since the peer went down.
     late_since: Option<Instant>,
     pub(crate) leased: bool,
@@ -77,6 +77,8 @@ pub(crate) struct Peer {
     /// The grant length that it requests.
     pub(crate) requested: Duration,
     pub(crate) grant_limit: Advertised,
+    /// Whether this node's messages reach [another daemon](super::clones) with its address.
+    pub(super) clone_answers: bool,
     pub(crate) round_trip: RoundTrip,
     /// The last incarnation whose death notice has arrived.
     dead: Option<u64>,
@@ -133,7 +135,7 @@ impl Peer {
             return None;
         }
         // After a silence an earlier incarnation counts too: its clock may have been set back before it restarted.
-        let is_same_process = self.newest.0.abs_diff(report.life) < INCARNATIONS_APART;
+        let is_same_process = self.is_same_process(report.life);
         if (self.up || is_same_process) && (report.life, number) <= self.newest {
             return None;
         }
@@ -172,6 +174,11 @@ impl Peer {
             lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,
             clock_apart: trailer.and_then(|trailer| self.clock.heard(now, trailer.clock)),
         })
+    }
+
+    /// Whether an incarnation belongs to the daemon that sent the newest heartbeat.
+    pub(super) const fn is_same_process(&self, incarnation: u64) -> bool {
+        self.newest.0.abs_diff(incarnation) < INCARNATIONS_APART
     }
 
     /// Whether a heartbeat was held up by TCP or a queue while the peer counted as down: its sender may be gone.

@@ -6,7 +6,8 @@ use standin_cluster::Fence;
 use standin_leases::timing::{KERNEL_FENCE, Timing};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::host::Clock;
-use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::network::Weather;
 use standin_sim_engine::world::time::Moment;
 
 use super::observer::{DRIFT_MAX, Daemon, Link, Observer};
@@ -29,6 +30,7 @@ pub(super) enum Assumption {
     NodeList,
     ForcedQuorum,
     ManualAddress,
+    Clone,
 }
 
 /// The name of each, and what breaks it.
@@ -39,6 +41,7 @@ pub(crate) const ASSUMPTIONS: &[(&str, &str)] = &[
     ("node-list", "hosts without the current node list formed a second cluster"),
     ("forced-quorum", "a quorum was forced"),
     ("manual-address", "an operator added an address to a host by hand"),
+    ("clone", "two hosts ran with the same node address"),
 ];
 
 impl Assumption {
@@ -67,6 +70,8 @@ pub(super) struct HostState {
     trusts_defeated_fence: Lingering,
     /// For each other host, whether this one is cut off from it. Empty until it is in a pair.
     cut_off: Vec<Lingering>,
+    /// It has a clone, which a peer may have taken for it.
+    pub(super) votes_twice: Lingering,
 }
 
 impl HostState {
@@ -141,6 +146,19 @@ impl HostState {
         }
     }
 
+    /// Returns whether it runs beside a clone.
+    fn follow_clone(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> bool {
+        let clone = world.clone_of(host).filter(|clone| world.host(*clone).runs());
+        if clone.is_none() {
+            if self.votes_twice.applies(world.now()) {
+                self.votes_twice.update(world.now(), false, seen.hosts.reaction());
+            }
+        } else if !is_heard_by_all(seen, world, host) {
+            self.votes_twice.update(world.now(), true, Duration::ZERO);
+        }
+        clone.is_some() && world.host(host).runs()
+    }
+
     /// Whether its clock may have cut a grant short since `from`.
     pub(super) fn has_wrong_clock(&self, from: Moment) -> bool {
         self.clock_jumped.applies(from) || self.clock_drifts.applies(from)
@@ -154,6 +172,22 @@ impl HostState {
     pub(super) fn is_cut_off(&self, from: HostId, now: Moment) -> bool {
         self.cut_off.get(from.index()).is_none_or(|it| it.applies(now))
     }
+}
+
+/// Whether a node needs grants, and all other voters know its daemon and receive its heartbeats. They ignore a clone then.
+fn is_heard_by_all(seen: &Observer, world: &World<impl Simulated>, host: HostId) -> bool {
+    let Some((from, known)) = before(world.now(), GRANT).zip(seen.lists.of(host)) else { return false };
+    let hears = |peer: HostId| {
+        let (there, network) = (world.host(peer), world.network());
+        seen.hosts.steady(from).contains(peer)
+            && seen.lists.of(peer).is_some_and(|its| its.voters == known.voters)
+            && there.kernel.usable(seen.layout.address(peer))
+            && there.datagram_fault().is_none()
+            && !there.drops_datagrams()
+            && network.open(Net::Private, host, peer)
+            && network.weather(Net::Private, host, peer) == Weather::CALM
+    };
+    known.voters.len() > 2 && (known.voters & seen.hosts.running).iter().all(hears)
 }
 
 #[derive(Debug, Default)]
@@ -189,6 +223,7 @@ impl Assumptions {
             state.follow_guard(seen, world, host);
             state.follow_fence(seen, host, world.host(host).fence_defeated);
             state.follow_partner(seen, host);
+            self.broken.extend(state.follow_clone(seen, world, host).then_some(Assumption::Clone));
             let voters = seen.lists.of(host).map(|known| known.voters).unwrap_or_default();
             let partners = (voters & seen.membership.pair(host) & seen.hosts.running).without(host);
             let all = [
@@ -198,6 +233,7 @@ impl Assumptions {
                 ),
                 (Assumption::Clocks, voters.contains(host) && state.has_wrong_clock(now)),
                 (Assumption::Fence, seen.lists.served_under(host).is_some() && state.is_unfenced(now)),
+                (Assumption::Clone, state.votes_twice.applies(now)),
                 (Assumption::ManualAddress, self.manual.0),
             ];
             for (assumption, _) in all.into_iter().filter(|(_, is_broken)| *is_broken) {

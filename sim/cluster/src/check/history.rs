@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_base::sorted::SortedMap;
+use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::Duration;
 use standin_cluster::{Cluster, Notice};
 use standin_leases::Member;
@@ -40,10 +40,19 @@ pub(super) struct History {
     hosts: Vec<(u64, BTreeMap<IpAddr, Stay>)>,
     /// When each host last acquired a lease. It then records what has moved while it had none.
     leased: SortedMap<HostId, Moment>,
+    /// Each host that has had a clone, with that clone.
+    clones: SortedSet<(HostId, HostId)>,
     looked: u64,
 }
 
 impl History {
+    /// The host that a record about a node may mean: a clone of it that has had the address, or else its own.
+    fn holder_as(&self, node: HostId, address: IpAddr) -> HostId {
+        let mut clones =
+            self.clones.iter().filter(|(original, _)| *original == node).map(|(_, clone)| *clone);
+        clones.find(|clone| self.hosts[clone.index()].1.contains_key(&address)).unwrap_or(node)
+    }
+
     /// What is wrong with a record, if anything. `recent`: the move cannot have been earlier.
     fn doubt(
         &self,
@@ -83,6 +92,7 @@ impl Rule for History {
             if std::mem::replace(known, kernel.changes()) == kernel.changes() {
                 continue;
             }
+            self.clones.extend(world.original_of(host).map(|original| (original, host)));
             for placed in kernel.addresses() {
                 let stay = stays.entry(placed.address).or_insert(Stay {
                     first: now,
@@ -150,7 +160,14 @@ impl Rule for History {
             }
             self.looked += 1;
             let doubt = match to {
-                Some(to) => named(to).and_then(|to| self.doubt(address, (from.and_then(named), to), recent)),
+                Some(to) => named(to).and_then(|to| {
+                    let (from, cloned) = (from.and_then(named), |node| self.holder_as(node, address));
+                    self.doubt(address, (from.map(cloned), cloned(to)), recent).and(self.doubt(
+                        address,
+                        (from, to),
+                        recent,
+                    ))
+                }),
                 None => recent.and_then(|recent| {
                     let (_, holders) = seen.addresses(world).find(|(one, _)| *one == address)?;
                     let Holders::One(holder) = holders.value else { return None };

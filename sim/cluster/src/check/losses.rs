@@ -102,6 +102,7 @@ impl Losses {
         let (own, its) = (seen.lists.of(host), seen.lists.served_under(lost));
         let is_excused = state.was_set_back
             || seen.assumptions.on(lost).is_unfenced(from)
+            || seen.assumptions.on(lost).votes_twice.applies(from)
             || own.is_some_and(|own| {
                 has_wrong_clock(seen, own.voters, from) || its.is_some_and(|its| !its.continues(own))
             });

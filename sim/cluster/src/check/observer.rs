@@ -60,6 +60,8 @@ pub(super) struct Host {
     /// When its daemon was told to stop.
     pub(super) stopping: Option<Moment>,
     pub(super) has_kernel_fence: bool,
+    /// Its daemon may have to wait out grants for that fence, which an earlier one has given.
+    had_kernel_fence: bool,
     /// The file that its last daemon has loaded, and when.
     pub(super) file: Rc<Config>,
     pub(super) loaded: Moment,
@@ -136,7 +138,7 @@ impl Hosts {
 
     /// The time in which the cluster gets over a fault.
     pub(super) fn reaction(&self) -> Duration {
-        let is_slow = self.all.iter().any(|host| host.has_kernel_fence);
+        let is_slow = self.all.iter().any(|host| host.has_kernel_fence || host.had_kernel_fence);
         REACTION + (self.long_timing + if is_slow { KERNEL_FENCE } else { Duration::ZERO }).times(2)
     }
 }
@@ -298,6 +300,12 @@ impl Observer {
         let (now, there, it) = (world.now(), world.host(host), &mut self.hosts.all[host.index()]);
         let daemon = match there.runs() {
             false => Daemon::Down,
+            // Peers ignore one of two daemons with the same node address.
+            true if world.original_of(host).is_some()
+                || world.clone_of(host).is_some() && self.assumptions.on(host).votes_twice.applies(now) =>
+            {
+                Daemon::Unreliable
+            }
             // It cannot start without its stored node list, or its own address.
             true if (there.disk.is_stalled() || !there.kernel.usable(self.layout.address(host)))
                 && there.cluster().and_then(Cluster::node_list).is_none() =>
@@ -333,6 +341,7 @@ impl Observer {
         it.eligibility.reach.follow(world, host, &it.file);
         if has_started {
             (it.started, it.stopping) = (now, None);
+            it.had_kernel_fence = host::stored_grant_limit(&there.disk)[1] >= KERNEL_FENCE;
             it.has_kernel_fence = host::active_config(world, host).fence == Some(Fence::Kernel);
             self.requests.started(world, host);
             let stored =

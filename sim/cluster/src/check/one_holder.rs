@@ -53,7 +53,16 @@ impl Conflict {
         let pair =
             (serves_alone(seen, one, other) || serves_alone(seen, other, one)).then_some(Assumption::Pair);
         let apart = self.separation(seen).or(pair).filter(|_| !self.have_met(seen));
-        apart.or_else(|| self.follows_wrong_clock(seen).then_some(Assumption::Clocks))
+        apart
+            .or_else(|| self.follows_wrong_clock(seen).then_some(Assumption::Clocks))
+            .or_else(|| self.follows_double_vote(seen).then_some(Assumption::Clone))
+    }
+
+    /// Whether one of their voters may count in two majorities, because a peer has accepted its clone.
+    fn follows_double_vote(self, seen: &Observer) -> bool {
+        let lists = self.hosts.into_iter().filter_map(|host| seen.lists.served_under(host));
+        let voters = lists.fold(HostSet::default(), |all, known| all | known.voters) & seen.hosts.everyone();
+        voters.iter().any(|voter| seen.assumptions.on(voter).votes_twice.applies(seen.hosts.now))
     }
 
     /// Why the two have the address under lists with different majorities, unless one has had time to learn better.

@@ -184,7 +184,8 @@ impl Rule for Serials {
         self.hosts.resize(seen.layout.hosts.len(), HostState::default());
         let mut is_exception = seen.membership.has_rival();
         for host in world.members() {
-            is_exception |= self.follow(seen, world, host);
+            is_exception |=
+                self.follow(seen, world, host) || seen.assumptions.on(host).votes_twice.applies(world.now());
         }
         if is_exception || self.covered.is_some_and(|covered| self.highest > covered) {
             self.exception.update(world.now(), true, Duration::ZERO);

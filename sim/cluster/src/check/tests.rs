@@ -81,6 +81,8 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("lease-revives", "membership/second_cluster_excuses_no_other_split_brain", split),
         ("notice-before-fence", "deaths/killed_daemons_fail_over_at_once", split),
         ("long-grants-are-forgotten", "timing/restart_waits_out_long_grants", split),
+        ("long-grants-are-forgotten", "fences/restart_waits_out_kernel_fence_grants", split),
+        ("clone-is-believed", "failover/clone_frees_no_address", split),
         ("failed-fence-is-trusted", "fences/defeated_fence_falls_back_on_the_guard", split),
         (
             "unannounced-address-is-kept",

@@ -6,6 +6,7 @@
 mod address_checks;
 mod claims;
 mod clients;
+mod clones;
 mod families;
 mod first;
 mod force;
@@ -57,7 +58,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 60] = [
+const SEQUENCES: [Sequence; 61] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -152,6 +153,7 @@ const SEQUENCES: [Sequence; 60] = [
     sequence("change-claims", |it| when(it.has_claims(), 10), claims::change_claims),
     // Drawn apart from the others, as the first of a run.
     sequence(force::NAME, |_| 0, force::force_quorum),
+    sequence(clones::NAME, |_| 0, clones::clone_node),
     sequence(timings::STALL, |_| 0, timings::short_stalls),
     sequence(timings::KILL, |_| 0, timings::kill_daemons),
     sequence(timings::SHORT, |_| 0, timings::short_timing),
@@ -188,6 +190,7 @@ pub(super) fn draw_sequences(
 ) -> Vec<Step<Action>> {
     let mut script = Script::new(layout, time.start);
     force::draw(&mut script, rng.clone().bits(), wanted);
+    clones::draw(&mut script, rng.clone().bits(), wanted);
     if script.steps.is_empty() {
         neighbours::draw(&mut script, rng.clone().bits(), wanted);
     }

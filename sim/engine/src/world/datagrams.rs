@@ -138,7 +138,7 @@ impl<M: Machine> World<M> {
             .machine()
             .map_or(sender.guard.socket, |machine| source_for(machine, to))
             .ok_or(NO_SOCKET)?;
-        let far = self.home(to.ip()).ok_or(NO_HOST)?;
+        let far = self.destination(host, to.ip()).ok_or(NO_HOST)?;
         let net = self.hosts[far.index()].kernel.net_of(to.ip()).ok_or(NO_HOST)?;
         let here = &self.hosts[host.index()];
         let ours = match socket.ip() {

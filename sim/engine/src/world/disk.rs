@@ -205,6 +205,12 @@ impl Disk {
         matches!(self.fault, Some(DiskFault::Stalls))
     }
 
+    /// Exchanges the files of two disks. Each keeps its faults.
+    pub(super) const fn swap_files(&mut self, other: &mut Self) {
+        std::mem::swap(&mut self.files, &mut other.files);
+        std::mem::swap(&mut self.typed, &mut other.typed);
+    }
+
     const fn room(&self) -> Result<(), FileError> {
         match self.fault {
             _ if self.full => Err(FileError::Full),

@@ -12,7 +12,7 @@ use super::disk::Disk;
 use super::endpoint::EndRef;
 use super::guard::Guard;
 use super::host_model::Attachment;
-use super::ids::Net;
+use super::ids::{HostId, Net};
 use super::kernel::Kernel;
 use super::link_map::LinkMap;
 use super::packet_fence::PacketFence;
@@ -30,6 +30,8 @@ pub struct Host<M: Machine> {
     pub kernel: Kernel,
     /// The interfaces and addresses it configures by itself when it boots.
     pub(super) wiring: Kernel,
+    /// The host of which it is a clone.
+    pub(super) original: Option<HostId>,
     /// Files.
     pub disk: Disk,
     /// Its event scripts.
@@ -81,6 +83,7 @@ impl<M: Machine> Host<M> {
             suspended: None,
             wiring: kernel.clone(),
             kernel,
+            original: None,
             disk: Disk::default(),
             scripts: Scripts::default(),
             clock: Clock::default(),

@@ -5,6 +5,7 @@
 //! Order is (time, sequence); nothing here reads a clock, and every draw comes from the seed.
 
 pub mod availability;
+mod clones;
 pub mod datagrams;
 pub mod disk;
 mod dispatch;
@@ -235,6 +236,7 @@ pub struct World<M: Machine> {
     flaps: Vec<fault_injection::Flapping>,
     /// Addresses that were added by hand and are still there.
     added_by_hand: Vec<(HostId, Placed)>,
+    clones: Vec<clones::Cloned>,
     outbox: Outbox<M>,
     /// Grows with every change of power, kernels or cuts; connections work out their paths anew then.
     topology: u64,
@@ -292,6 +294,7 @@ impl<M: Machine> World<M> {
             locks: lock::Locks::new(),
             flaps: Vec::new(),
             added_by_hand: Vec::new(),
+            clones: Vec::new(),
             outbox: Outbox::new(),
             topology: 0,
             homes: (0, FxHashMap::default()),

@@ -248,7 +248,8 @@ impl Embedded {
             (
                 cluster::Job::StoreDrain(_)
                 | cluster::Job::StorePauseVersion(_)
-                | cluster::Job::StoreGrantLimit(_),
+                | cluster::Job::StoreGrantLimit(_)
+                | cluster::Job::StoreGrantLimitWithAllowance(..),
                 _,
             ) => {
                 return turn.answer(id, cluster::Done::Written(Err(FileError::Denied)));

@@ -6,6 +6,7 @@ use prefetch_index::prefetch_index;
 use standin_base::machine::{Endpoint, Machine};
 use standin_base::time::Duration;
 
+use crate::world::clones::is_shadowed;
 use crate::world::endpoint::{ConnId, EndRef, Owner, Side};
 use crate::world::host::Host;
 use crate::world::ids::{HostId, Net};
@@ -272,6 +273,8 @@ pub(super) fn open_ways<M: Machine>(
     let (one, other) = (conn.host(Side::Dialler), conn.host(Side::Acceptor));
     match conn.net() {
         None => [both; 2],
-        Some(net) => [both && network.open(net, one, other), both && network.open(net, other, one)],
+        Some(net) => [(one, other), (other, one)].map(|(from, to)| {
+            both && network.open(net, from, to) && !is_shadowed(hosts, network, net, from, to)
+        }),
     }
 }

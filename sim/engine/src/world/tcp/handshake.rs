@@ -58,7 +58,7 @@ impl<M: Machine> World<M> {
         if kernel.holds(to.ip()) {
             return (local(from.unwrap_or(to.ip())), Ok((host, None)));
         }
-        let far = self.home(to.ip());
+        let far = self.destination(host, to.ip());
         let kernel = &self.hosts[host.index()].kernel;
         let net = far.and_then(|far| self.hosts[far.index()].kernel.net_of(to.ip()));
         let ours = from.or_else(|| net.and_then(|net| kernel.source_on(net, to.ip())));

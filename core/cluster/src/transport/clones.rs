@@ -1,0 +1,77 @@
+//! Two daemons with one node address, as when a copy of a running host boots.
+//!
+//! A clone looks like a restart, but its report says nothing about the addresses on the original. So a node keeps to the
+//! daemon that it knows, until that has died, has announced its stop, or has been silent for its whole grant.
+
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::message::Message;
+use standin_leases::{Leases, Member, Plant};
+
+use super::heartbeat::Trailer;
+use super::peers::{Peer, Peers};
+
+/// How soon after its last heartbeat a daemon that skips incarnations sends the next.
+const SKIP_WITHIN: Duration = Duration::from_millis(200);
+
+/// The planted bugs that turn this rule off. It would hide the last two, which confuse a daemon with its predecessor.
+pub(crate) const DISABLED_BY: [Plant; 3] =
+    [Plant::CloneIsBelieved, Plant::PlacementOutlivesRestart, Plant::OutdatedReportIsAMove];
+
+impl Peers {
+    /// Whether to ignore a message, because it comes from another daemon while the known one may still be serving.
+    pub(crate) fn is_from_clone(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        said: (&Message, Option<Trailer>),
+        me: Member,
+        leases: &Leases,
+    ) -> bool {
+        // In a pair a daemon that is ignored would serve alone.
+        leases.quorum() > 1
+            && self.get_mut(from).is_some_and(|peer| peer.is_from_clone(now, said, me, leases))
+    }
+}
+
+impl Peer {
+    fn is_from_clone(
+        &mut self,
+        now: Instant,
+        (message, trailer): (&Message, Option<Trailer>),
+        me: Member,
+        leases: &Leases,
+    ) -> bool {
+        let is_other = if let Message::Heartbeat { report, .. } | Message::Vote { report, .. } = message {
+            let is_other = !self.is_same_process(report.life) && !self.has_skipped_incarnations(trailer);
+            if report.hears.contains(me) {
+                self.clone_answers = is_other;
+            }
+            is_other
+        } else {
+            // These do not name their sender's incarnation.
+            self.clone_answers && matches!(message, Message::Answer { .. } | Message::Ended { .. })
+        };
+        if is_other && !self.may_still_serve(now, leases) {
+            self.clone_answers = false;
+            return false;
+        }
+        is_other
+    }
+
+    /// A daemon whose time of day was set back skips ahead before it gets a lease. Its own clock runs on.
+    fn has_skipped_incarnations(&self, trailer: Option<Trailer>) -> bool {
+        let elapsed = trailer.and_then(|trailer| trailer.clock.checked_sub(self.sent));
+        !self.leased && elapsed.is_some_and(|elapsed| elapsed <= SKIP_WITHIN.0)
+    }
+
+    fn may_still_serve(&self, now: Instant, leases: &Leases) -> bool {
+        // Releases that send no clock announce neither their death nor their stop.
+        let announces_its_end = self.sent > 0;
+        announces_its_end
+            && !self.state.stopping
+            && !self.is_dead()
+            && (self.up || leases.is_live(now, self.member))
+    }
+}
