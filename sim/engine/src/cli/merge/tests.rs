@@ -159,7 +159,7 @@ fn a_part_that_ended_early_counts_as_far_as_it_went() {
     let merged = merged(&[written(&part(1, 3)), written(&part(2, 0))]).unwrap();
     assert_eq!(report(&merged), report(&file(campaign, &["ctdb", "gossip"], None, 3)));
     let total = Report { program: PROGRAM, paint: Paint::PLAIN, file: &merged, verbose: false }.total(20);
-    assert!(total.ends_with(" of 3 seeds (stopped after 3 of 20 seeds)\n"), "{total}");
+    assert!(total.ends_with(" of 3 seeds passed (stopped after 3 of 20 seeds)\n"), "{total}");
 }
 
 #[test]
