@@ -43,7 +43,12 @@ impl World {
     /// As the machine hears what other nodes say.
     pub(super) fn hear_agreeing(&mut self, node: usize, from: usize, message: Message, name: u64) {
         let is_all = matches!(message, Message::Nodes { .. } | Message::Kept { .. });
-        let Some(says) = self.nodes[from].agrees.part.as_ref().map(Membership::advertisement) else { return };
+        let (sender, sender_now) = (&self.nodes[from], Instant(self.clock(from)));
+        let Some(mut says) = sender.agrees.part.as_ref().map(Membership::advertisement) else { return };
+        says.silent = sender
+            .part
+            .as_ref()
+            .is_some_and(|leases| leases.lease_end().is_some() && !leases.is_active(sender_now));
         let envelope = Envelope { version: VERSION, from: Member(0), voters: name, message: message.clone() };
         self.agree(node, |now, members, part, out| {
             members.receive(now, (host(from), &envelope), says, part, out);

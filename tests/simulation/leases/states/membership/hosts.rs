@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::leases::membership::{Advertisement, Membership};
+use standin_core::leases::membership::{Advertisement, Membership, Refusal};
 use standin_core::leases::message::{Envelope, Message, Term, VERSION};
 use standin_core::leases::node_list::{ListVersion, NodeList};
 use standin_core::leases::timing::Timing;
@@ -100,6 +100,8 @@ pub(super) struct Daemon {
 pub(super) struct Host {
     pub(super) daemon: Option<Box<Daemon>>,
     pub(super) file: Set,
+    /// Whether the file says `new-cluster = false`.
+    pub(super) joins_only: bool,
     pub(super) disk: Option<Stored>,
     /// The addresses that it answers for, and when the fence ends that.
     holds: BTreeSet<IpAddr>,
@@ -133,6 +135,10 @@ impl Hosts {
         self.hosts.iter().enumerate().filter_map(|(at, host)| Some((at, host.daemon.as_deref()?)))
     }
 
+    pub(super) fn leader(&self) -> Option<usize> {
+        self.daemons().find(|(_, daemon)| daemon.leases.leads()).map(|(at, _)| at)
+    }
+
     pub(super) fn is_served(&self) -> bool {
         ADDRESSES.iter().all(|address| self.hosts.iter().any(|host| host.holds.contains(address)))
     }
@@ -140,8 +146,11 @@ impl Hosts {
     pub(super) fn start(&mut self, at: usize) {
         let host = &mut self.hosts[at];
         let file: Vec<IpAddr> = members(host.file).map(address).collect();
-        let membership = Membership::new(address(at), &file, host.disk.clone().map(|stored| stored.list));
-        let leases = membership.start_leases(self.now, TIMING, self.now.0 + 1_000, self.plants);
+        let mut membership = Membership::new(address(at), &file, host.disk.clone().map(|stored| stored.list));
+        membership.set_new_cluster(!host.joins_only);
+        // Incarnations are times of day, which differ between hosts.
+        let leases =
+            membership.start_leases(self.now, TIMING, self.now.0 + 1_000 + 10 * at as u64, self.plants);
         host.holds.clear();
         host.daemon = Some(Box::new(Daemon {
             leases: leases.expect("a file names its host"),
@@ -164,11 +173,32 @@ impl Hosts {
 
     pub(super) fn edit(&mut self, at: usize, file: Set) {
         self.hosts[at].file = file;
+        let new_cluster = !self.hosts[at].joins_only;
         let nodes: Vec<IpAddr> = members(file).map(address).collect();
         self.run(at, |now, daemon, _| {
             daemon.was_pair |= nodes.len() == 2;
             daemon.membership.set_configured(now, &nodes);
+            daemon.membership.set_new_cluster(new_cluster);
         });
+    }
+
+    /// Runs `standin force-quorum` on a host.
+    pub(super) fn force(&mut self, at: usize) -> Result<(), Refusal> {
+        let mut refusal = None;
+        self.run(at, |now, Daemon { leases, membership, .. }, out| {
+            refusal = membership.force_refusal(now, leases);
+            if refusal.is_none() {
+                membership.force(now, now.0 / 1_000_000, leases, out);
+            }
+        });
+        refusal.map_or(Ok(()), Err)
+    }
+
+    pub(super) fn run_for(&mut self, span: Duration) {
+        let until = self.now + span;
+        while self.now < until {
+            self.tick();
+        }
     }
 
     /// Lets time pass until something happens, and all that happens then.
@@ -215,7 +245,7 @@ impl Hosts {
         }
     }
 
-    /// Passes a message on as the daemon does.
+    /// Passes a message on as the daemon does. All files name the same addresses, so no cluster is ignored as unrelated.
     fn receive(&mut self, at: usize, from: usize, envelope: Envelope, says: Advertisement) {
         let (sender, mut is_handled) = (address(from), true);
         self.run(at, |now, daemon, out| {
@@ -292,7 +322,8 @@ impl Hosts {
 
     fn send(&mut self, from: usize, to: Set, message: &Message) {
         let daemon = self.hosts[from].daemon.as_ref().expect("the daemon runs");
-        let ((member, voters), says) = (daemon.header, daemon.membership.advertisement());
+        let ((member, voters), mut says) = (daemon.header, daemon.membership.advertisement());
+        says.silent = daemon.leases.lease_end().is_some() && !daemon.leases.is_active(self.now);
         let side = if has(self.apart, from) { self.apart } else { !self.apart };
         for to in members(to & side).filter(|to| *to != from) {
             if self.hosts.get(to).is_some_and(|host| host.daemon.is_some()) {

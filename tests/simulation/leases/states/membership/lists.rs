@@ -1,16 +1,18 @@
 //! What the search sees of a cluster: its lists and who uses them, without timers and addresses.
 
+use std::fmt::Debug;
 use std::hash::{DefaultHasher, Hasher};
 
 use standin_core::leases::node_list::{Entry, ListVersion, NodeList};
-use standin_core::time::Duration;
+use standin_core::leases::node_list_file::write;
+use standin_core::time::{Duration, Instant};
 
 use super::hosts::{Event, Hosts, Set, Stored, host_at, list_message, members};
 
 /// A leader whose list is this old is not waiting for the leases of the previous one.
 const SETTLED: Duration = Duration::from_secs(1);
 
-fn nodes(list: &NodeList, test: impl Fn(&Entry) -> bool) -> Set {
+pub(super) fn nodes(list: &NodeList, test: impl Fn(&Entry) -> bool) -> Set {
     list.iter().filter(|(_, entry)| test(entry)).map(|(_, entry)| 1 << host_at(entry.address)).sum()
 }
 
@@ -87,6 +89,22 @@ impl View {
 }
 
 impl Hosts {
+    /// The actions that have led here, and each host's lists.
+    pub(super) fn describe(&self, path: &[(Instant, impl Debug)]) -> String {
+        let mut text = String::new();
+        for (at, action) in path {
+            text += &format!("\n{} ms: {action:?}", at.0 / 1_000);
+        }
+        text += &format!("\n{} ms: node {:?} leads", self.now.0 / 1_000, self.leader());
+        let show = |list: Option<&NodeList>| list.map(|list| write(list).trim_end().replace('\n', ", "));
+        for (at, host) in self.hosts.iter().enumerate() {
+            let active = show(host.daemon.as_ref().map(|daemon| daemon.membership.list()));
+            let stored = show(host.disk.as_ref().map(|disk| &disk.list));
+            text += &format!("\nnode {at} uses {active:?}\n   and has {stored:?}");
+        }
+        text
+    }
+
     /// Whether two lists can have disjoint majorities, now or after restarts.
     ///
     /// A list is usable while some host has it in memory or on disk. A voter can come to use it unless its disk has a later

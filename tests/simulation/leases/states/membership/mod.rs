@@ -9,9 +9,12 @@
 //! or the leader. States with the same view count as one, whatever their timers say, so this search is complete for the
 //! order of those events and not for their timing. It has no time limit, and prints the bound that it has finished.
 //! `MEMBERSHIP_FAULTS=2` gives the slow test another bound.
+//!
+//! [`lost_disks`] is a second search on the same hosts, with coarser states and any number of partitions.
 
 mod hosts;
 mod lists;
+mod lost_disks;
 mod search;
 
 use standin_core::leases::{Plant, Plants};

@@ -5,8 +5,6 @@ use std::collections::hash_map::Entry;
 use std::rc::Rc;
 
 use standin_core::leases::Plants;
-use standin_core::leases::node_list::NodeList;
-use standin_core::leases::node_list_file::write;
 use standin_core::time::{Duration, Instant};
 
 use super::hosts::{Event, Host, Hosts, Set, Stored, has, list_message, members};
@@ -15,7 +13,7 @@ use super::lists::View;
 /// A cluster that has reached no new state for this long will reach none: an election, then the wait between two lists.
 const QUIET: Duration = Duration::from_secs(2);
 /// How long a leader with another file than the others stays.
-const GRACE: Duration = Duration::from_secs(3);
+pub(super) const GRACE: Duration = Duration::from_secs(3);
 /// How long a repaired cluster may stay in known states without the files having won.
 const STUCK: Duration = Duration::from_secs(10);
 /// The longest time without an address that a move explains.
@@ -124,7 +122,9 @@ pub(super) fn search(
             while let Some((state, action)) = search.pending.pop() {
                 let mut state = State::clone(&state);
                 state.act(action);
-                search.run(&mut state).map_err(|violation| state.describe(change, violation))?;
+                search.run(&mut state).map_err(|violation| {
+                    format!("{}: {violation:?}{}", change.name, state.cluster.describe(&state.path))
+                })?;
             }
         }
         starts = search.reached.take().unwrap_or_default();
@@ -165,7 +165,7 @@ impl Search<'_> {
             }
             let quiet = cluster.now.since(news_at);
             let is_outdated = |at: usize| cluster.hosts[at].file != self.change.to;
-            if quiet >= if state.leader().is_some_and(is_outdated) { GRACE + QUIET } else { QUIET }
+            if quiet >= if state.cluster.leader().is_some_and(is_outdated) { GRACE + QUIET } else { QUIET }
                 && (!is_repaired || cluster.is_served() && cluster.has_arrived_at(self.change.to))
             {
                 return Ok(());
@@ -190,7 +190,7 @@ impl Search<'_> {
         let mut actions: Vec<Action> = members(state.crashed).map(Action::Restart).collect();
         actions.extend((apart != 0).then_some(Action::Heal));
         actions.extend((full != 0).then_some(Action::FreeDisks));
-        let can_be_taken = |step: &&Action| **step != Action::LoseLeader || state.leader().is_some();
+        let can_be_taken = |step: &&Action| **step != Action::LoseLeader || state.cluster.leader().is_some();
         actions.extend(self.change.steps.get(state.done).filter(can_be_taken));
         if !actions.is_empty() || self.reached.is_some() {
             let state = Rc::new(state.clone());
@@ -211,10 +211,7 @@ impl State {
             cluster.hosts[change.from.trailing_ones() as usize].disk = Some(Stored::parse(text));
         }
         let settle = |cluster: &mut Hosts| {
-            let until = cluster.now + QUIET.times(2);
-            while cluster.now < until {
-                cluster.tick();
-            }
+            cluster.run_for(QUIET.times(2));
             assert!(cluster.is_served() && cluster.has_arrived_at(change.from), "{}", change.name);
         };
         for at in members(change.from) {
@@ -225,10 +222,6 @@ impl State {
         members(change.dead).for_each(|at| cluster.crash(at));
         settle(&mut cluster);
         Self { cluster, crashed: 0, done: 0, path: Vec::new() }
-    }
-
-    fn leader(&self) -> Option<usize> {
-        self.cluster.daemons().find(|(_, daemon)| daemon.leases.leads()).map(|(at, _)| at)
     }
 
     /// Any crash, any partition into two, one or two full disks, and the loss of any list message.
@@ -254,7 +247,7 @@ impl State {
         match action {
             Action::Edit { hosts, file } => members(hosts).for_each(|at| self.cluster.edit(at, file)),
             Action::Boot(hosts) => members(hosts).for_each(|at| self.cluster.start(at)),
-            Action::LoseLeader => self.cluster.crash(self.leader().expect("a node leads")),
+            Action::LoseLeader => self.cluster.crash(self.cluster.leader().expect("a node leads")),
             Action::Crash(at) => {
                 self.cluster.crash(at);
                 self.crashed |= 1 << at;
@@ -269,20 +262,5 @@ impl State {
             Action::FreeDisks => self.cluster.full = 0,
             Action::Lose(place) => drop(self.cluster.coming.remove(place)),
         }
-    }
-
-    fn describe(&self, change: &Change, violation: Violation) -> String {
-        let mut text = format!("{}: {violation:?}", change.name);
-        for (at, action) in &self.path {
-            text += &format!("\n{} ms: {action:?}", at.0 / 1_000);
-        }
-        text += &format!("\n{} ms: node {:?} leads", self.cluster.now.0 / 1_000, self.leader());
-        let show = |list: Option<&NodeList>| list.map(|list| write(list).trim_end().replace('\n', ", "));
-        for (at, host) in self.cluster.hosts.iter().enumerate() {
-            let active = show(host.daemon.as_ref().map(|daemon| daemon.membership.list()));
-            let stored = show(host.disk.as_ref().map(|disk| &disk.list));
-            text += &format!("\nnode {at} uses {active:?}\n   and has {stored:?}");
-        }
-        text
     }
 }
