@@ -1,6 +1,7 @@
 //! `standin check`: is the file right, does it mean what was meant, and is this host as it needs it?
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -158,6 +159,11 @@ fn on_this_host(path: &Path, file: &ClusterFile, sources: &Sources, running: Opt
     let located = |what: &String| file.located(path, what);
     findings.wrong.extend(role.complaints(&host).iter().map(located));
     findings.warnings.extend(file.path_warnings(own, &host));
+    if file.join_only && (lacks_node_list(own) || running.is_some_and(|status| status.waits_to_join)) {
+        let why = "`new-cluster = false`, and this host has no stored node list: it will only join a running cluster \
+                   (remove the option to found one)";
+        findings.warnings.push(why.to_owned());
+    }
     if !role.is_witness {
         let unmet = sources.check_requirements().err().unwrap_or_default();
         // Another user may not be permitted to read what the daemon can.
@@ -195,6 +201,14 @@ fn on_this_host(path: &Path, file: &ClusterFile, sources: &Sources, running: Opt
         }
     }
     findings
+}
+
+/// Whether this host is known to have stored no node list that names it.
+fn lacks_node_list(own: IpAddr) -> bool {
+    match fs::read_to_string(Path::new(cluster::STATE).join("nodes")) {
+        Ok(list) => !list.split_whitespace().any(|word| word.parse() == Ok(own)),
+        Err(error) => error.kind() == ErrorKind::NotFound,
+    }
 }
 
 /// The fence that a daemon would use with this file, judged by the interfaces as they are. A daemon that runs and has fallen

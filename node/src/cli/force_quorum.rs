@@ -1,5 +1,6 @@
 //! `standin force-quorum`: serves from the surviving nodes after a majority was lost.
 
+use std::collections::BTreeMap;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
@@ -10,10 +11,6 @@ use super::client::Client;
 use super::failure::{Failure, Outcome, well_if};
 use super::{nodes, table};
 use crate::config::words::joined;
-
-/// What `status` and `reload` advise while the quorum is lost.
-pub(super) const REMEDY: &str = "The quorum is lost. If the other hosts are down, for now or for good, run \
-    `standin force-quorum` on one surviving host to serve the addresses without them.";
 
 /// How long the survivors may take to elect a leader, and then to acquire the addresses.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -74,8 +71,12 @@ pub(super) fn forced(status: &Status) -> Option<&Warning> {
 }
 
 fn explain(status: &Status) {
-    let names =
-        |up: bool| joined(status.nodes.iter().filter(|node| node.up == up).map(NodeStatus::name), ", ");
+    // Hosts with another list run, although they do not count as up.
+    let mut surviving: BTreeMap<_, _> =
+        status.node_lists.iter().map(|host| (host.address, host.address.to_string())).collect();
+    let (up, lost): (Vec<_>, Vec<_>) =
+        status.nodes.iter().partition(|node| node.up || surviving.contains_key(&node.address));
+    surviving.extend(up.iter().map(|node| (node.address, node.name().to_string())));
     let _ = writeln!(
         io::stderr(),
         "This makes the surviving nodes serve the addresses without a majority.\n\
@@ -83,8 +84,12 @@ fn explain(status: &Status) {
          Risk of split brain: if lost hosts run, now or later, form a majority and cannot reach the\n\
          survivors, they serve the same addresses. Make sure that they are down.\n\
          A lost host that can reach a survivor when it returns rejoins safely by itself.\n",
-        names(true),
-        names(false),
+        joined(surviving.values(), ", "),
+        if lost.is_empty() {
+            "none that this host knows".into()
+        } else {
+            joined(lost.iter().map(|node| node.name()), ", ")
+        },
     );
 }
 

@@ -16,6 +16,7 @@ mod incident_sources;
 mod key;
 pub mod manual;
 mod move_address;
+mod node_lists;
 mod nodes;
 pub mod other_programs;
 mod pause;

@@ -9,7 +9,9 @@ use standin_core::cluster::Status;
 
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
+use crate::cluster::host::Host;
 use crate::cluster::last_reload::{LastReload, planned_restarts};
+use crate::cluster::restart::Renumbering;
 use crate::cluster::{self, sources};
 
 /// The node of each floating address, by its own address: another file may number the nodes differently.
@@ -26,13 +28,25 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
     let address_of = |node: u32| status.node(node).map(|node| node.address);
     let now: Holders =
         status.addresses.iter().map(|one| (one.address, one.node.and_then(address_of))).collect();
-    let then = standin_core::cluster::plan(&config, status);
+    let in_file = Host::read().ok().and_then(|host| file.role_of(&host).node);
+    let own = address_of(status.this_node).filter(|_| status.config_file.is_some());
+    let renumbering = own.and_then(|own| Renumbering::of(own, in_file, &file));
+    let mut then = standin_core::cluster::plan(&config, status);
+    if renumbering.is_some()
+        && !status.nodes.iter().any(|node| node.up && config.nodes.contains(&node.address))
+    {
+        // The old nodes keep serving until one has restarted at its new address.
+        then.iter_mut().for_each(|(address, holder)| *holder = now.get(address).copied().flatten());
+    }
     let all: BTreeSet<_> = now.keys().chain(then.keys()).copied().collect();
     let moves: Vec<_> = all.into_iter().filter(|address| now.get(address) != then.get(address)).collect();
     let running: Vec<_> = status.nodes.iter().map(|node| node.address).collect();
     let added: Vec<_> = config.nodes.iter().filter(|node| !running.contains(node)).collect();
     let removed: Vec<_> = running.iter().filter(|node| !config.nodes.contains(node)).collect();
-    let restart = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
+    let mut restart = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
+    if let Some(change) = renumbering {
+        restart.push(change.refusal(&running, &file).unwrap_or_else(|| change.to_string()));
+    }
     let restart = (!restart.is_empty()).then(|| restart.join("; "));
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();
     if as_json {
@@ -73,7 +87,7 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
         table::say(format_args!("Note: {} is not beside this file, and is left out.", active.display()));
     }
     if let Some(what) = &restart {
-        table::say(format_args!("Note: {what}."));
+        table::paragraph(&format!("Note: {what}."));
     }
     if moves.is_empty() {
         table::say("No address would move.");

@@ -9,8 +9,9 @@ use standin_core::cluster::{Request, Response, Status};
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
 use super::read_timeout::read_config;
-use super::{force_quorum, nodes, table};
+use super::{node_lists, nodes, table};
 use crate::cluster::host::Host;
+use crate::cluster::last_reload::pending_renumbering;
 
 /// How long to wait for the cluster to commit the file's nodes.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -32,7 +33,8 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
     let is_committed = |status: &Status| nodes::are_exactly(status, &file.nodes);
     let committed =
         errors.is_empty() && !leaves && is_committed(&client.wait_until(COMMIT_TIMEOUT, is_committed)?);
-    let quorum_lost = errors.is_empty() && !leaves && client.status()?.quorum_lost;
+    let status = client.status()?;
+    let quorum_lost = errors.is_empty() && !leaves && status.quorum_lost;
     if as_json {
         let mut object =
             json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed });
@@ -42,7 +44,7 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
         table::print_json(object);
     } else if errors.is_empty() {
         table::say(format_args!("The daemon now uses {path}."));
-        needs_restart.iter().for_each(|change| table::say(format_args!("Note: {change}.")));
+        needs_restart.iter().for_each(|change| table::paragraph(&format!("Note: {change}.")));
         if leaves {
             table::say(
                 "This host is not in its `nodes`: it hands its addresses over and leaves the cluster.",
@@ -51,8 +53,8 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
             if !committed {
                 table::say("Its `nodes` cannot take effect without a quorum.");
             }
-            table::say(force_quorum::REMEDY);
-        } else if !committed {
+            node_lists::advice(&status).iter().for_each(|advice| table::paragraph(advice));
+        } else if !committed && pending_renumbering(&status).is_none() {
             table::say("Its `nodes` take effect once all running nodes have reloaded the same list.");
         }
     } else {

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Problem, Status, Warning};
 
 use super::failure::{Outcome, well_if};
-use super::{force_quorum, key, nodes, pause, table};
+use super::{force_quorum, key, node_lists, nodes, pause, table};
+use crate::cluster::last_reload::pending_renumbering;
 use crate::config::words::joined;
 
 /// Advice for a cluster that follows CTDB's rules. It does not affect the exit status.
@@ -13,6 +14,8 @@ const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run sta
 
 /// Prints all nodes and addresses, and what is wrong.
 pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
+    let mut advice = node_lists::advice(status);
+    advice.extend(pending_renumbering(status).map(|change| format!("Note: {change}.")));
     if as_json {
         let mut object = json!({
             "well": status.is_healthy(),
@@ -21,7 +24,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             "nodes": Value::from_iter(status.nodes.iter().map(|node| node_json(status, node))),
             "addresses": Value::from_iter(status.addresses.iter().map(|one| address_json(status, one))),
             "unserved": Vec::from_iter(status.unserved()),
-            "troubles": Value::from_iter(status.warnings.iter().map(Warning::to_string)),
+            "troubles": troubles(status),
             "risks": status.risks(),
             "key": key::to_json(status),
             "fence": status.node(status.this_node).map(fence_json),
@@ -46,6 +49,15 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         if force_quorum::forced(status).is_some() {
             object["quorum_forced"] = true.into();
         }
+        if status.waits_to_join {
+            object["waits_to_join"] = true.into();
+        }
+        if !status.node_lists.is_empty() {
+            object["node_lists"] = json!(status.node_lists);
+        }
+        if !advice.is_empty() {
+            object["advice"] = advice.into();
+        }
         table::print_json(object);
     } else {
         print_nodes(status);
@@ -53,17 +65,16 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         print_addresses(status);
         table::say("");
         print_address_checks(status);
+        node_lists::print(status);
         table::say("Node numbers start at 0. Commands also accept a node's address or name.");
         table::say(majority(status));
         if status.majority.is_none() {
             table::say(WITHOUT_QUORUM);
         }
-        if status.quorum_lost {
-            table::say(force_quorum::REMEDY);
-        }
+        advice.iter().for_each(|advice| table::paragraph(advice));
         print_fences(status);
         print_timing(status);
-        status.warnings.iter().for_each(|warning| table::say(format_args!("Problem: {warning}.")));
+        troubles(status).iter().for_each(|trouble| table::say(format_args!("Problem: {trouble}.")));
         nodes::print_risks(status);
         key::advice(status).iter().for_each(table::say);
         if let lines @ 1.. = status.log_lines_dropped {
@@ -74,6 +85,18 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         table::say(summary(status));
     }
     well_if(status.is_healthy())
+}
+
+/// The warnings as text. A renumbered host needs a restart rather than another reload.
+fn troubles(status: &Status) -> Vec<String> {
+    let describe = |warning: &Warning| {
+        if *warning == Warning::NodesPending && pending_renumbering(status).is_some() {
+            "the `nodes` of standin.toml are not active yet: this host needs a restart".into()
+        } else {
+            warning.to_string()
+        }
+    };
+    status.warnings.iter().map(describe).collect()
 }
 
 /// Prints only the addresses.
@@ -111,7 +134,7 @@ fn nagios_result(status: &Status) -> (u8, &'static str, String) {
     };
     let degraded = status.nodes.iter().filter(|node| !node.problems.is_empty());
     let degraded = degraded.map(|node| format!("node {}: {}", node.name(), nodes::state(status, node)));
-    let warnings = status.warnings.iter().map(Warning::to_string);
+    let warnings = troubles(status);
     (code, word, joined(headline.into_iter().chain(degraded).chain(warnings).chain(risks), "; "))
 }
 
@@ -294,6 +317,7 @@ fn majority(status: &Status) -> String {
         }
         Some(true) if force_quorum::forced(status).is_some() => "a forced quorum",
         Some(true) => "a majority",
+        Some(false) if 2 * up > all => node_lists::why_no_majority(status),
         Some(false) => "no majority, so this node serves no address",
         None => "no majority is required to serve addresses (CTDB's rules)",
     };

@@ -27,6 +27,24 @@ pub(crate) fn moment(timestamp: &str) -> String {
     timestamp.get(..19).unwrap_or(timestamp).replace('T', " ")
 }
 
+/// Prints text in lines of at most 100 columns. A command in backticks stays on one line.
+pub(crate) fn paragraph(text: &str) {
+    const COLUMNS: usize = 100;
+    let (mut line, mut is_quoted) = (String::new(), false);
+    let is_break = |letter| {
+        is_quoted ^= letter == '`';
+        letter == ' ' && !is_quoted
+    };
+    for word in text.split_inclusive(is_break) {
+        if !line.is_empty() && line.len() + word.trim_end().len() > COLUMNS {
+            say(line.trim_end());
+            line.clear();
+        }
+        line += word;
+    }
+    say(line);
+}
+
 /// A line. Its reader may go away (`| head`): that is the end, and no error.
 pub(crate) fn say(line: impl Display) {
     if writeln!(io::stdout(), "{line}").is_err() {

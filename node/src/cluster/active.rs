@@ -15,6 +15,7 @@ use super::facts::Kernel;
 use super::host::Host;
 use super::last_reload::LastReload;
 use super::reader::read_with_sources;
+use super::restart::Renumbering;
 use super::sections::sections;
 use super::sources::Sources;
 use super::{Address, ClusterFile};
@@ -34,16 +35,23 @@ pub(super) struct Loaded {
     sources: Arc<Sources>,
     sections: BTreeMap<String, String>,
     keys: Vec<Key>,
+    renumbering: Option<Renumbering>,
 }
 
 impl Loaded {
-    /// Reads and validates the file and the key file that it names. Blocks, and changes nothing.
-    pub(super) fn read(path: &Path) -> Result<(Self, Config), String> {
+    /// Reads and validates the file and the key file that it names, for the daemon that runs as `own` with the `active`
+    /// file. Blocks, and changes nothing.
+    pub(super) fn read(path: &Path, own: IpAddr, active: &ClusterFile) -> Result<(Self, Config), String> {
         let (file, sources) = read_with_sources(path)?;
-        Self::check(path, file, sources)
+        let (loaded, config) = Self::check(path, file, sources)?;
+        let renumbering = Renumbering::of(own, loaded.node, &loaded.file);
+        match renumbering.and_then(|change| change.refusal(&active.nodes, &loaded.file)) {
+            Some(why) => Err(format!("{}: {why}", path.display())),
+            None => Ok((Self { renumbering, ..loaded }, config)),
+        }
     }
 
-    /// The same for a file that has been parsed already.
+    /// Validates a file that has been parsed already.
     pub(super) fn check(path: &Path, file: ClusterFile, sources: Sources) -> Result<(Self, Config), String> {
         // Unwrapped, so that they can leave this thread.
         let keys = file.keys()?.all.into_iter().filter_map(Rc::into_inner).collect();
@@ -62,7 +70,15 @@ impl Loaded {
         config.file = path.display().to_string();
         config.sections.clone_from(&sections);
         Ok((
-            Self { file: Arc::new(file), node, is_witness, sources: Arc::new(sources), sections, keys },
+            Self {
+                file: Arc::new(file),
+                node,
+                is_witness,
+                sources: Arc::new(sources),
+                sections,
+                keys,
+                renumbering: None,
+            },
             config,
         ))
     }
@@ -101,6 +117,10 @@ impl Active {
     /// Activates a reloaded file.
     pub(super) fn reloaded(&mut self, loaded: Loaded) {
         self.last_reload.count += 1;
+        self.last_reload.renumbering = loaded.renumbering;
+        if let Some(change) = loaded.renumbering {
+            tracing::warn!("{}: {change}", self.path().display());
+        }
         self.apply(loaded);
         self.grant_status_access();
     }

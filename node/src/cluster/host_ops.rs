@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::{
@@ -100,8 +101,9 @@ impl<E: Extension> ClusterHostOps<E> {
     fn load_config(&self) -> impl Future<Output = Done> + use<E> {
         let (path, slot) = (self.active.path().to_owned(), Rc::clone(&self.work.loaded));
         let (redactor, recorded) = self.recorder.for_loading().unzip();
+        let (own, active) = (self.address, Arc::clone(&self.active.file));
         let load = move |path: &Path| {
-            let (loaded, config) = Loaded::read(path)?;
+            let (loaded, config) = Loaded::read(path, own, &active)?;
             let encode = |redactor| EncodedDone::new(redactor, Done::Config(Ok(config.clone().into())));
             Ok((loaded, redactor.as_ref().map(encode), config))
         };
@@ -156,7 +158,7 @@ impl<E: Extension> ClusterHostOps<E> {
         if let Response::Reloaded { errors, needs_restart } = &mut response
             && errors.is_empty()
         {
-            // The machine's list lacks the recorder.
+            // The machine's list lacks the recorder and the node address.
             needs_restart.clone_from(&self.active.last_reload.needs_restart);
         }
         let Some(reply) = self.control.take_reply(request) else { return };

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use standin_core::cluster::{Fence, Status};
 
-use super::restart::FixedOptions;
+use super::restart::{FixedOptions, Renumbering};
 pub use super::sources::IN_FORCE;
 use super::sources::Sources;
 use super::timing::fence_to_config;
@@ -41,6 +41,9 @@ pub struct LastReload {
     /// The size of the recorder's ring, or 0 if the recorder does not run. Earlier releases do not write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     ring_size: Option<u64>,
+    /// The change of this host's node address that waits for a restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) renumbering: Option<Renumbering>,
 }
 
 impl LastReload {
@@ -64,6 +67,7 @@ impl LastReload {
             }
         });
         (self.wrong, self.needs_restart, self.sections) = (Vec::new(), self.needs_restart(cluster), sections);
+        self.needs_restart.extend(self.renumbering.map(|change| change.to_string()));
         self.write();
     }
 
@@ -122,6 +126,12 @@ pub(crate) fn planned_restarts(
     let Some(active) = &status.config_file else { return Vec::new() };
     let ring_size = last.filter(|last| last.file == Path::new(active)).and_then(|last| last.ring_size);
     FixedOptions { fence: status.configured_fence, port: status.configured_port, ring_size }.changes(file)
+}
+
+/// The change of its node address that the daemon with this status has loaded.
+pub(crate) fn pending_renumbering(status: &Status) -> Option<Renumbering> {
+    let own = status.config_file.as_ref().and(status.node(status.this_node))?.address;
+    LastReload::read().ok()?.renumbering.filter(|change| change.from == own)
 }
 
 #[cfg(test)]

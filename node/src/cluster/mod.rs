@@ -43,7 +43,7 @@ mod options;
 mod probes;
 mod reader;
 pub(crate) mod recorder;
-mod restart;
+pub(crate) mod restart;
 mod sections;
 pub(crate) mod sources;
 pub mod start;
@@ -105,6 +105,8 @@ pub struct ClusterFile {
     pub names: BTreeMap<IpAddr, HostName>,
     /// The nodes that only vote: they serve no address.
     pub witnesses: Vec<IpAddr>,
+    /// Whether the file has `new-cluster = false`.
+    pub join_only: bool,
     /// The files that were read from `standin.d`, by the number that their first line has in [`Address::line`].
     pub fragments: BTreeMap<usize, PathBuf>,
     /// The port of all nodes, TCP and UDP; none for the default.
@@ -296,6 +298,7 @@ impl ClusterFile {
         config.additional_addresses.clone_from(&self.additional_addresses);
         config.names.clone_from(&self.names);
         config.witnesses.clone_from(&self.witnesses);
+        config.new_cluster = !self.join_only;
         config.timing = self.timing.to_config();
         config.fence = self.fence.map(timing::fence_to_config);
         config.addresses = link_sections::merged(&self.addresses);

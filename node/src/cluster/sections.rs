@@ -31,6 +31,8 @@ pub(super) fn sections(texts: &[impl AsRef<str>], file: &ClusterFile) -> BTreeMa
                         items(value).filter_map(DeValue::as_table).flat_map(|one| each_address(one, file));
                     parts.entry(name).or_default().extend(all);
                 }
+                // Hosts may differ in it.
+                ("new-cluster", _) => {}
                 ("nodes", _) => drop(parts.insert(name, items(value).map(without_names).collect())),
                 ("witnesses", _) => drop(parts.insert(name, vec![node_references(value, file)])),
                 (_, Some(table)) => tables.entry(name).or_default().extend(options(table, plain)),
@@ -167,6 +169,7 @@ mod tests {
         let file = "nodes = ['10.0.0.1', '10.0.0.2']\n[[check]]\nname = 'web'\ncommand = 'true'\n";
         let same = "\u{feff}# ours\r\nnodes=[ \"10.0.0.1\",\n \"10.0.0.2\" ]\r\n[[check]]\ncommand = \"true\"\nname = 'web'\n";
         assert_eq!(sections(file), sections(same));
+        assert_eq!(sections(file), sections(&format!("new-cluster = false\n{file}")));
         let other = sections(&file.replace("true", "false"));
         let differ: Vec<_> =
             sections(file).into_iter().filter(|(name, says)| other.get(name) != Some(says)).collect();

@@ -22,6 +22,7 @@ mod interfaces;
 mod key;
 mod maintenance;
 mod manual;
+mod membership;
 mod names;
 mod operator;
 mod options;

@@ -27,6 +27,14 @@ pub(super) const CLUSTER: &[Spec] = &[
         .read(|value, parsed| {
             nodes::find(nodes::reference(value)?, parsed).map(|node| parsed.file.witnesses.extend(node))
         }),
+    Spec::new("new-cluster")
+        .takes("true or false")
+        .default("true")
+        .says(&[
+            "Whether hosts without a stored node list may found a cluster. With `false` they only join one that is running.",
+            "Set that while `nodes` changes, so that new hosts cannot form a second cluster. Hosts may differ in this option.",
+        ])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.file.join_only = !yes)),
     Spec::new("port")
         .takes("a number from 1 to 65535")
         .unset("that of `ctdb` in /etc/services, or 4379", "4378")
