@@ -16,6 +16,7 @@ flag running test "$pid" != 0
 flag enabled systemctl is-enabled standin
 flag has_cache test -d /var/cache/standin-ansible
 flag has_node_list test -e /var/lib/standin/nodes
+flag join_only test -e /etc/standin/standin.d/ansible-join.toml
 flag program_replaced is_replaced
 flag needs_restart grep -x "$pid" /run/standin/ansible-restart
 text key_hash "$([ ! -e "$1" ] || hash_of <"$1")"

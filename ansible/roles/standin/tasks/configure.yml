@@ -21,6 +21,23 @@
     # The version that would be installed may know more options.
     - not (ansible_check_mode and standin_needs_package)
 
+# services.yml removes the fragment when the change is complete.
+- name: Forbid a second cluster while the nodes change
+  ansible.builtin.command:
+    argv: [sh, -s, "{{ standin_join_file }}"]
+    stdin: "{{ lookup('ansible.builtin.file', 'join-only.sh') }}"
+  register: standin_join
+  changed_when: standin_join.stdout != ''
+  when:
+    - not ansible_check_mode and not standin_is_leaving and not standin_awaits_restart
+    - standin_config.get('new-cluster') is none
+    - standin_hosts | selectattr('has_node_list') | rejectattr('leaving') | rejectattr('nodes_loaded', 'eq', standin_nodes_hash) | list != []
+      or not standin_self.running and not standin_self.has_node_list and standin_running | selectattr('status.majority', 'true') | list != []
+  vars:
+    # As survey.sh computes it.
+    standin_nodes_hash: >-
+      {{ lookup('ansible.builtin.template', 'standin.toml.j2').splitlines(true) | select('match', 'nodes =') | first | hash('sha256') }}
+
 - name: Write the file where no reload follows
   ansible.builtin.template:
     src: standin.toml.j2
@@ -36,4 +53,4 @@
   when:
     - standin_turn == inventory_hostname
     - standin_self.running and not ansible_check_mode and not standin_awaits_restart
-    - standin_validation.stdout_lines[-1] != 'current'
+    - standin_validation.stdout_lines[-1] != 'current' or standin_join is changed

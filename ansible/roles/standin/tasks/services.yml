@@ -89,6 +89,14 @@
           delegate_to: "{{ item }}"
           loop: "{{ standin_hosts | selectattr('leaving') | selectattr('installed') | map(attribute='name') | select('in', standin_done) | list }}"
 
+        # A reload exits with 1 while another option waits for its restart.
+        - name: Restore the default of new-cluster
+          ansible.builtin.shell:
+            cmd: rm {{ standin_join_file }} && { standin reload || [ $? = 1 ]; }
+            removes: "{{ standin_join_file }}"
+          delegate_to: "{{ item }}"
+          loop: "{{ standin_staying | selectattr('join_only') | map(attribute='name') | select('in', standin_done) | list }}"
+
         - name: Show the cluster's problems
           ansible.builtin.debug:
             msg:
