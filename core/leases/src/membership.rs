@@ -124,6 +124,8 @@ pub struct Advertisement {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Peer {
     at: Instant,
+    /// Its incarnation and number.
+    sequence: (u64, u64),
     /// The name of its list, and whether it has a lease under that.
     list: u64,
     leased: bool,
@@ -314,11 +316,19 @@ impl Membership {
     ) -> bool {
         let (name, message) = (envelope.voters, &envelope.message);
 
-        if let Message::Heartbeat { report, term, .. } = message {
+        if let Message::Heartbeat { report, term, number, .. } = message {
             let (generation, hears_me) = (term.number >> GENERATION_SHIFT, report.hears.contains(leases.me));
             self.record(
                 from,
-                Peer { at: now, list: name, leased: report.leased, generation, hears_me, says },
+                Peer {
+                    at: now,
+                    sequence: (report.life, *number),
+                    list: name,
+                    leased: report.leased,
+                    generation,
+                    hears_me,
+                    says,
+                },
             );
             if name != self.name && says.founded != 0 && says.founded == self.advertisement().founded {
                 // Even to an unknown host: it may be the replaced node of a pair, which serves alone.
@@ -348,7 +358,9 @@ impl Membership {
 
     /// Whether a host is in the list or in the configuration.
     fn is_known(&self, host: IpAddr) -> bool {
-        self.list.find(host).is_some() || self.configured.contains(&host)
+        self.list.find(host).is_some()
+            || self.latest().find(host).is_some()
+            || self.configured.contains(&host)
     }
 
     fn is_non_voter(&self, host: IpAddr) -> bool {

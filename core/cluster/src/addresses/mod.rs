@@ -306,7 +306,7 @@ pub(crate) fn is_assigned(address: IpAddr, quorum: &Quorum, shutdown: &Shutdown)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{ADDRESS, Harness, host, second, startup};
+    use crate::testing::{ADDRESS, Harness, second, startup};
     use crate::transport::peers::Peers;
 
     impl Addresses {
@@ -317,16 +317,6 @@ mod tests {
             _ = addresses.configure(&mut harness.at(0), &Settings::new(&startup()));
             addresses
         }
-    }
-
-    #[test]
-    fn a_node_that_holds_only_unknown_addresses_belongs_to_another_cluster() {
-        let (addresses, mut lists) = (Addresses::for_test(), Lists::default());
-        assert!(!addresses.belongs_to_another_cluster(&lists));
-        lists.holds.extend([host(99)]);
-        assert!(addresses.belongs_to_another_cluster(&lists));
-        lists.holds.extend([ADDRESS]);
-        assert!(!addresses.belongs_to_another_cluster(&lists));
     }
 
     #[test]

@@ -30,7 +30,7 @@ problems! {
         /// It is connected, but does not answer requests (CTDB's protocol only).
         "no_answer" NoAnswer => "connected, but not responding";
         /// Its heartbeats name another list of nodes.
-        "other_node_list" OtherNodeList => "its `nodes` differ from this host's, in content or order";
+        "other_node_list" OtherNodeList => "its `nodes` differ from this host's, in its file or as stored";
         /// It runs release 0.2.0, which this release cannot work with.
         "obsolete_version" ObsoleteVersion => "runs release 0.2.0: upgrade it (see the manual on upgrades)";
         /// Its checks have not all run yet.

@@ -45,3 +45,23 @@ impl Quorum {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use standin_base::time::Instant;
+
+    use super::*;
+    use crate::testing::startup;
+
+    #[test]
+    fn a_node_with_a_list_waits_only_for_a_cluster_that_names_one_of_its_addresses() {
+        let (mut quorum, settings) = (Quorum::for_test(), Settings::new(&startup()));
+        let (message, own) =
+            (Message::ServedElsewhere { by_sender: true }, quorum.served_field(&settings.config));
+        assert!(quorum.concerns_own_addresses(&message, &[], &settings), "a blank node waits for any");
+        quorum.force_list(Instant::START, 1);
+        for (field, waits) in [(&own[..], true), (&[7; 16], false), (&[], false)] {
+            assert_eq!(quorum.concerns_own_addresses(&message, field, &settings), waits, "{field:?}");
+        }
+    }
+}

@@ -16,7 +16,15 @@ impl Membership {
         let says = Advertisement { configured, upgraded: configured != 0, ..Advertisement::default() };
         self.record(
             from,
-            Peer { at: now, list: self.name, leased: false, generation: 0, hears_me: false, says },
+            Peer {
+                at: now,
+                sequence: (0, 0),
+                list: self.name,
+                leased: false,
+                generation: 0,
+                hears_me: false,
+                says,
+            },
         );
     }
 
@@ -26,13 +34,23 @@ impl Membership {
             let says = self.heartbeat_of(now, from).map(|peer| peer.says).unwrap_or_default();
             self.record(
                 from,
-                Peer { at: now, list: list.name(), leased: true, generation: 0, hears_me: false, says },
+                Peer {
+                    at: now,
+                    sequence: (0, 0),
+                    list: list.name(),
+                    leased: true,
+                    generation: 0,
+                    hears_me: false,
+                    says,
+                },
             );
         }
     }
 
     pub(super) fn record(&mut self, from: IpAddr, peer: Peer) {
         match self.peers.get_mut(&from) {
+            // A delayed heartbeat must not make its sender look active again.
+            Some(known) if peer.is_active() && !known.is_active() && peer.sequence < known.sequence => {}
             Some(known) => *known = peer,
             None => {
                 if self.is_known(from) {

@@ -37,7 +37,8 @@ impl Membership {
         self.active_elsewhere.get(&node).is_some_and(|at| now.since(*at) < PEER_TIMEOUT)
     }
 
-    /// Without a quorum, sends the list to the configured nodes that get no heartbeats from this one. They answer with theirs.
+    /// Without a quorum, sends the list to the configured nodes that get no heartbeats from this one, and to the voters
+    /// that have removed it. They answer with theirs.
     pub(super) fn ask_for_lists(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
         if now.since(self.asked_at) < ASK_INTERVAL {
             return;
@@ -48,7 +49,9 @@ impl Membership {
         if leases.lease_end().is_none() && self.configured.contains(&self.me) {
             let is_unaware =
                 |node: &IpAddr| *node != self.me && (self.is_removed() || self.list.find(*node).is_none());
-            let others: Vec<IpAddr> = self.configured.iter().copied().filter(is_unaware).collect();
+            let removers = self.removed_by.iter().flat_map(NodeList::voter_addresses);
+            let others: Vec<IpAddr> =
+                self.configured.iter().copied().chain(removers).filter(is_unaware).collect();
             others.into_iter().for_each(|node| self.send_list(node, out));
         }
     }

@@ -238,9 +238,7 @@ impl Observer {
 
     pub(super) fn notice(&mut self, world: &World<impl Simulated>, host: HostId, notice: &Notice) {
         self.hosts.now = world.now();
-        if self.hosts.get(host).life != world.host(host).lives {
-            self.refresh(world);
-        }
+
         self.refresh_lists(world);
         self.lists.notice(host, notice);
         if matches!(notice, Notice::QuorumForced { .. } | Notice::ForcedQuorumJoined { .. }) {

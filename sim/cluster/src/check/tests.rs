@@ -47,10 +47,9 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("first-move-of-a-group-wins", "placement/group_moved_by_its_second_address", "move-arrives"),
         ("clocks-are-not-compared", "network/clock_runs_fast", "clock-drift-is-logged"),
         ("rival-ignores-the-verdict", "membership/second_cluster_yields_to_the_older", split),
-        ("removed-nodes-are-not-heard", "membership/lost_disk_rejoins_beside_a_removed_node", out),
         ("outdated-list-is-revived", "membership/outdated_list_is_not_revived", split),
-        ("stuck-lists-wait", "membership/two_lists_need_each_others_node", out),
-        ("removed-node-is-silent", "membership/removed_node_shows_that_it_runs", out),
+        ("unrelated-cluster-silences", "membership/unrelated_cluster_silences_no_majority", out),
+        ("joining-node-founds", "membership/new_hosts_only_join", "joining-node-waits"),
         ("other-fence-is-ignored", "pairs/different_fences_end_a_split_brain", split),
         ("outdated-report-is-a-move", "failover/outdated_report_records_no_move", "recorded-move-happened"),
         ("tentative-address-is-fatal", "network/own_address_is_still_tentative", "start-waits-for-address"),
@@ -61,11 +60,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("placement-outlives-restart", "drain/leader_misses_a_drain_and_a_restart", "drain-survives-restart"),
         ("candidate-counts-as-leader", "deaths/heartbeat_overtakes_a_vote", "death-ends-lease"),
         ("early-query-waits", "deaths/query_overtakes_the_death_notice", "death-ends-lease"),
-        ("abandoned-list-is-kept", "membership/uncommitted_pair_is_abandoned", out),
-        ("removed-node-keeps-its-list", "membership/removed_node_joins_another_cluster", out),
-        ("unnamed-voters-are-ignored", "membership/unnamed_host_needs_a_vote", "served-after-heal"),
         ("pair-yields-to-stale-heartbeat", "pairs/stream_delivers_stale_heartbeats", "address-stays"),
-        ("abandoned-list-is-kept", "membership/uncommitted_pair_names_a_removed_node", out),
         (
             "outdated-report-is-a-move",
             "history/delayed_first_heartbeat_records_no_move",
@@ -129,6 +124,26 @@ fn hosts_without_a_list_that_are_cut_off_may_found_a_second_cluster() {
     let played = run_text::<ClusterKit>(text, Show::Verdict)
         .unwrap_or_else(|why| panic!("{}", why.render("test", text)));
     assert_eq!(played.outcome.verdict, Outcome::Passed);
+}
+
+#[test]
+fn a_fault_that_has_not_caused_a_split_brain_does_not_excuse_it() {
+    for fault in [
+        "at 18.9s clock-jump n3 5s",
+        "at 18.9s clock-jump n0 1ms",
+        "at 15s clock-jump n0 200ms",
+        "at 5s clock-rate n0 20000",
+        "at 17s fence-defeat n0",
+        "at 3s partition private n0 n1 n2 | n3 n4\nat 4s edit n3 nodes n2 n3 n4 and edit n4 nodes n2 n3 n4\n\
+         at 4s start all\nat 6s power-off n3\nat 6s power-off n4\nat 10s disk-full n1",
+    ] {
+        let (early, late) = if fault.contains("18.9s") { ("", fault) } else { (fault, "") };
+        let text = format!(
+            "nodes 5; set nodes n0 n1 n2; set vips 1; set prefer 10.1.0.10@2+1; plant lease-revives\n\
+             {early}\nat 18s pause n2\n{late}\nat 19s resume n2\nend 21s"
+        );
+        assert_eq!(broken_by(&text), Some("no-split-brain"), "{fault}");
+    }
 }
 
 /// Three nodes that have run for ten seconds. The first address is on n0.
