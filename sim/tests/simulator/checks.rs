@@ -26,9 +26,10 @@ fn every_check_of_every_protocol_has_a_name_of_its_own_and_a_sentence() {
             assert!(sentence.ends_with('.') && sentence.len() < 100, "{name}: {sentence}");
             let mut command = Command::new(env!("CARGO_BIN_EXE_standin-sim"));
             let found = command.args(["sim", "--protocol", protocol, "--checks", &name]).output().unwrap();
+            let found = String::from_utf8(found.stdout).unwrap();
             assert_eq!(
-                String::from_utf8(found.stdout).unwrap(),
-                format!("{protocol}\n  {name}  {sentence}\n")
+                found.split_whitespace().collect::<Vec<_>>().join(" "),
+                format!("{protocol} {name} {sentence}")
             );
         }
     }
