@@ -132,7 +132,7 @@ fn a_fault_that_has_not_caused_a_split_brain_does_not_excuse_it() {
         "at 18.9s clock-jump n3 5s",
         "at 18.9s clock-jump n0 1ms",
         "at 15s clock-jump n0 200ms",
-        "at 5s clock-rate n0 20000",
+        "at 5s clock-rate n0 +2%",
         "at 17s fence-defeat n0",
         "at 3s partition private n0 n1 n2 | n3 n4\nat 4s edit n3 nodes n2 n3 n4 and edit n4 nodes n2 n3 n4\n\
          at 4s start all\nat 6s power-off n3\nat 6s power-off n4\nat 10s disk-full n1",
