@@ -215,6 +215,10 @@ impl Kit for ClusterKit {
         seeds::FAMILIES
     }
 
+    fn omits_family(&self, family: &str) -> bool {
+        self.layout.restraint.omits_fault(family)
+    }
+
     fn draw_sequences(&self, rng: &mut Rng, wanted: &[&str], time: Range<Moment>) -> Vec<Step<Action>> {
         seeds::draw_sequences(&self.layout, rng, wanted, time)
     }

@@ -17,6 +17,7 @@ use standin_sim_engine::world::ids::{HostId, Net};
 
 use super::options::{self, OPTIONS, Scope};
 use crate::compat::leases_only;
+use crate::seeds::Restraint;
 
 /// The settings that describe the hosts, with what each can be. All [`OPTIONS`] are settings too.
 pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
@@ -62,6 +63,7 @@ pub struct Layout {
     pub(super) duplicate_detection: bool,
     pub(super) nonlocal_bind: bool,
     pub(super) plants: Plants,
+    pub(super) restraint: Restraint,
     pub(super) first_leader: Option<HostId>,
 }
 
@@ -70,6 +72,7 @@ impl Layout {
         let mut layout = Self {
             hosts: (0..setup.nodes).map(|host| usual_address(Net::Private, false, host)).collect(),
             interfaces: vec![interface_name(Net::Public).to_owned()],
+            restraint: Restraint::of(setup.seed),
             ..Self::default()
         };
         let known = || HOST_SETTINGS.iter().chain(OPTIONS);

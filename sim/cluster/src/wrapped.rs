@@ -102,6 +102,10 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
         ClusterKit::families()
     }
 
+    fn omits_family(&self, family: &str) -> bool {
+        self.0.omits_family(family)
+    }
+
     fn draw_sequences(&self, rng: &mut Rng, wanted: &[&str], time: Range<Moment>) -> Vec<Step<Action>> {
         self.0.draw_sequences(rng, wanted, time)
     }

@@ -165,6 +165,11 @@ pub trait Kit: Sized {
         &[]
     }
 
+    /// Whether this dense seed does without a family of single faults, unless the families are given.
+    fn omits_family(&self, family: &str) -> bool {
+        false
+    }
+
     /// For a dense seed: procedures of several steps that depend on each other, of the `wanted` ones of
     /// [`SEQUENCES`](Self::SEQUENCES). They begin within `time`, and the run lasts until their last step.
     fn draw_sequences(&self, rng: &mut Rng, wanted: &[&str], time: Range<Moment>) -> Vec<Step<Self::Action>> {

@@ -13,7 +13,7 @@ use super::host_set::HostSet;
 use super::observer::{Daemon, Link, Observer};
 use super::timeline::before;
 use super::{Rule, TICK, Verdict};
-use crate::daemon::Simulated;
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// How long a link must have worked for a heartbeat to arrive surely.
 const DELIVERY: Duration = Duration::from_secs(1);
@@ -31,6 +31,8 @@ struct Lease {
 #[derive(Clone, Debug, Default)]
 struct HostState {
     leases: Vec<Lease>,
+    /// The host as whose clone it has had a lease.
+    clone_of: Option<HostId>,
     /// Its time of day was changed, so its incarnations may be out of order.
     was_set_back: bool,
     /// How far its time of day is ahead of the run's.
@@ -193,7 +195,13 @@ impl Rule for Losses {
             let Some(activity) = host::activity(world, host) else { continue };
             let first = std::mem::replace(&mut self.hosts[host.index()].counted.1, activity.lost_nodes.len());
             for lost in activity.lost_nodes.iter().skip(first).filter_map(|node| seen.layout.host_at(*node)) {
-                self.judge(seen, world, host, lost)?;
+                // The hook names a node address, and the lease that has ended may be a clone's.
+                let clone = world.members().find(|other| self.hosts[other.index()].clone_of == Some(lost));
+                let verdict = self.judge(seen, world, host, lost);
+                if verdict.is_err() && clone.is_none_or(|clone| self.judge(seen, world, host, clone).is_err())
+                {
+                    return verdict;
+                }
             }
         }
         Ok(())
@@ -210,6 +218,10 @@ impl Rule for Losses {
         let (leases, life) = (&mut self.hosts[host.index()].leases, world.host(host).lives);
         if matches!(notice, Notice::LeaseAcquired) {
             leases.push(Lease { life, ..Lease::default() });
+            let node = world.host(host).cluster().and_then(|machine| seen.layout.host_at(machine.address()));
+            if node != Some(host) {
+                self.hosts[host.index()].clone_of = node;
+            }
         } else if let Some(lease) = leases.last_mut().filter(|lease| lease.life == life && !lease.is_lost) {
             lease.is_lost = matches!(notice, Notice::LeaseLost);
             if matches!(notice, Notice::Stopping) && seen.hosts.get(host).daemon.value == Daemon::Running {

@@ -17,6 +17,7 @@ mod membership;
 mod neighbours;
 mod operations;
 mod paths;
+mod restraint;
 mod script;
 mod serials;
 mod settings;
@@ -33,6 +34,7 @@ use standin_sim_engine::plan::Step;
 use standin_sim_engine::world::time::Moment;
 
 pub(super) use self::families::FAMILIES;
+pub(super) use self::restraint::Restraint;
 use self::script::Script;
 pub(super) use self::settings::{HOSTS, draw_settings};
 use super::Action;
@@ -189,13 +191,15 @@ pub(super) fn draw_sequences(
     time: Range<Moment>,
 ) -> Vec<Step<Action>> {
     let mut script = Script::new(layout, time.start);
-    force::draw(&mut script, rng.clone().bits(), wanted);
+    let is_omitted = |name: &str| wanted.len() == SEQUENCES.len() && layout.restraint.omits_sequence(name);
+    let allowed: Vec<_> = wanted.iter().copied().filter(|name| !is_omitted(name)).collect();
+    force::draw(&mut script, rng.clone().bits(), &allowed);
     clones::draw(&mut script, rng.clone().bits(), wanted);
     if script.steps.is_empty() {
         neighbours::draw(&mut script, rng.clone().bits(), wanted);
     }
     if script.steps.is_empty() {
-        first::draw(&mut script, rng.clone().bits(), wanted);
+        first::draw(&mut script, rng.clone().bits(), &allowed);
     }
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
@@ -203,6 +207,9 @@ pub(super) fn draw_sequences(
         let is_drawn =
             |(_, weight): &(&Sequence, u64)| left.checked_sub(*weight).map(|rest| left = rest).is_none();
         let Some((drawn, _)) = SEQUENCES.iter().zip(weights).find(is_drawn) else { break };
+        if is_omitted(drawn.name) {
+            continue;
+        }
         script.begin(drawn.name, Rng::new(rng.bits(), 0));
         (drawn.write)(&mut script);
         script.end();

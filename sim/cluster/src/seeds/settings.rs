@@ -11,7 +11,7 @@ use standin_sim_engine::world::ids::HostId;
 use super::super::options::{HOOKS, OPTIONS};
 use super::super::settings::{HOST_SETTINGS, Layout};
 use super::script::{first_nodes, joined, sample, without};
-use super::{address_checks, claims};
+use super::{Restraint, address_checks, claims};
 
 /// The numbers of hosts. Those that are no nodes are spares; they cost nothing until they are added.
 pub(crate) const HOSTS: [u32; 8] = [2, 3, 3, 4, 4, 5, 5, 7];
@@ -178,7 +178,7 @@ fn nodes(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {
         6 | 7 => &[3, 3, 3, 4, 5, 5, 5, 6, 7],
         _ => &[hosts, hosts.saturating_sub(2).max(1)],
     };
-    let count = pick(rng, sizes);
+    let count = pick(rng, sizes).max(if it.layout.restraint == Restraint::All && hosts > 2 { 3 } else { 1 });
     (count < hosts).then(|| joined(&it.nodes[..count], " "))
 }
 

@@ -57,7 +57,7 @@ pub(crate) fn expand<K: Kit>(kit: &K, setup: Setup, overrides: &Overrides) -> (P
     let all = general();
     for (stream, family) in with_streams(&all, K::SPARED, K::families()) {
         let mut rng = Rng::new(seed, stream);
-        if !overrides.is_on(family.name, rng.chance(share)) {
+        if !overrides.is_on(family.name, rng.chance(share) && !kit.omits_family(family.name)) {
             continue;
         }
         families.push(family.name);
