@@ -29,7 +29,10 @@ impl Quorum {
         } else if matches!(message, Message::ServedElsewhere { .. }) && self.membership.list().is_committed()
         {
             let named = fields.first_chunk().map(|octets: &[u8; 16]| Ipv6Addr::from(*octets).to_canonical());
-            own().any(|address| Some(address) == named)
+            // Earlier releases name no address, and may be rivals.
+            let is_unknown = named.is_none() && *message == Message::ServedElsewhere { by_sender: true };
+            is_unknown
+                || own().any(|address| Some(address) == named)
                 || settings.plants.has(Plant::UnrelatedClusterSilences)
         } else {
             true
@@ -60,7 +63,7 @@ mod tests {
             (Message::ServedElsewhere { by_sender: true }, quorum.served_field(&settings.config));
         assert!(quorum.concerns_own_addresses(&message, &[], &settings), "a blank node waits for any");
         quorum.force_list(Instant::START, 1);
-        for (field, waits) in [(&own[..], true), (&[7; 16], false), (&[], false)] {
+        for (field, waits) in [(&own[..], true), (&[7; 16], false), (&[], true)] {
             assert_eq!(quorum.concerns_own_addresses(&message, field, &settings), waits, "{field:?}");
         }
     }

@@ -56,8 +56,9 @@ pub(super) struct HostState {
     clock: Clock,
     /// The sum of its clock's recent jumps, and the time of the last.
     jumped: (Duration, Moment),
-    /// A jump beyond the grants' margin may have ended a grant early.
+    /// A jump may have ended even a grant that is being renewed.
     pub(super) clock_jumped: Lingering,
+    /// Its rate or a smaller jump exceeds the grants' margin.
     pub(super) clock_drifts: Lingering,
     /// A stall or a link may have kept it from renewing its lease.
     pub(super) misses_renewals: Lingering,
@@ -68,6 +69,8 @@ pub(super) struct HostState {
     knows_of_defeat: bool,
     /// It may have a lease whose grants count on the defeated fence.
     trusts_defeated_fence: Lingering,
+    /// It has its addresses under a list of two voters, or has only just learnt of a third.
+    pub(super) serves_in_pair: Lingering,
     /// For each other host, whether this one is cut off from it. Empty until it is in a pair.
     cut_off: Vec<Lingering>,
     /// It has a clone, which a peer may have taken for it.
@@ -117,7 +120,9 @@ impl HostState {
             // Of a grant's margin of 3 % and 1 ms, two drifting clocks may use 2 %.
             let lease =
                 seen.hosts.running.iter().map(|any| seen.hosts.get(any).file.timing.timing().lease).min();
-            self.clock_jumped.update(now, self.jumped.0.0 > 1_000 + lease.unwrap_or_default().0 / 100, grant);
+            let (jumped, lease) = (self.jumped.0.0, lease.unwrap_or_default().0);
+            self.clock_drifts.update(now, jumped > 1_000 + lease / 100, grant);
+            self.clock_jumped.update(now, jumped > lease / 2, grant);
             self.clock_jumped.update(now, false, grant);
         }
         self.clock_drifts.update(
@@ -135,6 +140,11 @@ impl HostState {
             return;
         }
         let now = seen.hosts.now;
+        self.serves_in_pair.update(
+            now,
+            seen.lists.served_under(host).is_some_and(|known| known.voters.len() == 2),
+            REUNION,
+        );
         self.cut_off.resize(seen.layout.hosts.len(), Lingering::default());
         for (other, cut_off) in (0..).map(HostId).zip(&mut self.cut_off) {
             let daemons = [host, other].map(|host| seen.hosts.get(host).daemon.value);
@@ -149,7 +159,11 @@ impl HostState {
     /// Returns whether it runs beside a clone.
     fn follow_clone(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> bool {
         let clone = world.clone_of(host).filter(|clone| world.host(*clone).runs());
-        if clone.is_none() {
+        let is_heard = |clone: HostId| {
+            let mut peers = seen.hosts.running.without(host).without(clone).iter();
+            peers.any(|peer| world.network().open(Net::Private, clone, peer))
+        };
+        if !clone.is_some_and(is_heard) {
             if self.votes_twice.applies(world.now()) {
                 self.votes_twice.update(world.now(), false, seen.hosts.reaction());
             }

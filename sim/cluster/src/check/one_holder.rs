@@ -15,7 +15,7 @@ use super::host_set::HostSet;
 use super::observer::{Daemon, Holders, Link, Observer};
 use super::timeline::before;
 use super::{Coverage, Rule, Verdict};
-use crate::daemon::Simulated;
+use crate::daemon::{Simulated, daemon};
 
 /// How long a split brain may last that a wrong clock has caused: until the lease whose grant was cut short is over.
 const CLOCK_AFTERMATH: Duration = Duration::from_secs(4);
@@ -47,7 +47,7 @@ impl Conflict {
         let [one, other] = self.hosts;
         if self.hosts.iter().any(|host| world.is_added_by_hand(*host, self.address)) {
             return Some(Assumption::ManualAddress);
-        } else if self.hosts.iter().any(|host| seen.assumptions.on(*host).is_unfenced(world.now())) {
+        } else if self.hosts.iter().any(|host| self.outlasts_lease(seen, world, *host)) {
             return Some(Assumption::Fence);
         }
         let pair =
@@ -56,6 +56,14 @@ impl Conflict {
         apart
             .or_else(|| self.follows_wrong_clock(seen).then_some(Assumption::Clocks))
             .or_else(|| self.follows_double_vote(seen).then_some(Assumption::Clone))
+    }
+
+    /// Whether a host answers only because its fence does not hold. That of the rightful holder explains nothing.
+    fn outlasts_lease(self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> bool {
+        let is_rightful = daemon(world, host).is_some_and(|(machine, now)| {
+            machine.lease_end() > Some(now) && machine.assigned_addresses().any(|it| it == self.address)
+        });
+        seen.assumptions.on(host).is_unfenced(world.now()) && !is_rightful
     }
 
     /// Whether one of their voters may count in two majorities, because a peer has accepted its clone.
@@ -103,8 +111,8 @@ impl Conflict {
             && seen.lists.of(host).is_some_and(|known| known.nodes.contains(to))
     }
 
-    /// Whether it began while the clock of a holder or of one of their voters could cut a grant short. A wrong rate does
-    /// that only to a grant that is not renewed.
+    /// Whether it began while the clock of a holder or of one of their voters could cut a grant short. A wrong rate or a
+    /// small jump does that only to a grant that is not renewed.
     fn follows_wrong_clock(self, seen: &Observer) -> bool {
         let lists = self.hosts.into_iter().filter_map(|host| seen.lists.served_under(host));
         let concerned = lists.fold(HostSet::from_iter(self.hosts), |all, known| all | known.voters);
@@ -130,7 +138,7 @@ fn serves_alone(seen: &Observer, host: HostId, other: HostId) -> bool {
             || now.since(seen.hosts.get(partner).started) < seen.hosts.reaction()
     };
     !pair.is_empty()
-        && seen.lists.served_under(host).is_some_and(|known| known.voters.len() == 2)
+        && seen.assumptions.on(host).serves_in_pair.applies(now)
         && (is_cut_off(other) || !pair.contains(other) && pair.without(host).iter().any(is_lost))
 }
 

@@ -110,7 +110,10 @@ impl Rule for Served {
         let waiting = waiting(seen, connected, from);
         // A node that waits passes that on to the others with its list.
         let voters = |host: HostId| seen.lists.of(host).map(|known| known.voters);
-        let steady = connected.filter(|host| waiting.iter().all(|other| voters(other) != voters(host)));
+        let is_warned = |host: HostId, by: HostId| {
+            voters(by) == voters(host) && !seen.hosts.link(host, by).was(Link::Severed, from)
+        };
+        let steady = connected.filter(|host| !waiting.iter().any(|by| is_warned(host, by)));
         let quorum = |server: HostId| {
             seen.hosts.get(server).nodes.value.contains(server).then_some(())?;
             quorum_by_files(seen, server, steady, from).or_else(|| quorum_by_list(seen, server, steady, from))
@@ -121,8 +124,11 @@ impl Rule for Served {
             let readers = connected.filter(|other| seen.hosts.get(other).nodes.was(nodes, from));
             quorum_of(seen, host, (readers, from), None, |hosts| hosts.is_majority_of(nodes)).is_some()
         };
-        let is_checked = steady.iter().any(|server| quorum(server).is_some());
-        if is_checked || connected.iter().any(has_majority) {
+        // An unrelated cluster is checked too, but does not count.
+        let is_main =
+            |host: HostId| share_addresses(&seen.hosts.get(host).file, &seen.layout.files[host.index()]);
+        let is_checked = steady.filter(is_main).iter().any(|server| quorum(server).is_some());
+        if is_checked || connected.filter(is_main).iter().any(has_majority) {
             self.coverage.count(is_checked);
         }
         self.looked += u64::from(is_checked);

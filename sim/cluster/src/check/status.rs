@@ -45,6 +45,7 @@ fn compare(
         Daemon::Down if seen.hosts.link(at, of).since > daemon.since && world.host(of).powered => {
             return Ok(());
         }
+        Daemon::Down if world.clone_of(of).is_some_and(|clone| world.host(clone).runs()) => return Ok(()),
         Daemon::Down => return Err(format!("{of} as up, where no daemon runs")),
         Daemon::Running if seen.hosts.are_linked(at, of, from) => {}
         Daemon::Running | Daemon::Unreliable => return Ok(()),

@@ -131,6 +131,9 @@ fn a_fault_that_has_not_caused_a_split_brain_does_not_excuse_it() {
     for fault in [
         "at 18.9s clock-jump n3 5s",
         "at 18.9s clock-jump n0 1ms",
+        "at 18.9s clock-jump n0 100ms",
+        "at 18.9s fence-defeat n1",
+        "at 4s cut private n3 | n0 n1 n2\nat 4s clone n0 n3",
         "at 15s clock-jump n0 200ms",
         "at 5s clock-rate n0 +2%",
         "at 17s fence-defeat n0",
