@@ -224,7 +224,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 self.spawn(
                     job,
                     async move { Done::Written(maintenance_files::store_grant_limit(&[limit]).await) },
-                )
+                );
             }
             Job::StoreGrantLimitWithAllowance(limit, allowance) => self.spawn(job, async move {
                 Done::Written(maintenance_files::store_grant_limit(&[limit, allowance]).await)

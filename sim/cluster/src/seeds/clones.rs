@@ -39,7 +39,7 @@ fn divert(it: &mut Script<'_>, peers: &[HostId], original: HostId) {
     match peers {
         [] => it.wait(1_000, 6_000),
         [peer, rest @ ..] => {
-            it.during(&format!("cut private {peer} -> {original}"), |it| divert(it, rest, original))
+            it.during(&format!("cut private {peer} -> {original}"), |it| divert(it, rest, original));
         }
     }
 }
