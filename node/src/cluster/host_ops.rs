@@ -221,10 +221,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 Done::Written(maintenance_files::store_pause_version(version).await)
             }),
             Job::StoreGrantLimit(limit) => {
-                self.spawn(
-                    job,
-                    async move { Done::Written(maintenance_files::store_grant_limit(&[limit]).await) },
-                );
+                self.spawn(job, async move {
+                    Done::Written(maintenance_files::store_grant_limit(&[limit]).await)
+                });
             }
             Job::StoreGrantLimitWithAllowance(limit, allowance) => self.spawn(job, async move {
                 Done::Written(maintenance_files::store_grant_limit(&[limit, allowance]).await)

@@ -19,7 +19,7 @@ pub(crate) enum Remedy {
     ForceQuorum,
 }
 
-/// The next step, unless all nodes have a quorum under the file's voters.
+/// The next step, unless all nodes have a quorum under the file's voters, and no other host serves.
 pub(crate) fn next(layout: &Layout, world: &mut World<impl Simulated>) -> Option<Action> {
     let is_named = |host: &HostId| layout.files[host.index()].nodes.contains(&layout.address(*host));
     let statuses: Vec<_> =
@@ -28,7 +28,11 @@ pub(crate) fn next(layout: &Layout, world: &mut World<impl Simulated>) -> Option
         let nodes = &layout.files[host.index()].nodes;
         let has_them = status.nodes.len() == nodes.len()
             && status.nodes.iter().all(|it| it.votes && nodes.contains(&it.address));
-        status.majority == Some(is_named(host)) && (has_them || !is_named(host))
+        if is_named(host) {
+            status.majority == Some(true) && has_them
+        } else {
+            status.served_by(status.this_node).next().is_none()
+        }
     };
     if statuses.iter().all(is_settled) {
         return None;

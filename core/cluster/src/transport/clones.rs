@@ -44,7 +44,7 @@ impl Peer {
         leases: &Leases,
     ) -> bool {
         let is_other = if let Message::Heartbeat { report, .. } | Message::Vote { report, .. } = message {
-            let is_other = !self.is_same_process(report.life) && !self.has_skipped_incarnations(trailer);
+            let is_other = !self.is_same_process(report.life) && !self.has_skipped_incarnations(now, trailer);
             if report.hears.contains(me) {
                 self.clone_answers = is_other;
             }
@@ -60,10 +60,12 @@ impl Peer {
         is_other
     }
 
-    /// A daemon whose time of day was set back skips ahead before it gets a lease. Its own clock runs on.
-    fn has_skipped_incarnations(&self, trailer: Option<Trailer>) -> bool {
+    /// A daemon whose time of day was set back skips ahead before it gets a lease. Its own clock runs on without a gap,
+    /// whereas a successor's reaches the same value only later.
+    fn has_skipped_incarnations(&self, now: Instant, trailer: Option<Trailer>) -> bool {
         let elapsed = trailer.and_then(|trailer| trailer.clock.checked_sub(self.sent));
-        !self.leased && elapsed.is_some_and(|elapsed| elapsed <= SKIP_WITHIN.0)
+        let is_prompt = self.heard.is_some_and(|heard| now.since(heard) <= SKIP_WITHIN);
+        !self.leased && is_prompt && elapsed.is_some_and(|elapsed| elapsed <= SKIP_WITHIN.0)
     }
 
     fn may_still_serve(&self, now: Instant, leases: &Leases) -> bool {
