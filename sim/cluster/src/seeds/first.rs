@@ -1,6 +1,7 @@
 //! Sequences that a fixed share of the runs begins with: the costly ones, and those whose bugs show only in an intact cluster.
 
 use standin_base::rng::Rng;
+use standin_cluster::Fence;
 
 use super::script::Script;
 use super::{claims, leaders, lost_lists, maintenance, membership, operations, serials, timings};
@@ -33,10 +34,16 @@ const ALL: [Row; 12] = [
 
 /// Rows for certain sizes of clusters. They take their share only where they are possible. More than 22 for four
 /// nodes would change seed 42, which the manual shows.
-const BY_SIZE: [Row; 23] = [
+const BY_SIZE: [Row; 25] = [
     (leaders::EXCLUDE, 20, |it| it.nodes.len() == 5, leaders::exclude_node),
     (leaders::SLOW_CANDIDATE, 12, |it| it.nodes.len() == 4, leaders::slow_candidate),
     (leaders::MISS_RESTART, 3, |it| it.nodes.len() == 3, leaders::miss_restart),
+    (
+        "hasty-restarts",
+        50,
+        |it| it.nodes.len() == 2 && it.config().fence == Some(Fence::Kernel),
+        operations::hasty_restarts,
+    ),
     (leaders::LATE_STREAM, 20, |it| it.nodes.len() == 2, leaders::late_stream),
     (lost_lists::ABANDON, 2, |it| it.nodes.len() == 4, lost_lists::abandon_first_list),
     (lost_lists::NEED_REMOVED, 2, |it| it.nodes.len() == 3, lost_lists::need_removed_node),
@@ -47,6 +54,7 @@ const BY_SIZE: [Row; 23] = [
     (lost_lists::ABANDON, 5, |it| it.nodes.len() == 3, lost_lists::propose_to_removed_node),
     ("wrong-clock-rate", 8, |it| it.nodes.len() == 2, operations::wrong_clock_rate),
     ("serve-in-turn", 6, |it| it.nodes.len() == 2, serials::serve_in_turn),
+    ("quick-reboot", 3, |it| it.nodes.len() == 2, operations::quick_reboot),
     ("lose-uplink", 2, |it| it.nodes.len() == 3, operations::lose_uplink),
     (
         lost_lists::NEED_UNNAMED,
