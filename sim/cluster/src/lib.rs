@@ -123,7 +123,7 @@ impl Kit for ClusterKit {
         (Plant::StuckListsWait.name(), 2_000),
         (Plant::OtherFenceIsIgnored.name(), 2_000),
         (Plant::OutdatedReportIsAMove.name(), 2_000),
-        (Plant::HalfOpenStreamIsKept.name(), 2_000),
+        (Plant::HalfOpenStreamIsKept.name(), 10_000),
         (Plant::TentativeAddressIsFatal.name(), 2_000),
         (Plant::IncarnationIsReused.name(), 2_000),
         (Plant::PartnerStaysExcluded.name(), 2_000),
