@@ -69,7 +69,7 @@ pub(super) struct HostState {
     knows_of_defeat: bool,
     /// It may have a lease whose grants count on the defeated fence.
     trusts_defeated_fence: Lingering,
-    /// It has its addresses under a list of two voters, or has only just learnt of a third.
+    /// Its list, or that of its addresses, has two voters, or had until just now.
     pub(super) serves_in_pair: Lingering,
     /// For each other host, whether this one is cut off from it. Empty until it is in a pair.
     cut_off: Vec<Lingering>,
@@ -140,11 +140,9 @@ impl HostState {
             return;
         }
         let now = seen.hosts.now;
-        self.serves_in_pair.update(
-            now,
-            seen.lists.served_under(host).is_some_and(|known| known.voters.len() == 2),
-            REUNION,
-        );
+        // A daemon that resumes may acquire an address and change its list between two observations.
+        let lists = [seen.lists.served_under(host), seen.lists.of(host)];
+        self.serves_in_pair.update(now, lists.iter().flatten().any(|known| known.voters.len() == 2), REUNION);
         self.cut_off.resize(seen.layout.hosts.len(), Lingering::default());
         for (other, cut_off) in (0..).map(HostId).zip(&mut self.cut_off) {
             let daemons = [host, other].map(|host| seen.hosts.get(host).daemon.value);
