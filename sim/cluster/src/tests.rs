@@ -144,10 +144,14 @@ fn healing_restarts_a_daemon_that_was_still_shutting_down() {
 }
 
 #[test]
-fn healing_need_not_revive_a_list_whose_voter_is_in_another_cluster() {
-    let text = include_str!("../../../scenarios/cluster/membership/last_voter_founds_another_cluster.scn");
-    let (without_force, _) = text.split_once("at 18s force-quorum").unwrap();
-    assert_eq!(play(without_force).verdict, Verdict::Passed);
+fn the_remedy_is_applied_once_and_only_where_the_cluster_does_not_recover() {
+    for (text, count) in [
+        (include_str!("../../../scenarios/cluster/membership/last_voter_founds_another_cluster.scn"), None),
+        (include_str!("../../../scenarios/cluster/membership/lost_list_strands_a_change.scn"), Some(&1)),
+    ] {
+        let outcome = play(text);
+        assert_eq!((&outcome.verdict, outcome.faults.get("force-quorum")), (&Verdict::Passed, count));
+    }
 }
 
 #[test]
