@@ -64,7 +64,8 @@ fn a_pause_keeps_an_address_on_a_failing_host_and_commands_give_reasons() {
     fails(&bed, 2, "status", (69, "standind is not running"));
     bed.pause(0, true).unwrap();
     fails(&bed, 0, "pause", (69, "the daemon is hung: its process"));
-    shows(&bed, 1, |it| it["majority"] == false);
+    // The lease ends before the hung node counts as lost. Until then a move is refused because of its check.
+    shows(&bed, 1, |it| it["majority"] == false && it["nodes"][0]["healthy"] != false);
     fails(&bed, 1, "pause", (1, "this node has no quorum"));
     fails(&bed, 1, &format!("move {address} 0"), (1, "this node has no quorum"));
     bed.pause(0, false).unwrap();
