@@ -35,6 +35,9 @@ pub(super) enum Purpose {
     /// The hook of an address, or of the whole node.
     Hook(Option<IpAddr>),
     Claim(IpAddr),
+    FlushBeacons,
+    /// Asking the gateway on this interface.
+    ProbeGateway(String),
 }
 
 /// The jobs whose results are awaited.

@@ -41,6 +41,8 @@ impl HostFacts {
             | Fact::InterfaceProblems(_)
             | Fact::ProcessExited(_)
             | Fact::RoutesChanged
+            | Fact::BeaconInterfaces(_)
+            | Fact::Beacons(_)
             | Fact::Connections { .. }
             | Fact::ProvisionalClaimed => {}
         }

@@ -13,6 +13,7 @@
 //! | `health/` | health checks, and the scores of single addresses | `HealthChecks` |
 //! | `shutdown` | the stages of a graceful stop | `Shutdown` |
 //! | `addresses/` | addresses on this host: announcements, routes, claims, serial numbers | `Addresses` |
+//! | `beacons/` | evidence from the clients' link: a pair's rule, other clusters, dead ports | `Beacons` |
 //! | `hooks` | the order in which hooks run | `Hooks` |
 //! | `clients/` | the connections of clients, which the next holder resets | `Clients` |
 //! | `maintenance/` | `drain` and `pause` | `MaintenanceState` |
@@ -38,6 +39,7 @@ extern crate std;
 
 mod addresses;
 mod api;
+mod beacons;
 mod boot;
 mod changes;
 mod clients;
@@ -73,6 +75,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Leases;
 use standin_leases::node_list::NodeList;
 
+pub use self::api::beacon_types::{BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus};
 pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::api::config::{
     AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, LinkConfig, PATHS_MAX, PORT,
@@ -98,6 +101,13 @@ use self::context::{Context, Jobs};
 use self::node::Node;
 pub use self::placement::plan::plan;
 pub use self::redaction::Redactor;
+
+/// For the model checker.
+#[doc(hidden, alias = "internal")]
+pub mod pair_rule {
+    pub use crate::beacons::frame::Mark;
+    pub use crate::beacons::pair_rule::{Heard, PairRule, Situation, Steps, Times};
+}
 
 /// The port on which the machine accepts other nodes' streams at its first address.
 pub const PEER_PORT: PortId = PortId(0);
@@ -169,7 +179,7 @@ impl Cluster {
     /// When this node's lease ends; none without one.
     #[must_use]
     pub fn lease_end(&self) -> Option<Instant> {
-        self.node()?.quorum().leases().lease_end()
+        self.node()?.lease_end()
     }
 
     /// Whether this node assigns the addresses.

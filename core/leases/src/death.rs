@@ -46,6 +46,7 @@ impl Leases {
         // A grant to any other incarnation may belong to another process, whose clock was set back or not.
         if self.is_other_voter(of) && self.grants.end_by_death(now, of, incarnation) {
             self.peers.forget_contact(of);
+            self.pair.mutual_at = None;
             // The notice must not arrive after the vote requests and expiry queries that follow from it.
             if self.leads() || self.voters().len() <= RELAYED_MAX {
                 out.push(Effect::SendAll(notice(of, incarnation)));

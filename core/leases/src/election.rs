@@ -165,10 +165,11 @@ impl Leases {
         if let Some(leader) = self.election.as_leader() {
             return Some(leader.due());
         }
-        let follows = self.election.leaderless_since.is_none()
-            && !self.external.is_active()
-            && !self.voters.one_suffices();
-        self.grants.expiry(self.term().leader).filter(|_| follows)
+        let expiry = match self.partner() {
+            Some(_) => Some(self.apart_at()),
+            None => self.grants.expiry(self.term().leader).filter(|_| !self.voters.one_suffices()),
+        };
+        expiry.filter(|_| self.election.leaderless_since.is_none() && !self.external.is_active())
     }
 
     /// A candidate that reaches `reaches` other nodes asks for a vote or a pre-vote.
@@ -241,8 +242,11 @@ impl Leases {
     /// Whether the last leader has resigned, restarted, lost its lease or outlived this node's grant.
     fn is_leaderless(&self, now: Instant) -> bool {
         let last = self.term().leader;
-        // Under the two-node rule a node elects itself, so the leader has to be completely silent.
-        let is_sending = || self.silence(now, last).is_some_and(|silence| silence < self.peer_timeout());
+        // Under the two-node rule a node elects itself, so a missing grant is not enough.
+        let is_sending = || match self.partner() {
+            Some(_) => now < self.apart_at(),
+            None => self.silence(now, last).is_some_and(|silence| silence < self.peer_timeout()),
+        };
         let is_alive = self.grants.is_active(now, last) || self.voters.one_suffices() && is_sending();
         let lost_lease = self.grants.incarnation(last) > self.term().life
             || self.report_of(last).is_some_and(|report| !report.leased);

@@ -159,6 +159,9 @@ impl Leases {
             self.quarantine.stop_deferring();
         }
         let hears_me = self.me.0 >= Members::MAX || report.hears.contains(self.me);
+        if hears_me && self.partner().is_some() {
+            self.pair.mutual_at = Some(now);
+        }
         if self.voters.one_suffices() && !self.is_overtaken(now, from, (report.life, number)) {
             self.pair.partner_requests = requested;
             self.resolve_pair_conflict(now, (number, &report), from_leading_partner && !hears_me, out);

@@ -21,10 +21,15 @@ pub(super) struct Holdings {
     /// That assignment's number; 0 if none was accepted in this term and incarnation.
     assignment: u64,
     hosted: Hosted,
+    /// The assigned addresses that were [admitted](super::admission), and have not been acquired yet.
+    #[cfg_attr(feature = "serde", serde(default))]
+    admitted: Addresses,
     /// The addresses that heartbeats report as coming although the host has them.
     unverified: Addresses,
     /// Whether an assigned address may be missing from `hosted`.
     incomplete: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    awaits_admission: bool,
     /// The addresses that were being released when the last lease ended.
     fenced: Addresses,
     /// When the fence has surely cut those off.
@@ -93,6 +98,9 @@ impl Leases {
         {
             return;
         }
+        if self.pair.requires_admission && difference(&addresses, &self.holdings.assigned).next().is_some() {
+            self.pair.assigned_after = self.heartbeats.number();
+        }
         self.holdings.accept(number, addresses, out);
         // The heartbeat is the acknowledgement.
         self.heartbeats.send_at(now);
@@ -102,8 +110,10 @@ impl Leases {
     /// Acquires the assigned addresses if this node has a lease. One that is still being released is acquired again
     /// once that has completed.
     pub(super) fn acquire_assigned(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        if self.holdings.incomplete && self.lease.is_held() && self.has_lease(now) {
-            self.holdings.acquire(out);
+        // What waits to be admitted is acquired once this node is no longer in a pair.
+        let is_due = self.holdings.incomplete || self.holdings.awaits_admission && self.partner().is_none();
+        if is_due && self.lease.is_held() && self.has_lease(now) {
+            self.holdings.acquire(self.partner().is_some(), out);
         }
     }
 
@@ -121,8 +131,10 @@ impl Holdings {
             assigned: Addresses::new(),
             assignment: 0,
             hosted: Hosted::default(),
+            admitted: Addresses::new(),
             unverified: Addresses::new(),
             incomplete: false,
+            awaits_admission: false,
             fenced: Addresses::new(),
             fenced_at: Instant::NEVER,
             kept_until: Instant::NEVER,
@@ -330,20 +342,44 @@ impl Holdings {
         }
     }
 
-    fn acquire(&mut self, out: &mut Vec<Effect>) {
-        self.incomplete = false;
+    pub(super) fn admit(&mut self, acquire: &[IpAddr], release: &[IpAddr], out: &mut Vec<Effect>) {
+        let is_served = |address: &IpAddr| self.hosted.get(*address).is_some_and(State::is_served);
+        self.admitted
+            .extend(acquire.iter().copied().filter(|one| self.assigned.contains(one) && !is_served(one)));
+        release.iter().for_each(|address| _ = self.admitted.remove(address));
+        self.incomplete = true;
+        self.release(release.iter().copied().filter(is_served).collect(), out);
+    }
+
+    pub(super) fn is_admitted(&self, address: IpAddr) -> bool {
+        self.admitted.contains(&address)
+    }
+
+    pub(super) const fn revision(&self) -> (u64, u64) {
+        (self.published_changes, self.published.digest)
+    }
+
+    fn acquire(&mut self, needs_admission: bool, out: &mut Vec<Effect>) {
+        (self.incomplete, self.awaits_admission) = (false, needs_admission);
+        if needs_admission && self.admitted.is_empty() {
+            return;
+        }
         // Kept addresses answer again only once those that were not assigned have left the host.
         let resumes = !self.any(State::Releasing);
         let present = self.hosted.iter().filter(|(_, state)| *state != State::Kept || !resumes);
         let missing = difference(self.assigned.iter().copied(), present.map(|(address, _)| address));
-        for address in missing.collect::<Vec<_>>() {
+        for address in
+            missing.filter(|one| !needs_admission || self.admitted.contains(one)).collect::<Vec<_>>()
+        {
             self.hosted.set(address, State::Acquiring);
             self.changes += 1;
             out.push(Effect::PutOn(address));
         }
+        self.admitted.retain(|address| !self.hosted.get(*address).is_some_and(State::is_served));
     }
 
     fn release_unassigned(&mut self, out: &mut Vec<Effect>) {
+        self.admitted.retain(|address| self.assigned.contains(address));
         self.release(difference(self.serving(), self.assigned.iter().copied()).collect(), out);
     }
 

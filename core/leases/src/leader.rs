@@ -84,6 +84,8 @@ pub(super) struct View<'a> {
     /// If a single node is a quorum: the silence after which another counts as expired. A missing grant is not enough,
     /// since a node that still sends may still be serving.
     pub(super) timeout: Option<Duration>,
+    /// With [admission](super::admission): when the partner counts as expired instead.
+    pub(super) apart_at: Option<Instant>,
     pub(super) timing: Timing,
     /// The nodes that the leader itself reaches.
     pub(super) reaches: Members,
@@ -420,8 +422,11 @@ impl Leader {
     fn query_expiry(&mut self, view: &mut View<'_>, of: Member, out: &mut Vec<Effect>) {
         let now = view.now;
         if let Some(timeout) = view.timeout {
-            if view.peers.silence(now, of).is_none_or(|silence| silence >= timeout) {
+            let is_silent = view.peers.silence(now, of).is_none_or(|silence| silence >= timeout);
+            if view.apart_at.map_or(is_silent, |at| now >= at) {
                 self.revoke(now, of, view.grants, out);
+            } else {
+                self.due = self.due.min(view.apart_at.unwrap_or(Instant::NEVER));
             }
             return;
         }

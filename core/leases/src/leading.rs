@@ -44,6 +44,7 @@ impl Leases {
         }
         let (report, frozen) = (self.report(now), self.voters_are_changing(now));
         let timeout = self.voters.one_suffices().then(|| self.peer_timeout());
+        let apart_at = self.partner().map(|_| self.apart_at());
         let Some(leader) = self.election.as_leader_mut() else { return };
         leader.set_frozen(frozen);
         leader.record_report(self.me, &report);
@@ -53,6 +54,7 @@ impl Leases {
             me: self.me,
             voters: self.voters.all(),
             timeout,
+            apart_at,
             timing: self.timing,
             reaches: report.reaches,
             peers: &self.peers,

@@ -45,6 +45,7 @@ extern crate std;
 
 #[doc(hidden, alias = "internal")]
 pub mod addresses;
+mod admission;
 mod check;
 #[doc(hidden, alias = "internal")]
 pub mod clock_rate;

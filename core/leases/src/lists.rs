@@ -153,7 +153,8 @@ pub fn digest(bytes: &[u8]) -> u64 {
 const LISTED_MAX: usize = 32;
 
 /// Encodes addresses in blocks of 256: the shared prefix, the count, then either the last byte of each or a bitmap.
-pub(super) fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
+#[doc(hidden, alias = "internal")]
+pub fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
     let at = out.position();
     out.u32_le(0);
     let mut blocks = 0;
@@ -182,7 +183,27 @@ pub(super) fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
     out.patch_count_le(at, blocks);
 }
 
-pub(super) fn take_addresses(from: &mut Reader<'_>) -> Result<Addresses, DecodeError> {
+/// How many of these sorted addresses [`put_addresses`] encodes in `room` bytes after the count, and how many bytes they take.
+#[doc(hidden, alias = "internal")]
+#[must_use]
+pub fn fitting_addresses(addresses: &[IpAddr], room: usize) -> (usize, usize) {
+    let (mut count, mut bytes) = (0, 0);
+    for block in addresses.chunk_by(|one, next| split(*one).0 == split(*next).0) {
+        let size = block.len().min(LISTED_MAX) + if block[0].is_ipv4() { 5 } else { 17 };
+        if bytes + size > room {
+            break;
+        }
+        (count, bytes) = (count + block.len(), bytes + size);
+    }
+    (count, bytes)
+}
+
+/// Decodes what [`put_addresses`] wrote.
+///
+/// # Errors
+/// If it is truncated, or has an unknown family or too many addresses.
+#[doc(hidden, alias = "internal")]
+pub fn take_addresses(from: &mut Reader<'_>) -> Result<Addresses, DecodeError> {
     let mut all = Vec::new();
     for _ in 0..from.u32_le()? {
         let block = match from.u8()? {

@@ -47,7 +47,8 @@ impl Identity {
 const IDENTITY_TAG: [u8; 4] = *b"CLID";
 
 /// The bits of a term's number that count elections. Those above them are the [generation](NodeList::generation).
-pub(super) const GENERATION_SHIFT: u32 = 24;
+#[doc(hidden, alias = "internal")]
+pub const GENERATION_SHIFT: u32 = 24;
 
 /// What is left of a forced quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -11,7 +11,7 @@ use super::{Effect, Leases, Member, Plant};
 
 /// What a node of a pair knows of its contact with the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
 pub(super) struct Pair {
     /// Whether a report of the partner has arrived since this node started.
     has_met: bool,
@@ -21,6 +21,12 @@ pub(super) struct Pair {
     senior: Addresses,
     /// The grant length in the partner's last heartbeat.
     pub(super) partner_requests: Duration,
+    /// See [`admission`](super::admission). The next two fields stay unset without it.
+    pub(super) requires_admission: bool,
+    /// When the last heartbeat arrived whose sender heard this node.
+    pub(super) mutual_at: Option<Instant>,
+    /// The last heartbeat before an assignment added an address.
+    pub(super) assigned_after: u64,
 }
 
 impl Leases {
@@ -76,6 +82,7 @@ impl Leases {
         // An asymmetric partition: the leader serves everything and cannot be told otherwise. Right after a silence it
         // has merely not heard this node yet.
         let is_one_way = deaf_leader
+            && (!self.pair.requires_admission || self.plants.has(Plant::HolderYieldsToDeafPartner))
             && (planted || self.pair.resumed_at.is_none_or(|at| now.since(at) >= self.timing.lease));
         if (came_later || is_one_way) && self.lease.is_held() && self.holdings.overlaps(&report.lists().holds)
         {

@@ -156,4 +156,26 @@ plants! {
     UnrelatedClusterSilences "unrelated-cluster-silences",
     /// A second daemon with a running node's address counts as that node's restart.
     CloneIsBelieved "clone-is-believed",
+    /// A node of a pair releases its addresses to a partner that does not hear it.
+    HolderYieldsToDeafPartner "holder-yields-to-deaf-partner",
+    /// A node of a pair does not wait for its partner's beacons after a start, a lapse or a link's return.
+    PairDoesNotListen "pair-does-not-listen",
+    /// Only a beacon that holds an address blocks it.
+    WantsBlockNothing "wants-block-nothing",
+    /// Two nodes of a pair that hear each other's beacons both keep an address.
+    BothHoldersStay "both-holders-stay",
+    /// A lease is renewed although its beacon may have been sent after the last one ended.
+    LateBeaconRenews "late-beacon-renews",
+    /// The addresses in the partner's heartbeats block nothing.
+    ConsentBindsNobody "consent-binds-nobody",
+    /// The partner's consent counts however late it arrives.
+    ConsentNeverExpires "consent-never-expires",
+    /// A new cluster takes addresses that another cluster's beacons hold.
+    OtherClusterIsIgnored "other-cluster-is-ignored",
+    /// A node keeps its addresses although it is cut off from their link.
+    DeadPortIsKept "dead-port-is-kept",
+    /// One unanswered beacon counts as the loss of a node on a link.
+    OneLostBeaconBlames "one-lost-beacon-blames",
+    /// A node that others have lost on a link gives its addresses up, although it reaches the gateway.
+    GatewayIsIgnored "gateway-is-ignored",
 }

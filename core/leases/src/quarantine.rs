@@ -85,7 +85,11 @@ impl Quarantine {
 
     /// Whether the start-up silence lasts.
     pub(super) fn is_starting(&self, now: Instant, timing: &Timing) -> bool {
-        now < self.counts_from + with_drift(timing.longest() + self.extension)
+        now < self.end(timing)
+    }
+
+    pub(super) fn end(&self, timing: &Timing) -> Instant {
+        self.counts_from + with_drift(timing.longest() + self.extension)
     }
 
     /// For the model checker: see [`relative`](super::relative).

@@ -209,7 +209,9 @@ pub fn peer_silence(own: Duration, requested: Duration) -> Duration {
 }
 
 /// Adds the margin for two clocks that each drift by up to 1 %: 3 % and 1 ms.
-pub(super) fn with_drift(span: Duration) -> Duration {
+#[doc(hidden, alias = "internal")]
+#[must_use]
+pub fn with_drift(span: Duration) -> Duration {
     span + Duration(span.0 * 3 / 100 + 1_000)
 }
 

@@ -80,6 +80,11 @@ pub(crate) struct LocalAddresses {
     scopes: BTreeMap<IpAddr, BTreeSet<String>>,
     /// The interfaces that clients cannot reach, and why.
     problems: BTreeMap<String, String>,
+    /// The sources of that: the host, and the beacons.
+    #[cfg_attr(feature = "serde", serde(default))]
+    reported_problems: BTreeMap<String, String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    cut_off: BTreeSet<String>,
     announcements: BTreeSet<(Instant, IpAddr)>,
     config_revision: u64,
     link_revision: u64,
@@ -119,7 +124,8 @@ impl LocalAddresses {
     /// Takes in a fact about interfaces or addresses. Returns any other.
     pub(crate) fn take_fact(&mut self, cx: &mut Context<'_>, fact: Fact) -> Option<Fact> {
         if let Fact::InterfaceProblems(all) = fact {
-            self.set_problems(cx, all);
+            self.reported_problems = all;
+            self.update_problems(cx);
         } else if let Fact::Host(fact) = &fact
             && !matches!(fact, host::Fact::TimeOfDay { .. } | host::Fact::Woke { .. })
         {
@@ -176,8 +182,12 @@ impl LocalAddresses {
         self.chosen.keys().for_each(|address| self.reconciler.mark(*address));
     }
 
-    /// Clients cannot reach these interfaces from now on.
-    pub(crate) fn set_problems(&mut self, cx: &mut Context<'_>, problems: BTreeMap<String, String>) {
+    fn update_problems(&mut self, cx: &mut Context<'_>) {
+        let cut_off = self
+            .cut_off
+            .iter()
+            .map(|name| (name.clone(), "has a carrier, but is cut off from its network".into()));
+        let problems = cut_off.chain(self.reported_problems.clone()).collect();
         let before = core::mem::replace(&mut self.problems, problems);
         if before == self.problems {
             return;

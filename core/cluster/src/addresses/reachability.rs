@@ -1,6 +1,7 @@
 //! Served means reachable: an address whose routes fail here, or whose interface clients cannot reach, is left to other
 //! nodes. If none can do better it is still served, and the status has a warning.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -34,6 +35,11 @@ impl Addresses {
         lists.offers.retain(|address| !is_withheld(address));
         lists.failed.retain(|address| !is_withheld(address));
         lists.refused.extend(withheld);
+    }
+
+    /// Beacons show that these interfaces are cut off from their links.
+    pub(crate) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeSet<String>) -> Changed {
+        Changed::OFFERS.when(self.local.set_cut_off(cx, names))
     }
 
     pub(crate) fn routes_finished(&mut self, cx: &mut Context<'_>, failures: &[RouteFailure]) -> Changed {

@@ -49,6 +49,9 @@ pub struct Config {
     /// Whether hosts without a stored node list may found a cluster. If not, they only join one that is active.
     #[cfg_attr(feature = "serde", serde(default = "enabled"))]
     pub new_cluster: bool,
+    /// Whether nodes send beacons on the links of the addresses, and heed those of others.
+    #[cfg_attr(feature = "serde", serde(default = "enabled"))]
+    pub beacons: bool,
     /// The port of all nodes; none for the default.
     pub port: Option<u16>,
     /// How soon a silent node counts as lost.
@@ -89,6 +92,7 @@ impl Default for Config {
             names: BTreeMap::new(),
             witnesses: Vec::new(),
             new_cluster: true,
+            beacons: true,
             port: None,
             timing: TimingProfile::Normal,
             fence: None,

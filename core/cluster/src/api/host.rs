@@ -11,6 +11,7 @@ use standin_base::host;
 use standin_base::host::{AddressError, FileError, Placed};
 use standin_base::time::Duration;
 
+use super::beacon_types::Beacon;
 use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
@@ -127,6 +128,21 @@ pub enum Job {
     /// Like [`Job::StoreGrantLimit`] and in the same place, with the time that the kernel fence and many addresses add to
     /// those grants. That job resets this time to zero.
     StoreGrantLimitWithAllowance(Duration, Duration),
+    /// Receive beacons on these interfaces and no others, as [`Fact::Beacons`], and report [`Fact::BeaconInterfaces`]. A host that
+    /// ignores this gets none of the next three jobs.
+    OpenBeacons {
+        /// They need not exist.
+        interfaces: Vec<String>,
+    },
+    /// Send a frame **before the next input**, or drop it.
+    SendBeacon(Beacon),
+    /// Report all beacons that have arrived by now, and then [`Done::Finished`].
+    FlushBeacons,
+    /// Ask the gateways on a link by ARP or neighbour discovery: [`Done::Gateway`], within 0.6 s.
+    ProbeGateway {
+        /// The interface on that link.
+        interface: String,
+    },
 }
 
 /// The result of a [`Job`].
@@ -154,6 +170,8 @@ pub enum Done {
     Holders(Result<Vec<OtherHolder>, String>),
     /// A job without a result has ended.
     Finished,
+    /// Whether a gateway has answered; false if there is none.
+    Gateway(bool),
 }
 
 /// How a check or hook ended.
@@ -238,6 +256,11 @@ pub enum Fact {
     LogLinesDropped(u64),
     /// The packet fence has failed for this reason and cannot be repaired, or is effective again.
     PacketFence(Result<(), String>),
+    /// For each interface of [`Job::OpenBeacons`], whether it can carry beacons while it has a carrier, or why not. Reported again
+    /// after each change.
+    BeaconInterfaces(BTreeMap<String, Result<(), String>>),
+    /// Frames have arrived. The host limits their rate.
+    Beacons(Vec<Beacon>),
 }
 
 /// What the operator asks for.

@@ -1,5 +1,6 @@
 //! The public types: configuration, jobs and facts, control requests, status and log events.
 
+pub(crate) mod beacon_types;
 pub(crate) mod claim_types;
 pub(crate) mod config;
 pub(crate) mod control;

@@ -18,7 +18,7 @@ use standin_leases::lists::digest;
 
 use super::config::Fence;
 use super::node_flags::{FlagsCause, NodeFlags};
-use super::status::rounded_up;
+use super::status::{rounded_up, summarise};
 
 notices! {
     /// An event of the cluster machine. `node` is a node's number, and `at` its address.
@@ -183,8 +183,8 @@ notices! {
     /// what `route-failed` names, then run `standin reload`.
     "routes-missing" Warn RoutesMissing { address: IpAddr } [address] =>
         "{address} lacks routes or rules on this host: leaving the address to other nodes";
-    /// An interface is a bridge or bond without a working uplink, or a port of one, so this node leaves its addresses
-    /// to others. Check the uplink that the line names. For a port, name the bridge or bond in `interface`.
+    /// An interface is a bridge or bond without a working uplink, is a port of one, or is cut off from the other nodes, so this
+    /// node leaves its addresses to others. Check the uplink or the switch port. For a port, name the bridge or bond in `interface`.
     "interface-unreachable" Warn InterfaceUnreachable { interface: String, problem: String } [interface] =>
         "{interface} {problem}: leaving its addresses to other nodes";
     /// Clients can reach an interface again.
@@ -296,6 +296,19 @@ notices! {
     /// every second. Check whether that directory is full or read-only.
     "grant-limit-not-stored" Warn GrantLimitNotStored { error: FileError } [error] =>
         "the grant limit cannot be written: {error}; retrying every second. Meanwhile the cluster uses a shorter `timing`";
+    /// Heartbeats do not pass in both directions within a pair, but the partner's beacons show that it serves. Its addresses
+    /// stay there. Check port 4379, the cluster key and the network between the nodes.
+    "partner-serves" Warn PartnerServes { at: IpAddr } [at]
+        => "heartbeats do not pass, but the beacons of node {at} show that it serves: leaving its addresses there";
+    /// A node of a pair releases addresses because of its partner's beacons: both held them after their link was divided, or
+    /// only the partner can serve their whole group. Repair the heartbeats, and check the clients' link.
+    "yielding" Warn Yielding { addresses: Vec<IpAddr>, at: IpAddr } [addresses, at]
+        => "leaving {} to node {at}, whose beacons show the better claim", summarise(addresses.iter().copied()).unwrap_or_default();
+    /// A node of another cluster serves addresses of this one on the same link, so this node does not take them. If the hosts
+    /// belong together, let them reach each other on port 4379. Otherwise change the addresses.
+    "other-cluster" Warn OtherCluster { addresses: Vec<IpAddr>, at: IpAddr } [addresses, at]
+        => "{at}, a node of another cluster, serves {}: this node waits until that ends",
+           summarise(addresses.iter().copied()).unwrap_or_default();
 }
 
 words! {

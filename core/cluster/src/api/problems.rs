@@ -236,5 +236,31 @@ problems! {
             /// Why its last run has failed, if that is known.
             failure: Option<String>,
         } => "check {check} is down on node {node}{}", failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        /// A node's heartbeats arrive, and say that it receives none from this node.
+        "unheard" Unheard {
+            /// This node.
+            from: NodeName,
+            /// The node that does not hear it.
+            to: NodeName,
+            /// The port of the nodes.
+            port: u16,
+        } => "nothing from node {from} arrives at node {to}, although the other direction works: open port {port} \
+              (UDP and TCP) there, and check its link";
+        /// The beacons of another cluster's node say that it serves addresses of this one.
+        "other_cluster" OtherCluster {
+            /// Its node address.
+            holder: IpAddr,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+        } => "{holder}, a node of another cluster, serves {}, so this cluster does not: let the hosts reach each other if \
+              they belong together, or change the address", summarise(addresses.iter().copied()).unwrap_or_default();
+        /// A node's heartbeats arrive, but this node no longer reaches it on the clients' link.
+        "link_silent" LinkSilent {
+            /// That node.
+            node: NodeName,
+            /// This node's interface on the link.
+            interface: String,
+        } => "node {node} no longer answers on {interface}, so clients may not reach one of the two hosts: check both \
+              switch ports. A health check of the gateway lets addresses fail over";
     }
 }

@@ -93,6 +93,7 @@ impl Config {
                     ",",
                 ),
             ),
+            ("beacons", only_if(!self.beacons, "false".into())),
             ("claims", claims),
             ("claim-timeout", only_if(has_claims, self.claims.timeout.to_string())),
             ("claim-verify-every", only_if(has_claims, self.claims.verify_every.to_string())),

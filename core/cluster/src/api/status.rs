@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::net::IpAddr;
 
+use super::beacon_types::BeaconStatus;
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
 use super::host_name::HostName;
@@ -60,6 +61,12 @@ pub struct Status {
     /// This node has no stored node list, and `new-cluster = false` makes it wait for an active cluster.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
     pub waits_to_join: bool,
+    /// In a pair: whether beacons pass in both directions on the link of every address, which rules out split brain.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub protected: Option<bool>,
+    /// This node's interfaces for floating addresses; none with `beacons = false`.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
+    pub beacons: Vec<BeaconStatus>,
 }
 
 /// The latest node list that a host knows.

@@ -209,12 +209,14 @@ impl Moves {
         let claims = overview.peers.iter().map(|(_, peer)| peer).filter(serves);
         // The last holder keeps it for as long as it says so: another's claim may be an old one that has arrived late.
         let rank = |peer: &&Peer| (last.is_some_and(|(holder, _)| holder == peer.member), peer.heard);
-        let peer = || claims.max_by_key(rank).map(|peer| peer.member);
+        let unheard = overview.beacons.unheard_holder(now, address, overview.peers);
+        let peer = || claims.max_by_key(rank).map(|peer| peer.member).or(unheard);
         let holder = is_local.then_some(overview.quorum.me()).or_else(peer).filter(|_| !is_claiming);
         let doubted = self.doubted.remove(&address).filter(|(peer, _)| Some(*peer) == holder);
         let arrived = doubted.map_or(now, |(_, since)| since);
         if let Some(holder) = holder.filter(|holder| {
             !is_credulous
+                && unheard.is_none()
                 && self.may_be_gone(now, *holder, address, overview.peers, transport, overview.quorum)
         }) {
             self.unconfirmed.insert(address);

@@ -14,6 +14,7 @@ use crate::addresses::local::LocalAddresses;
 use crate::api::config::{Fence, Startup};
 use crate::api::host::{Done, Fact, Order};
 use crate::api::notice::Notice;
+use crate::beacons::Beacons;
 use crate::changes::ChangeTracker;
 use crate::clients::Clients;
 use crate::commands::Commands;
@@ -76,6 +77,7 @@ impl Node {
             pace,
             health: HealthChecks::default(),
             addresses,
+            beacons: Beacons::default(),
             clients: Clients::new(own, incarnation),
             maintenance: MaintenanceState::new(startup),
             assignment: Assignment::default(),
@@ -137,6 +139,7 @@ impl Node {
             self.clock.grace_ends = cx.now + self.pace.timing().heartbeat.times(2);
         }
         self.transport.clear_tunneled();
+        self.beacons.confirm(cx.now, &mut self.quorum);
         let result = input(self, cx);
         self.settle(cx);
         Some(result)
@@ -162,6 +165,12 @@ impl Node {
             Input::Fact(Fact::ProcessExited(check)) => self.health.process_exited(cx, &check),
             Input::Fact(Fact::Connections { address, opened, closed }) => {
                 self.clients.connections_changed(cx, address, (&opened, &closed), &mut self.transport);
+            }
+            Input::Fact(Fact::BeaconInterfaces(all)) => self.changes.record(self.beacons.opened(all)),
+            Input::Fact(Fact::Beacons(all)) => {
+                for beacon in &all {
+                    self.beacons.receive(cx, beacon, &beacon_parts!(self), &self.quorum);
+                }
             }
             Input::Fact(Fact::ProvisionalClaimed) => self.addresses.partner_answered(cx),
             Input::Fact(Fact::RoutesChanged) => self.addresses.mark_routes(),
@@ -250,6 +259,10 @@ impl Node {
             }
             (Purpose::Check(name), Done::Command(end, output)) => {
                 self.changes.record(self.health.check_finished(cx, &name, &end, &output));
+            }
+            (Purpose::FlushBeacons, Done::Finished) => self.beacons.flushed(),
+            (Purpose::ProbeGateway(interface), Done::Gateway(answers)) => {
+                self.beacons.gateway_probed(cx.now, &interface, answers);
             }
             (purpose, done) => panic!("the driver has answered a job for {purpose:?} with {done:?}"),
         }

@@ -15,8 +15,22 @@ macro_rules! overview {
             pace: &$node.pace,
             health: &$node.health,
             addresses: &$node.addresses,
+            beacons: &$node.beacons,
             maintenance: &$node.maintenance,
             own: &$node.own,
+        }
+    };
+}
+
+/// The same for the [`Parts`](crate::beacons::Parts) that beacons read.
+macro_rules! beacon_parts {
+    ($node:ident) => {
+        $crate::beacons::Parts {
+            settings: &$node.settings,
+            peers: &$node.peers,
+            transport: &$node.transport,
+            pace: &$node.pace,
+            local: $node.addresses.local(),
         }
     };
 }
@@ -42,6 +56,7 @@ use crate::addresses::local::LocalAddresses;
 use crate::api::config::{Config, Fence};
 use crate::api::notice::Notice;
 use crate::api::status::{CheckStatus, Status};
+use crate::beacons::Beacons;
 use crate::changes::ChangeTracker;
 use crate::clients::Clients;
 use crate::clients::resets::ConnectionCounts;
@@ -92,6 +107,8 @@ pub(crate) struct Node {
     pace: Pace,
     health: HealthChecks,
     addresses: Addresses,
+    #[cfg_attr(feature = "serde", serde(default))]
+    beacons: Beacons,
     clients: Clients,
     maintenance: MaintenanceState,
     assignment: Assignment,
@@ -111,6 +128,7 @@ impl Node {
             (Some(self.clock.peer_timeout), "peers"),
             (Some(self.transport.streams().next_deadline()), "streams"),
             (self.addresses.local().next_deadline(), "addresses"),
+            (Some(self.beacons.next_deadline()), "beacons"),
             (Some(self.clients.resets().next_deadline()), "resets"),
             (self.health.checks().next_deadline(), "checks"),
             (self.addresses.routes().next_deadline(), "routes"),
@@ -148,6 +166,10 @@ impl Node {
 
     fn details_message(&self, now: Instant) -> Message {
         Message::Details { details: overview!(self).details(now, &self.transport).into() }
+    }
+
+    pub(crate) fn lease_end(&self) -> Option<Instant> {
+        self.quorum.leases().lease_end().map(|end| self.beacons.fence_end(end))
     }
 
     pub(crate) const fn config(&self) -> &Config {

@@ -6,7 +6,7 @@ use standin_base::machine::Datagram;
 use standin_base::time::Duration;
 use standin_leases::Input;
 use standin_leases::membership::Advertisement;
-use standin_leases::message::{Envelope, Message, VERSION};
+use standin_leases::message::{Envelope, Message, Report, VERSION};
 
 use super::Node;
 use super::sending::PROBE;
@@ -157,6 +157,7 @@ impl Node {
         if let Some((of, incarnation)) = said.message.as_death_notice() {
             self.quorum.input(cx.now, Input::Heard(said.from, said.message));
             if self.peers.peer_died(cx, of, incarnation, self.quorum.leases()) {
+                self.beacons.peer_died(incarnation);
                 self.poll_peers(cx);
             }
             return;
@@ -203,17 +204,32 @@ impl Node {
                 self.quorum.leases().report_of(said.from).filter(|known| known.digest == report.digest);
             report.lists = report.lists.or_else(|| known?.lists.clone());
             self.heartbeat_received(cx, from, number, &report, trailer);
-            if self.peers.get(from).is_some_and(|peer| peer.is_newest((report.life, number)))
-                && self.peers.timing_heard(from, requested, Advertised::of(Trailer::tagged(fields)))
-            {
-                self.changes.record(self.pace.follow_timing(
-                    cx,
-                    &self.settings,
-                    &self.peers,
-                    &mut self.quorum,
-                ));
+            if self.peers.get(from).is_some_and(|peer| peer.up && peer.is_newest((report.life, number))) {
+                self.newest_heartbeat(cx, from, requested, (number, &report, Trailer::tagged(fields)));
             }
         }
+    }
+
+    /// Follows a peer's newest heartbeat: its number, its report and its tagged fields.
+    fn newest_heartbeat(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: IpAddr,
+        requested: Duration,
+        said: (u64, &Report, &[u8]),
+    ) {
+        let (_, report, fields) = said;
+        if self.peers.timing_heard(from, requested, Advertised::of(fields)) {
+            self.changes.record(self.pace.follow_timing(cx, &self.settings, &self.peers, &mut self.quorum));
+        }
+        self.changes.record(self.peers.hearing_reported(
+            cx.now,
+            from,
+            report,
+            self.quorum.me(),
+            self.quorum.leases(),
+        ));
+        self.beacons.heartbeat(cx.now, from, said, &beacon_parts!(self), &mut self.quorum);
     }
 
     /// Handles a message from a node that uses another list, and may not be a peer.

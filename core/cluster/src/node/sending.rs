@@ -112,6 +112,7 @@ impl Node {
             trailer.extend(self.own.state().trailer(now, self.quorum.advertisement(now)));
             self.maintenance.advertise_pause(now, &mut trailer);
             self.pace.advertised_limit().put(&mut trailer);
+            self.beacons.put_fields(&mut trailer);
             datagram::finish(&mut bytes, &trailer);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {
             datagram::finish(&mut bytes, &self.quorum.served_field(&self.settings.config));

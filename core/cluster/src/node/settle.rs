@@ -6,6 +6,7 @@ use standin_base::time::Duration;
 
 use super::Node;
 use crate::api::notice::Notice;
+use crate::changes::Changed;
 use crate::context::Context;
 use crate::hooks::NodeEvent;
 use crate::placement::offers::OfferInputs;
@@ -48,8 +49,12 @@ impl Node {
             self.moves.confirm_holders(cx.now, &overview!(self), &self.transport);
             self.moves.record_moves(cx, false, &overview!(self));
         }
+        if let Some(cut_off) = self.beacons.poll_ports(cx, &beacon_parts!(self), &self.quorum) {
+            self.changes.record(self.addresses.set_cut_off(cx, cut_off));
+        }
         // The second pass sends what the first has changed: an assignment, an offer, a finished move.
         for _ in 0..2 {
+            self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
             self.report_self(cx);
             let before = self.progress();
             // The lease is checked against the clock before any address is added or announced.
@@ -59,7 +64,14 @@ impl Node {
                 self.alerts.nodes_wait(cx.now);
             }
             self.apply_lease_effects(cx);
-            self.assignment.poll(cx.now, &self.settings.config, self.health.criteria(), &mut self.quorum);
+            self.poll_pair(cx);
+            self.assignment.poll(
+                cx.now,
+                &self.settings.config,
+                self.health.criteria(),
+                &self.beacons,
+                &mut self.quorum,
+            );
             self.apply_lease_effects(cx);
             self.lease_changes(cx);
             self.reconcile(cx);
@@ -70,6 +82,9 @@ impl Node {
                 break;
             }
         }
+        // A heartbeat may have reported other lists since, and its beacon must agree with it.
+        self.poll_pair(cx);
+        self.beacons.send(cx, &beacon_parts!(self), &self.quorum);
         self.addresses.poll_announcements(cx, &self.host, &self.quorum);
         self.clients.poll_resets(
             cx,
@@ -80,6 +95,22 @@ impl Node {
             &self.addresses,
         );
         self.addresses.poll_routes(cx);
+    }
+
+    /// In a pair, acquires and releases what the partner's heartbeats and beacons call for.
+    fn poll_pair(&mut self, cx: &mut Context<'_>) {
+        let Some(partner) = self.quorum.leases().partner() else { return };
+        self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
+        let Some(steps) = self.beacons.poll_pair(cx, &beacon_parts!(self), &mut self.quorum) else { return };
+        self.apply_lease_effects(cx);
+        if steps.changed && !self.quorum.leases().is_live(cx.now, partner) {
+            self.assignment.invalidate();
+        }
+        steps.announce.into_iter().for_each(|address| self.addresses.announce(cx, address));
+        self.changes.record(Changed::STATUS.when(!steps.partner_changed.is_empty()));
+        for address in steps.partner_changed {
+            self.moves.observe_holder(cx.now, address, &overview!(self), &self.transport);
+        }
     }
 
     /// Changes whenever one part has something new for another.
@@ -132,6 +163,7 @@ impl Node {
                     peers: &self.peers,
                     health: &self.health,
                     addresses: &self.addresses,
+                    beacons: &self.beacons,
                     maintenance: &self.maintenance,
                     shutdown: &self.shutdown,
                 },

@@ -14,6 +14,7 @@ use standin_leases::{Leases, Member};
 
 use super::paused_placement::PausedPlacement;
 use crate::api::config::Config;
+use crate::beacons::Beacons;
 use crate::health::criteria::{Criteria, Ranking};
 use crate::quorum::Quorum;
 use crate::transport::heartbeat::NodeState;
@@ -56,7 +57,14 @@ impl Assignment {
     }
 
     /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
-    pub(crate) fn poll(&mut self, now: Instant, config: &Config, criteria: &Criteria, quorum: &mut Quorum) {
+    pub(crate) fn poll(
+        &mut self,
+        now: Instant,
+        config: &Config,
+        criteria: &Criteria,
+        beacons: &Beacons,
+        quorum: &mut Quorum,
+    ) {
         let (leases, membership, effects) = quorum.for_placement();
         if !self.failback.has_started() && leases.lease_end().is_some() {
             self.failback.poll_startup(now, leases.all_report(now, has_arrived));
@@ -103,7 +111,10 @@ impl Assignment {
             takeover: true,
             failback: config.return_home || !self.failback.has_started(),
         };
-        let goal = policy.place(&reports);
+        let mut goal = policy.place(&reports);
+        if leases.partner().is_some_and(|partner| !leases.is_live(now, partner)) {
+            goal.retain(|address, _| beacons.may_hold_alone(*address));
+        }
         self.paused.iter_mut().for_each(|paused| paused.placed(&goal, &offered));
         leases.assign(now, goal, effects);
     }

@@ -11,6 +11,7 @@ use standin_leases::lists::{CheckResults, Lists};
 use crate::addresses::Addresses;
 use crate::api::node_flags::NodeFlags;
 use crate::api::notice::Notice;
+use crate::beacons::Beacons;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::health::HealthChecks;
@@ -223,7 +224,7 @@ impl OwnReport {
         quorum: &mut Quorum,
         inputs: OfferInputs<'_>,
     ) -> Changed {
-        let OfferInputs { settings, peers, health, addresses, maintenance, shutdown } = inputs;
+        let OfferInputs { settings, peers, health, addresses, beacons, maintenance, shutdown } = inputs;
         let mut lists = match self.eligibility {
             _ if shutdown.is_releasing() => Lists::default(),
             Eligibility::No => Lists::default(),
@@ -246,6 +247,7 @@ impl OwnReport {
         self.kept = maintenance
             .keep_despite_checks(&mut lists, settings, quorum, addresses, shutdown)
             .then(|| quorum.leases().changes());
+        beacons.withhold(&mut lists);
         addresses.withhold_unreachable(&mut lists, settings);
         addresses.withhold_refused_claims(&mut lists, settings);
         if self.state.stopping && settings.plants.has(Plant::StopReleasesAtOnce) {
@@ -304,6 +306,7 @@ pub(crate) struct OfferInputs<'a> {
     pub(crate) peers: &'a Peers,
     pub(crate) health: &'a HealthChecks,
     pub(crate) addresses: &'a Addresses,
+    pub(crate) beacons: &'a Beacons,
     pub(crate) maintenance: &'a MaintenanceState,
     pub(crate) shutdown: &'a Shutdown,
 }

@@ -89,7 +89,8 @@ impl Quorum {
         let Joining { own, file, stored, timing, incarnation, plants } = joining;
         let mut membership = Membership::new(own, &file.nodes, stored);
         membership.set_new_cluster(file.new_cluster);
-        let leases = membership.start_leases(now, timing, incarnation, plants)?;
+        let mut leases = membership.start_leases(now, timing, incarnation, plants)?;
+        leases.require_admission();
         let (me, list_name) = (membership.list().find(own)?, membership.list().name());
         Some(Self {
             leases,
@@ -282,6 +283,19 @@ impl Quorum {
 
     pub(crate) fn force_list(&mut self, now: Instant, unix_seconds: u64) {
         self.membership.force(now, unix_seconds, &mut self.leases, &mut self.effects);
+    }
+
+    /// In a pair, acquires and releases assigned addresses.
+    pub(crate) fn admit(&mut self, now: Instant, acquire: &[IpAddr], release: &[IpAddr]) {
+        if !acquire.is_empty() || !release.is_empty() {
+            self.leases.admit(now, acquire, release, &mut self.effects);
+        }
+    }
+
+    /// The fence has closed at `end`, although the lease may have been renewed.
+    pub(crate) fn end_lease(&mut self, now: Instant, end: Instant) {
+        self.logged.lease_end = self.logged.lease_end.map(|logged| logged.min(end));
+        self.leases.end_lease(now, &mut self.effects);
     }
 
     pub(crate) fn resign(&mut self) {

@@ -11,6 +11,7 @@ pub(crate) mod view;
 use self::check_alarms::DownEverywhere;
 use self::log_levels::Deferred;
 use crate::addresses::Addresses;
+use crate::beacons::Beacons;
 use crate::health::HealthChecks;
 use crate::host_facts::HostFacts;
 use crate::maintenance::MaintenanceState;
@@ -29,6 +30,7 @@ pub(crate) struct Overview<'a> {
     pub(crate) pace: &'a Pace,
     pub(crate) health: &'a HealthChecks,
     pub(crate) addresses: &'a Addresses,
+    pub(crate) beacons: &'a Beacons,
     pub(crate) maintenance: &'a MaintenanceState,
     pub(crate) own: &'a OwnReport,
 }

@@ -32,7 +32,9 @@ impl Overview<'_> {
                             now.since(at) >= peer_silence(self.pace.timing().lease, peer.requested)
                         })) =>
             {
-                return Some(Obstacle::Lost { heard: peer.heard });
+                return Some(Obstacle::Lost {
+                    heard: peer.heard.max(self.beacons.partner_last_held(address)),
+                });
             }
             Some((at, peer)) => View::of_peer(at, peer),
         };

@@ -56,6 +56,8 @@ impl Overview<'_> {
             log_lines_dropped: self.host.log_lines_dropped,
             timing: Some(self.pace.timing_status(self.peers)),
             reload_expected: false,
+            protected: None,
+            beacons: Vec::new(),
             node_lists: self.differing_lists(now),
             waits_to_join: self.quorum.advertisement(now).abstains
                 && self.quorum.leases().lease_end().is_none(),
@@ -64,6 +66,7 @@ impl Overview<'_> {
         status.warnings.extend(self.timing_warnings(&views));
         status.warnings.extend(self.maintenance.pause_warning(now, &status));
         self.add_forced_quorum(now, &mut status);
+        self.beacons.add_to_status(now, &mut status, self.settings, self.peers);
         transport.add_paths(
             &mut status,
             views.iter().filter_map(|view| Some((view.name.address, view.details()?))),

@@ -12,7 +12,7 @@ use super::log_levels::differing_sections;
 use super::view::View;
 use crate::addresses::reachability::link_problem;
 use crate::api::config::Alarm;
-use crate::api::status::{InterfaceStatus, NodeName, Status, Warning};
+use crate::api::status::{InterfaceStatus, NodeName, NodeStatus, Status, Warning};
 use crate::api::timing_status::Misfit;
 use crate::health::criteria::result_of;
 use crate::transport::wire::Details;
@@ -43,6 +43,14 @@ impl Overview<'_> {
                 warnings.push(Warning::ConfigDiffers { node, sections });
             }
         }
+        let name = |number| status.node(number).map(NodeStatus::name);
+        warnings.extend(self.peers.iter().filter(|(_, peer)| peer.is_deaf()).filter_map(|(_, peer)| {
+            Some(Warning::Unheard {
+                from: name(status.this_node)?,
+                to: name(peer.member.0)?,
+                port: self.settings.endpoint.port(),
+            })
+        }));
         let nodes = &self.settings.config.nodes;
         if status.nodes.len() != nodes.len() || !status.nodes.iter().all(|node| nodes.contains(&node.address))
         {

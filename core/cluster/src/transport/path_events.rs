@@ -8,7 +8,7 @@ use standin_leases::membership::Membership;
 
 use super::Transport;
 use super::paths::Path;
-use super::peers::Peers;
+use super::peers::{Peer, Peers};
 use super::wire::{Details, SilentPath};
 use crate::api::notice::Notice;
 use crate::api::status::{NodeStatus, PathStatus, Status, Warning};
@@ -66,6 +66,22 @@ impl Transport {
             changed = Changed::STATE;
         }
         changed
+    }
+
+    /// Whether heartbeats pass in both directions on a path to a running peer whose local address `is_meant`; none without
+    /// such a path.
+    pub(crate) fn path_works(
+        &self,
+        (at, peer): (IpAddr, &Peer),
+        is_meant: impl Fn(IpAddr) -> bool,
+        settings: &Settings,
+    ) -> Option<bool> {
+        let silent = peer.details.as_ref().map_or(&[][..], |(details, _)| &details.silent_paths);
+        let works = |path: &Path| !path.down && silent.iter().all(|it| it.remote != path.local);
+        match self.paths.to(at) {
+            [] => is_meant(settings.endpoint.ip()).then_some(peer.deaf_since.is_none()),
+            paths => paths.iter().filter(|path| is_meant(path.local)).map(works).max(),
+        }
     }
 
     /// The paths on which nothing arrives, although others work.

@@ -8,7 +8,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
 use standin_leases::message::Report;
 use standin_leases::timing::peer_silence;
-use standin_leases::{Leases, Member};
+use standin_leases::{Leases, Member, Members};
 
 use super::heartbeat::{Advertised, Trailer};
 use super::peers::{Peer, Peers, Update};
@@ -44,6 +44,22 @@ impl Peers {
             || update.state_before != peer.state
             || update.lists_before.is_some();
         Some((peer, update, Changed::STATUS.when(is_news)))
+    }
+
+    /// Takes in whether a peer's newest heartbeat says that it hears this node. Only voters report on each other.
+    pub(crate) fn hearing_reported(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        report: &Report,
+        me: Member,
+        leases: &Leases,
+    ) -> Changed {
+        let Some(peer) = self.get_mut(from) else { return Changed::NOTHING };
+        let is_deaf = !report.hears.contains(me) && me.0 < Members::MAX && leases.voters().contains(&me);
+        let changed = Changed::STATUS.when(peer.is_deaf());
+        peer.deaf_since = peer.deaf_since.or(Some(now)).filter(|_| is_deaf);
+        changed
     }
 
     pub(crate) fn details_received(&mut self, now: Instant, from: IpAddr, details: Details) -> Changed {

@@ -82,6 +82,9 @@ pub(crate) struct Peer {
     pub(crate) round_trip: RoundTrip,
     /// The last incarnation whose death notice has arrived.
     dead: Option<u64>,
+    /// Since when its heartbeats say that it does not hear this node.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) deaf_since: Option<Instant>,
 }
 
 /// The incarnations of a peer that decide whether its loss is reported; 0 for none.
@@ -225,13 +228,18 @@ impl Peer {
     /// Marks the peer as down, and returns what it held.
     pub(super) fn lose(&mut self) -> Arc<Lists> {
         (self.up, self.leased, self.stale_lists) = (false, false, true);
-        self.path.stream_only_since = None;
+        (self.path.stream_only_since, self.deaf_since) = (None, None);
         core::mem::take(&mut self.lists)
     }
 
     /// Whether the peer's kernel has an address, by its last heartbeat.
     pub(crate) fn serves(&self, address: IpAddr) -> bool {
         is_served(&self.lists, address)
+    }
+
+    /// Whether its heartbeats have said for a while that it does not hear this node.
+    pub(crate) fn is_deaf(&self) -> bool {
+        self.deaf_since.zip(self.heard).is_some_and(|(since, last)| last.since(since) >= RECENT)
     }
 
     pub(crate) fn has_other_list(&self, now: Instant) -> bool {

@@ -3,6 +3,7 @@
 //! A link-local address belongs to its interfaces: elsewhere on the host the same bits are the host's own address. It
 //! may be on several links at once, under one lease. An interface that clients cannot reach is used last.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -166,6 +167,38 @@ impl LocalAddresses {
     pub(super) fn usable<'n>(&self, names: &'n [String]) -> impl Iterator<Item = &'n String> {
         let any_works = !self.problems.is_empty() && names.iter().any(|name| self.works(name));
         names.iter().filter(move |name| if any_works { self.works(name) } else { self.kernel.is_up(name) })
+    }
+
+    /// Beacons show that these interfaces are cut off from their links. Returns whether that is news.
+    pub(in crate::addresses) fn set_cut_off(
+        &mut self,
+        cx: &mut Context<'_>,
+        names: BTreeSet<String>,
+    ) -> bool {
+        let is_news = core::mem::replace(&mut self.cut_off, names) != self.cut_off;
+        if is_news {
+            self.update_problems(cx);
+        }
+        is_news
+    }
+
+    /// Grows whenever [`interfaces`](Self::interfaces) may return something else.
+    pub(crate) const fn link_revision(&self) -> u64 {
+        self.link_revision
+    }
+
+    /// The interface that has one of the host's own addresses.
+    pub(crate) fn interface_of(&self, address: IpAddr) -> Option<String> {
+        self.kernel.places_of(address).pop().map(|place| place.interface)
+    }
+
+    /// Whether some address may be on either of two interfaces, which are therefore on one link.
+    pub(crate) fn are_alternatives(&self, one: &String, other: &String) -> bool {
+        let has_both = |names: &[String]| names.contains(one) && names.contains(other);
+        self.configured.values().any(|it| {
+            it.links.is_empty() && has_both(&it.interfaces)
+                || it.links.iter().any(|link| has_both(&link.interfaces))
+        })
     }
 
     fn works(&self, name: &str) -> bool {

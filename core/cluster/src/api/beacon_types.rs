@@ -1,0 +1,45 @@
+//! Beacons as the host and the status see them.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// The type of the Ethernet frames that carry beacons: IEEE 802's first one for local experiments.
+pub const BEACON_ETHER_TYPE: u16 = 0x88b5;
+/// What the payload of every beacon begins with. Other programs may use the same type.
+pub const BEACON_MAGIC: [u8; 4] = *b"SBCN";
+/// The longest payload.
+pub const BEACON_BYTES_MAX: usize = 1_200;
+
+/// A frame of the type [`BEACON_ETHER_TYPE`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Beacon {
+    /// The interface on which it is sent or was received.
+    pub interface: String,
+    /// The hardware address of the other end: its sender or its receiver. None sends it to all.
+    pub mac: Option<[u8; 6]>,
+    /// What follows the Ethernet header.
+    pub payload: Vec<u8>,
+}
+
+impl Beacon {
+    /// A frame on `interface`, from or to `mac`.
+    #[must_use]
+    pub const fn new(interface: String, mac: Option<[u8; 6]>, payload: Vec<u8>) -> Self {
+        Self { interface, mac, payload }
+    }
+}
+
+/// Whether beacons pass on one interface of this node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct BeaconStatus {
+    /// Its name.
+    pub interface: String,
+    /// The numbers of the nodes with which beacons pass in both directions.
+    pub reaches: Vec<u32>,
+    /// Why the host cannot send beacons there.
+    pub problem: Option<String>,
+}

@@ -1,0 +1,202 @@
+//! Notices that this node is cut off from a link although it has a carrier and its heartbeats pass elsewhere.
+//!
+//! A node has *lost* another on a link if it used to reach it there, by beacons or a heartbeat path, and a burst of pings goes
+//! unanswered. Its heartbeats then say so, and how many nodes its own side has. A node that is on the smaller side, and does
+//! not reach the link's gateway either, makes itself the last resort. No node demotes another.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::sorted::SortedMap;
+use standin_base::time::{Duration, Instant};
+use standin_leases::{Member, Plant};
+
+use super::frame::{Flags, Header};
+use super::link::{Contact, Gateway, Link};
+use super::{Beacons, Parts, header};
+use crate::api::host::Job;
+use crate::context::{Context, Purpose};
+use crate::quorum::Quorum;
+use crate::transport::datagram;
+use crate::transport::peers::Peer;
+
+/// The tag of the heartbeat's field, which says that its sender replies to beacons. For each node that it has lost, a u16
+/// with that node's number follows, and a u16 with the size of the sender's side.
+const TAG: u8 = 9;
+const LOSSES_MAX: usize = 24;
+/// A burst has so many pings. With 30 % loss in each direction, one in 700,000 goes unanswered.
+const BURST: u8 = 20;
+const BURST_EVERY: Duration = Duration::from_millis(50);
+const CHECK_EVERY: Duration = Duration::from_millis(150);
+/// A ping counts as missed only while the node's heartbeats show that it runs.
+const RUNNING_WITHIN: Duration = Duration::from_millis(350);
+/// A new path counts as up for its first second, so it has proven itself only after so many checks.
+const PATH_CHECKS: u8 = 12;
+/// The pause between two probes of a gateway.
+const PROBE_PAUSE: Duration = Duration::from_secs(1);
+
+/// What a peer's heartbeats say.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Verdict {
+    /// The size of its side, if it has lost this node; else 0.
+    side: u16,
+    /// It had lost this node before this daemon started, which therefore cannot know on which link.
+    is_inherited: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct DeadPorts {
+    /// The peers that reply to beacons.
+    verdicts: SortedMap<IpAddr, Verdict>,
+    /// The value of this node's field.
+    losses: Vec<u8>,
+    checked: Instant,
+    is_bursting: bool,
+}
+
+impl DeadPorts {
+    pub(super) fn put_field(&self, fields: &mut Vec<u8>) {
+        datagram::put_field(fields, TAG, &self.losses);
+    }
+
+    pub(super) fn heartbeat(&mut self, from: IpAddr, fields: &[u8], me: Member) {
+        let Some(losses) = datagram::field(fields, TAG) else {
+            self.verdicts.remove(&from);
+            return;
+        };
+        let mut losses = losses.as_chunks().0.iter().map(|entry| u32::from_le_bytes(*entry));
+        let side = losses.find(|entry| entry & 0xffff == me.0).map_or(0, |entry| (entry >> 16) as u16);
+        let is_inherited = side > 0 && self.verdicts.get(&from).is_none_or(|known| known.is_inherited);
+        self.verdicts.insert(from, Verdict { side, is_inherited });
+    }
+
+    pub(super) fn next_deadline(&self) -> Instant {
+        if self.is_bursting { self.checked + BURST_EVERY } else { Instant::NEVER }
+    }
+
+    /// Pings the nodes whose reply is overdue. Returns how many nodes are on this node's side.
+    fn ping_overdue(
+        &mut self,
+        cx: &mut Context<'_>,
+        link: &mut Link,
+        ping: &Header,
+        parts: &Parts<'_>,
+    ) -> u16 {
+        let (now, pinged, mut side) = (cx.now, link.pinged.unwrap_or(cx.now), 1);
+        let step = if parts.settings.plants.has(Plant::OneLostBeaconBlames) { BURST } else { 1 };
+        let is_running = |peer: &Peer| peer.up && peer.heard.is_some_and(|at| now.since(at) < RUNNING_WITHIN);
+        for (at, peer) in parts.peers.iter().filter(|(_, peer)| is_running(peer)) {
+            let is_on_link = |local| parts.local.interface_of(local).is_some_and(|name| name == link.name);
+            let path = parts.transport.path_works((at, peer), is_on_link, parts.settings);
+            let contact = link.contacts.entry(at).or_default();
+            contact.path_checks = match path {
+                Some(true) => contact.path_checks.saturating_add((!self.is_bursting).into()),
+                Some(false) if contact.path_checks >= PATH_CHECKS => PATH_CHECKS,
+                Some(false) | None => 0,
+            };
+            let verdict = self.verdicts.get(&at);
+            if verdict.is_none() {
+                contact.replied = None;
+            }
+            let was_reached = contact.replied.is_some() || contact.path_checks >= PATH_CHECKS;
+            if path == Some(true) || contact.replied >= Some(pinged) {
+                (contact.misses, side) = (0, side + 1);
+            } else if !verdict.is_some_and(|verdict| was_reached || verdict.is_inherited) {
+                contact.misses = 0;
+            } else if contact.misses == 0 && now.since(pinged) < BURST_EVERY {
+                side += u16::from(was_reached);
+            } else if !contact.is_lost() {
+                contact.misses += step;
+                // Either kind of frame may be the one that a switch drops.
+                let to = contact.mac.filter(|_| !contact.misses.is_multiple_of(4));
+                link.send(cx, to, ping, &[]);
+            }
+        }
+        side
+    }
+}
+
+impl Contact {
+    pub(super) const fn is_lost(&self) -> bool {
+        self.misses >= BURST
+    }
+}
+
+impl Link {
+    pub(super) fn lost(&self) -> impl Iterator<Item = IpAddr> {
+        self.contacts.iter().filter(|(_, contact)| contact.is_lost()).map(|(at, _)| *at)
+    }
+
+    /// Whether the gateway is known not to answer. It is asked for as long as the link `is_suspect`.
+    fn lacks_gateway(&mut self, cx: &mut Context<'_>, is_suspect: bool) -> bool {
+        if !is_suspect {
+            self.gateway.answers = None;
+        } else if cx.now >= self.gateway.probe_at {
+            self.gateway.probe_at = Instant::NEVER;
+            cx.start(
+                Purpose::ProbeGateway(self.name.clone()),
+                Job::ProbeGateway { interface: self.name.clone() },
+            );
+        }
+        self.gateway.answers == Some(false)
+    }
+}
+
+impl Beacons {
+    /// Returns the interfaces that are cut off, after each check.
+    pub(crate) fn poll_ports(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &Parts<'_>,
+        quorum: &Quorum,
+    ) -> Option<BTreeSet<String>> {
+        let ports = &mut self.ports;
+        if cx.now.since(ports.checked) < if ports.is_bursting { BURST_EVERY } else { CHECK_EVERY } {
+            return None;
+        }
+        ports.checked = cx.now;
+        let (ping, serves) =
+            (Header { flags: Flags::PING, ..header(parts, quorum) }, parts.local.configured_count() > 0);
+        let mut links: Vec<&mut Link> = self.links.values_mut().filter(|link| link.is_up && serves).collect();
+        let sides: Vec<u16> =
+            links.iter_mut().map(|link| ports.ping_overdue(cx, link, &ping, parts)).collect();
+        let is_up = |at: &IpAddr| parts.peers.get(*at).is_some_and(|peer| peer.up);
+        let mut contacts = links.iter().flat_map(|link| link.contacts.iter());
+        ports.is_bursting = contacts.any(|(at, contact)| (1..BURST).contains(&contact.misses) && is_up(at));
+
+        let mut losses = SortedMap::<u32, u16>::new();
+        for (at, &side) in sides.iter().enumerate() {
+            let link = &*links[at];
+            for peer in link.lost().filter_map(|at| parts.peers.get(at)) {
+                let largest = losses.entry(peer.member.0).or_default();
+                *largest = side.max(*largest);
+            }
+            let outnumbers = |at: IpAddr| ports.verdicts.get(&at).is_some_and(|verdict| verdict.side > side);
+            let has_better_port = || {
+                let mut working = links.iter().zip(&sides).filter(|(_, side)| **side > 1);
+                working.any(|(other, _)| parts.local.are_alternatives(&link.name, &other.name))
+            };
+            let is_alone = side == 1 && link.lost().next().is_some();
+            let is_suspect = link.lost().filter(is_up).any(outnumbers)
+                || is_alone && (link.is_cut_off || has_better_port());
+            let plants = parts.settings.plants;
+            let lacks_gateway =
+                links[at].lacks_gateway(cx, is_suspect) || plants.has(Plant::GatewayIsIgnored);
+            links[at].is_cut_off = is_suspect && lacks_gateway && !plants.has(Plant::DeadPortIsKept);
+        }
+        let entries = losses.iter().filter(|(_, side)| **side > 1).take(LOSSES_MAX);
+        ports.losses =
+            entries.flat_map(|(member, side)| (member | u32::from(*side) << 16).to_le_bytes()).collect();
+        Some(links.iter().filter(|link| link.is_cut_off).map(|link| link.name.clone()).collect())
+    }
+
+    pub(crate) fn gateway_probed(&mut self, now: Instant, interface: &str, answers: bool) {
+        if let Some(link) = self.links.get_mut(interface) {
+            link.gateway = Gateway { answers: Some(answers), probe_at: now + PROBE_PAUSE };
+        }
+    }
+}

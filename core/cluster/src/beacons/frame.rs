@@ -1,0 +1,240 @@
+//! The beacon frame. Its format is frozen: `docs/development/beacons.md` specifies it.
+
+use alloc::vec::Vec;
+use core::net::{IpAddr, Ipv6Addr};
+
+use standin_base::bytes::{Reader, Writer};
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::{Addresses, fitting_addresses, put_addresses, take_addresses};
+
+use crate::api::beacon_types::{BEACON_BYTES_MAX, BEACON_MAGIC};
+
+/// The most addresses in one frame, which bounds the work that it causes.
+const ADDRESSES_MAX: usize = 1_024;
+const HEADER_BYTES: usize = 54;
+/// A section's mark, age and number of blocks.
+const SECTION_BYTES: usize = 9;
+
+bitflags::bitflags! {
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(super) struct Flags: u8 {
+        /// The other nodes of the sender's list are to reply.
+        const PING = 1;
+        const REPLY = 2;
+        /// The sender is in a pair, and receives its partner's beacons on this link.
+        const HEARS_PARTNER = 4;
+    }
+}
+
+/// What a beacon says of an address. `Time` is a point in time at the sender, and an age in a frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[doc(hidden, alias = "internal")]
+pub enum Mark<Time> {
+    /// The sender serves it, and has served its group since then.
+    Held(Time),
+    /// The sender is in a pair, and is about to acquire it or is still releasing it.
+    Wanted,
+    /// The sender asks whether another cluster serves it.
+    Asked,
+    /// The sender leaves it to its partner, but could serve its whole group.
+    Standby,
+}
+
+impl Mark<Instant> {
+    /// This mark in a frame that is sent now.
+    #[must_use]
+    pub fn aged(self, now: Instant) -> Mark<Duration> {
+        match self {
+            Self::Held(since) => Mark::Held(now.since(since)),
+            Self::Wanted => Mark::Wanted,
+            Self::Asked => Mark::Asked,
+            Self::Standby => Mark::Standby,
+        }
+    }
+}
+
+/// A node, and the node list that it uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Sender {
+    pub(super) address: IpAddr,
+    pub(super) list_name: u64,
+    /// When its cluster was founded; 0 if that is unknown.
+    pub(super) founded: u64,
+    /// The term in which the list was made, and its number in that term.
+    pub(super) version: (u64, u32),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Header {
+    pub(super) sender: Sender,
+    pub(super) grant: Duration,
+    pub(super) flags: Flags,
+}
+
+/// The addresses of one frame.
+pub(super) type Sections<Time> = Vec<(Mark<Time>, Addresses)>;
+
+/// Divides marked addresses into frames.
+pub(super) fn pack(mut all: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Instant>> {
+    all.sort_unstable();
+    let (mut frames, mut bytes_left, mut count_left) = (Vec::<Sections<Instant>>::new(), 0_usize, 0);
+    for alike in all.chunk_by(|one, next| one.0 == next.0) {
+        let addresses: Vec<IpAddr> = alike.iter().map(|(_, address)| *address).collect();
+        let mut left = &addresses[..];
+        while !left.is_empty() {
+            let (count, bytes) = fitting_addresses(
+                &left[..left.len().min(count_left)],
+                bytes_left.saturating_sub(SECTION_BYTES),
+            );
+            if let Some(frame) = frames.last_mut().filter(|_| count > 0) {
+                frame.push((alike[0].0, left[..count].iter().copied().collect()));
+                (left, bytes_left, count_left) =
+                    (&left[count..], bytes_left - SECTION_BYTES - bytes, count_left - count);
+            } else {
+                frames.push(Vec::new());
+                (bytes_left, count_left) = (BEACON_BYTES_MAX - HEADER_BYTES, ADDRESSES_MAX);
+            }
+        }
+    }
+    frames
+}
+
+pub(super) fn encode(now: Instant, header: &Header, sections: &[(Mark<Instant>, Addresses)]) -> Vec<u8> {
+    let Sender { address, list_name, founded, version } = header.sender;
+    let mut bytes = Vec::with_capacity(128);
+    let mut out = Writer::new(&mut bytes);
+    out.bytes(&BEACON_MAGIC);
+    out.bytes(&[header.flags.bits(), sections.len() as u8]);
+    out.bytes(&match address {
+        IpAddr::V4(four) => four.to_ipv6_mapped().octets(),
+        IpAddr::V6(six) => six.octets(),
+    });
+    out.u32_le(header.grant.0.try_into().unwrap_or(u32::MAX));
+    [list_name, founded, version.0].into_iter().for_each(|number| out.u64_le(number));
+    out.u32_le(version.1);
+    for (mark, addresses) in sections {
+        let (kind, millis) = match mark.aged(now) {
+            Mark::Held(age) => (1, (age.0 / 1_000).try_into().unwrap_or(u32::MAX)),
+            Mark::Wanted => (2, 0),
+            Mark::Asked => (3, 0),
+            Mark::Standby => (4, 0),
+        };
+        out.u8(kind);
+        out.u32_le(millis);
+        put_addresses(&mut out, addresses);
+    }
+    bytes
+}
+
+/// None for anything but a beacon. Unknown flags, unknown marks and trailing bytes are left to later releases.
+pub(super) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
+    let mut from = Reader::new(bytes[..bytes.len().min(BEACON_BYTES_MAX)].strip_prefix(&BEACON_MAGIC)?);
+    let [flags, count] = *from.array().ok()?;
+    let address = Ipv6Addr::from(*from.array::<16>().ok()?).to_canonical();
+    let grant = Duration(from.u32_le().ok()?.into());
+    let (list_name, founded) = (from.u64_le().ok()?, from.u64_le().ok()?);
+    let sender = Sender { address, list_name, founded, version: (from.u64_le().ok()?, from.u32_le().ok()?) };
+    let (mut sections, mut count_left) = (Vec::new(), ADDRESSES_MAX);
+    for _ in 0..count {
+        let (kind, millis, addresses) =
+            (from.u8().ok()?, from.u32_le().ok()?, take_addresses(&mut from).ok()?);
+        count_left = count_left.checked_sub(addresses.len())?;
+        let mark = match kind {
+            1 => Mark::Held(Duration::from_millis(millis.into())),
+            2 => Mark::Wanted,
+            3 => Mark::Asked,
+            4 => Mark::Standby,
+            _ => continue,
+        };
+        sections.push((mark, addresses));
+    }
+    Some((Header { sender, grant, flags: Flags::from_bits_truncate(flags) }, sections))
+}
+
+#[cfg(test)]
+mod tests {
+    use core::net::Ipv4Addr;
+
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    const NOW: Instant = Instant(9_000_000);
+    const HEADER: Header = Header {
+        sender: Sender { address: four(0x0a00_0001), list_name: 0x11, founded: 0x22, version: (3, 4) },
+        grant: Duration(0x0006_9b68),
+        flags: Flags::PING,
+    };
+    const FROZEN: &[u8] = b"SBCN\x01\x02\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\0\0\x01\x68\x9b\x06\0\
+        \x11\0\0\0\0\0\0\0\x22\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04\0\0\0\
+        \x01\xe8\x03\0\0\x01\0\0\0\x04\xc0\0\x02\0\x0a\
+        \x02\0\0\0\0\x01\0\0\0\x06\xfd\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x07";
+
+    const fn four(bits: u32) -> IpAddr {
+        IpAddr::V4(Ipv4Addr::from_bits(bits))
+    }
+
+    fn six(low: u32) -> IpAddr {
+        Ipv6Addr::from_bits(0xfd << 120 | u128::from(low)).into()
+    }
+
+    #[test]
+    fn the_format_is_frozen() {
+        let frames =
+            pack([(Mark::Wanted, six(7)), (Mark::Held(Instant(8_000_000)), four(0xc000_020a))].into());
+        assert_eq!(encode(NOW, &HEADER, &frames[0]), FROZEN);
+        assert_eq!(encode(NOW, &HEADER, &[]).len(), HEADER_BYTES);
+        assert!((0..FROZEN.len()).all(|length| decode(&FROZEN[..length]).is_none()));
+        assert_eq!(decode(&[FROZEN, &[0; 9]].concat()).unwrap(), decode(FROZEN).unwrap());
+    }
+
+    /// The manual states these numbers.
+    #[test]
+    fn five_thousand_addresses_take_few_frames() {
+        let frames = |step: u32, ages: u32| {
+            pack((0..5_000).map(|at| (Mark::Held(Instant((at % ages).into())), four(at * step))).collect())
+                .len()
+        };
+        assert_eq!([frames(1, 1), frames(256, 1), frames(256, 5_000)], [5, 27, 66]);
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::with_cases(64)
+        })]
+
+        #[test]
+        fn every_address_arrives_with_its_mark(
+            drawn in vec((0_usize..4, any::<bool>(), any::<u32>()), 0..2_500), range in 8_u32..24,
+        ) {
+            let marks = [Mark::Held(Instant::START), Mark::Wanted, Mark::Asked, Mark::Standby];
+            let one = |(mark, is_six, bits): (usize, bool, u32)| {
+                (marks[mark], if is_six { six(bits >> range) } else { four(bits >> range) })
+            };
+            let sent: alloc::collections::BTreeSet<_> = drawn.into_iter().map(one).collect();
+            let mut received = Vec::new();
+            for frame in pack(sent.iter().copied().collect()) {
+                let (header, sections) = decode(&encode(NOW, &HEADER, &frame)).unwrap();
+                prop_assert_eq!(header, HEADER);
+                for (mark, addresses) in sections {
+                    received.extend(addresses.into_iter().map(|address| (mark, address)));
+                }
+            }
+            prop_assert!(sent.into_iter().map(|(mark, address)| (mark.aged(NOW), address)).eq(received));
+        }
+
+        #[test]
+        fn a_damaged_frame_is_refused_or_small(
+            damage in vec((0..FROZEN.len(), any::<u8>()), 1..6), tail in vec(any::<u8>(), 0..2_000),
+        ) {
+            let mut bytes = [FROZEN, &tail].concat();
+            damage.into_iter().for_each(|(at, byte)| bytes[at] = byte);
+            let sections = decode(&bytes).into_iter().flat_map(|(_, sections)| sections);
+            prop_assert!(sections.map(|(_, addresses)| addresses.len()).sum::<usize>() <= ADDRESSES_MAX);
+        }
+    }
+}

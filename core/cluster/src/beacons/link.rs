@@ -1,0 +1,172 @@
+//! One interface that carries beacons: when they are sent, and which nodes reply.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::sorted::SortedMap;
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::Addresses;
+
+use super::frame::{Flags, Header, Mark, Sections, encode};
+use crate::api::beacon_types::Beacon;
+use crate::api::host::Job;
+use crate::context::Context;
+
+/// The interval between regular broadcasts.
+const BROADCAST_EVERY: Duration = Duration::from_secs(1);
+/// What each frame adds to the pause before the next round, unless that renews a lease.
+const FRAME_SPACING: Duration = Duration::from_millis(2);
+/// The most replies to one node between two regular broadcasts: enough for a burst from several interfaces.
+const REPLIES_MAX: u8 = 100;
+
+/// Another node, as seen on one link.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Contact {
+    pub(super) mac: Option<[u8; 6]>,
+    /// When its last beacon arrived, and its last reply.
+    pub(super) heard: Option<Instant>,
+    pub(super) replied: Option<Instant>,
+    replies: u8,
+    /// How often a heartbeat path to it was found working on this link.
+    pub(super) path_checks: u8,
+    /// Unanswered pings in a row.
+    pub(super) misses: u8,
+}
+
+impl Contact {
+    /// Whether beacons have lately passed in both directions.
+    pub(super) fn is_two_way(&self, now: Instant) -> bool {
+        self.replied.is_some_and(|at| now.since(at) < BROADCAST_EVERY.times(3))
+    }
+}
+
+/// What is known of a link's gateway, while that matters.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Gateway {
+    pub(super) answers: Option<bool>,
+    pub(super) probe_at: Instant,
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Link {
+    pub(super) name: String,
+    pub(super) is_up: bool,
+    pub(super) contacts: SortedMap<IpAddr, Contact>,
+    /// The frames of one round.
+    frames: Vec<Sections<Instant>>,
+    sent: Instant,
+    /// When the last regular broadcast was sent, which is also a ping.
+    pub(super) pinged: Option<Instant>,
+    /// A round is to be broadcast as soon as the spacing allows.
+    pub(super) is_urgent: bool,
+    pub(super) is_cut_off: bool,
+    pub(super) gateway: Gateway,
+}
+
+/// Why a round may be due.
+#[derive(Clone, Copy)]
+pub(super) struct Occasion {
+    /// The round must leave now: it goes with a heartbeat of a pair, or begins a notice.
+    pub(super) is_required: bool,
+    /// The interval between broadcasts while this node waits for objections.
+    pub(super) every: Option<Duration>,
+    /// The least interval between rounds that are not required.
+    pub(super) spacing: Duration,
+    pub(super) partner: Option<IpAddr>,
+    /// Heartbeats pass, so a required round goes to the partner alone.
+    pub(super) is_together: bool,
+}
+
+impl Link {
+    pub(super) fn new(name: String) -> Self {
+        Self { name, ..Self::default() }
+    }
+
+    pub(super) fn set_up(&mut self, is_up: bool) {
+        if core::mem::replace(&mut self.is_up, is_up) != is_up {
+            (self.pinged, self.is_cut_off) = (None, false);
+            self.contacts.values_mut().for_each(|contact| contact.misses = 0);
+        }
+    }
+
+    pub(super) fn set_frames(&mut self, frames: Vec<Sections<Instant>>) {
+        self.is_urgent |= core::mem::replace(&mut self.frames, frames) != self.frames;
+    }
+
+    /// Sends a round if one is due. Returns when the next is, unless a heartbeat is early enough for that.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, mut header: Header, why: Occasion) -> Instant {
+        let now = cx.now;
+        let is_regular = self.pinged.is_none_or(|at| now.since(at) >= BROADCAST_EVERY);
+        if is_regular || why.is_required && !self.frames.is_empty() || now >= self.due(why) {
+            let partner = why.partner.and_then(|partner| self.contacts.get(&partner));
+            let hears = partner.and_then(|it| it.heard).is_some_and(|at| now.since(at) < header.grant);
+            let is_private = why.is_together && why.every.is_none() && !is_regular && !self.is_urgent;
+            let to = partner.and_then(|it| it.mac).filter(|_| is_private);
+            header.flags.set(Flags::HEARS_PARTNER, hears);
+            for at in 0..self.frames.len().max(1) {
+                header.flags.set(Flags::PING, is_regular && at == 0);
+                self.send(cx, to, &header, self.frames.get(at).map_or(&[], Vec::as_slice));
+            }
+            (self.sent, self.is_urgent) = (now, false);
+            if is_regular {
+                self.begin_period(now);
+            }
+        }
+        self.due(why)
+    }
+
+    fn begin_period(&mut self, now: Instant) {
+        self.pinged = Some(now);
+        self.contacts.values_mut().for_each(|contact| contact.replies = 0);
+    }
+
+    /// A witness only replies.
+    pub(super) fn poll_silently(&mut self, now: Instant) {
+        if self.pinged.is_none_or(|at| now.since(at) >= BROADCAST_EVERY) {
+            self.begin_period(now);
+        }
+    }
+
+    fn due(&self, why: Occasion) -> Instant {
+        let pause = if self.is_urgent { Some(why.spacing) } else { why.every };
+        pause.filter(|_| !self.frames.is_empty()).map_or(Instant::NEVER, |pause| {
+            self.sent + pause.max(FRAME_SPACING.times(self.frames.len() as u64))
+        })
+    }
+
+    /// Takes in the header of a beacon from a node of the list.
+    pub(super) fn hear(
+        &mut self,
+        cx: &mut Context<'_>,
+        mac: Option<[u8; 6]>,
+        from: &Header,
+        mut own: Header,
+    ) {
+        let contact = self.contacts.entry(from.sender.address).or_default();
+        (contact.mac, contact.heard) = (mac, Some(cx.now));
+        if from.flags.contains(Flags::REPLY) {
+            (contact.replied, contact.misses) = (Some(cx.now), 0);
+        }
+        if from.flags.contains(Flags::PING) && contact.replies < REPLIES_MAX {
+            contact.replies += 1;
+            // A node that has just appeared is asked in return.
+            own.flags = Flags::REPLY;
+            own.flags.set(Flags::PING, !contact.is_two_way(cx.now));
+            self.send(cx, mac, &own, &[]);
+        }
+    }
+
+    pub(super) fn send(
+        &self,
+        cx: &mut Context<'_>,
+        to: Option<[u8; 6]>,
+        header: &Header,
+        sections: &[(Mark<Instant>, Addresses)],
+    ) {
+        cx.run(Job::SendBeacon(Beacon::new(self.name.clone(), to, encode(cx.now, header, sections))));
+    }
+}

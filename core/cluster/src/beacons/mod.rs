@@ -1,0 +1,397 @@
+//! Beacons: Ethernet frames on the clients' link, in which nodes say what they hold or want.
+//!
+//! They keep a pair from split brain (`pair_rule`, `partner`) and a second cluster from served addresses (`rivals`), and show
+//! that a node is cut off from the link (`dead_ports`). They are unauthenticated, and missing ones block nothing.
+
+mod dead_ports;
+pub(crate) mod frame;
+mod link;
+pub(crate) mod pair_rule;
+mod partner;
+mod rivals;
+mod status;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+use standin_leases::Plant;
+use standin_leases::lists::Lists;
+use standin_leases::message::Report;
+use standin_leases::timing::with_drift;
+
+use self::dead_ports::DeadPorts;
+use self::frame::{Flags, Header, Mark, Sender};
+use self::link::{Link, Occasion};
+use self::pair_rule::{Heard, PairRule, Steps, Times};
+use self::partner::{Partner, situation};
+use self::rivals::{Rivals, is_same_cluster, votes_with};
+use crate::addresses::local::LocalAddresses;
+use crate::api::beacon_types::Beacon;
+use crate::api::config::Fence;
+use crate::api::host::Job;
+use crate::changes::Changed;
+use crate::context::Context;
+use crate::quorum::Quorum;
+use crate::quorum::timing::Pace;
+use crate::settings::Settings;
+use crate::transport::Transport;
+use crate::transport::peers::Peers;
+
+/// The parts that beacons read.
+pub(crate) struct Parts<'a> {
+    pub(crate) settings: &'a Settings,
+    pub(crate) peers: &'a Peers,
+    pub(crate) transport: &'a Transport,
+    pub(crate) pace: &'a Pace,
+    pub(crate) local: &'a LocalAddresses,
+}
+
+/// The state of other parts when it was last followed.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Followed {
+    config: Option<u64>,
+    links: Option<u64>,
+    /// The interfaces that had a carrier, each with whether it also had no problem.
+    working: BTreeMap<String, bool>,
+    sender: Option<Sender>,
+    incarnation: u64,
+    offers: u64,
+    lists: Option<(u64, u64)>,
+    heartbeat: u64,
+}
+
+/// This node's beacons, and what those of others have shown.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Beacons {
+    /// The interfaces that the host was asked to open.
+    requested: Vec<String>,
+    /// Those that it has opened, and why it could not open the others.
+    links: BTreeMap<String, Link>,
+    failures: BTreeMap<String, String>,
+    partner: Option<Partner>,
+    rivals: Rivals,
+    ports: DeadPorts,
+    followed: Followed,
+    frames_outdated: bool,
+    due: Instant,
+}
+
+impl Beacons {
+    /// To be called before each input.
+    pub(crate) fn confirm(&mut self, now: Instant, quorum: &mut Quorum) {
+        if let Some(end) = self.partner.as_mut().and_then(|partner| partner.rule.confirm(now)) {
+            quorum.end_lease(now, end);
+        }
+    }
+
+    /// Follows the configuration, the interfaces, the node list and the lease. To be called before offers are computed.
+    pub(crate) fn follow(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> Changed {
+        let (now, leases, own) = (cx.now, quorum.leases(), header(parts, quorum).sender);
+        let partner = leases.partner().and_then(|it| quorum.membership().list().get(it)).map(|it| it.address);
+        if partner != self.partner_address() {
+            self.partner = partner.map(|it| Partner::new(own.address, it, parts.settings.plants));
+            self.followed.config = None;
+        }
+        if differs(&mut self.followed.config, Some(parts.local.guarded_revision())) {
+            self.configure(cx, parts);
+        }
+        if differs(&mut self.followed.links, Some(parts.local.link_revision())) {
+            self.follow_interfaces(now, parts);
+        }
+        if let Some(before) = self.followed.sender.replace(own).filter(|before| *before != own) {
+            // The first committed list only gives the cluster its identity.
+            let founded = if before.founded == 0 { own.founded } else { before.founded };
+            if !is_same_cluster(&Sender { founded, ..before }, &own) {
+                self.rivals.start_over(now);
+            }
+            self.rivals.invalidate();
+            self.links
+                .values_mut()
+                .for_each(|link| link.contacts.retain(|at, _| parts.peers.get(*at).is_some()));
+        }
+        if differs(&mut self.followed.incarnation, leases.incarnation()) {
+            self.listen(now, parts, |_| true);
+            self.rivals.lease_ended(now);
+        }
+        if differs(&mut self.followed.lists, Some(leases.lists_revision())) {
+            self.partner
+                .iter_mut()
+                .for_each(|it| it.rule.follow(now, &leases.lists(), |one| leases.is_admitted(one)));
+            self.rivals.invalidate();
+            self.frames_outdated = true;
+        }
+        if differs(&mut self.followed.offers, leases.offers_changed()) {
+            self.rivals.invalidate();
+        }
+        let is_rival = |it: &Sender| Some(it.address) != partner && !votes_with(&own, it, parts.peers);
+        let changed = self.rivals.poll(cx, is_rival, !self.links.is_empty(), parts.peers, quorum);
+        self.frames_outdated |= changed;
+        Changed::OFFERS.and(Changed::STATUS).when(changed)
+    }
+
+    fn configure(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
+        let (config, own, local) = (&parts.settings.config, parts.settings.endpoint.ip(), parts.local);
+        let mut names: BTreeSet<String> =
+            config.addresses.iter().flat_map(|one| &one.interfaces).cloned().collect();
+        if config.witnesses.contains(&own) {
+            // A witness on the clients' link can tell which of two servers is cut off, whatever its interface is called.
+            let all = config.additional_addresses.get(&own).into_iter().flatten().chain([&own]);
+            names.extend(all.filter_map(|address| local.interface_of(*address)));
+        }
+        if differs(&mut self.requested, names.into_iter().filter(|_| config.beacons).collect()) {
+            cx.run(Job::OpenBeacons { interfaces: self.requested.clone() });
+            self.links.retain(|name, _| self.requested.contains(name));
+            self.failures.retain(|name, _| self.requested.contains(name));
+        }
+        self.rivals.configure(cx.now, &config.addresses_of(own).iter().map(|one| one.address).collect());
+        if let Some(partner) = &mut self.partner {
+            let mut groups: BTreeMap<Result<&String, IpAddr>, Vec<IpAddr>> = BTreeMap::new();
+            for address in local.guarded() {
+                let name = local.configured(address).and_then(|one| one.group.as_ref());
+                groups.entry(name.ok_or(address)).or_default().push(address);
+            }
+            partner.rule.configure(groups.into_values().collect());
+        }
+        self.listen(cx.now, parts, |_| true);
+        self.followed.lists = None;
+    }
+
+    fn follow_interfaces(&mut self, now: Instant, parts: &Parts<'_>) {
+        let up = parts.local.interfaces().into_iter().filter(|one| one.up);
+        let working: BTreeMap<String, bool> = up.map(|one| (one.name, one.problem.is_none())).collect();
+        self.links.iter_mut().for_each(|(name, link)| link.set_up(working.contains_key(name)));
+        let before = core::mem::take(&mut self.followed.working);
+        let is_back = |name: &String| working.get(name) > before.get(name);
+        if working.keys().any(is_back) {
+            let local = parts.local;
+            self.listen(now, parts, |address| {
+                local.configured(address).is_some_and(|it| it.interfaces.iter().any(is_back))
+            });
+            self.rivals.ask(now);
+        }
+        self.followed.working = working;
+    }
+
+    fn listen(&mut self, now: Instant, parts: &Parts<'_>, these: impl Fn(IpAddr) -> bool) {
+        if let Some(partner) = &mut self.partner {
+            // It has the same file, but its kernel may lack the packet fence.
+            let config = &parts.settings.config;
+            let assumed = config.lease_timing(partner.address, Fence::Guard).grant();
+            let own = config.lease_timing(parts.settings.endpoint.ip(), parts.pace.fence()).grant();
+            partner.rule.listen(now + partner.grant_or(assumed).max(own), these);
+        }
+    }
+
+    /// The host reports on which interfaces it sends and receives beacons.
+    pub(crate) fn opened(&mut self, mut all: BTreeMap<String, Result<(), String>>) -> Changed {
+        all.retain(|name, _| self.requested.contains(name));
+        self.links.retain(|name, _| all.get(name) == Some(&Ok(())));
+        self.failures.clear();
+        for (name, result) in all {
+            if let Err(why) = result {
+                self.failures.insert(name, why);
+            } else if !self.links.contains_key(&name) {
+                self.followed.working.remove(&name);
+                self.links.insert(name.clone(), Link::new(name));
+            }
+        }
+        (self.followed.links, self.followed.lists) = (None, None);
+        Changed::STATUS
+    }
+
+    /// Takes in a frame, which anybody on the link may have sent.
+    pub(crate) fn receive(
+        &mut self,
+        cx: &mut Context<'_>,
+        beacon: &Beacon,
+        parts: &Parts<'_>,
+        quorum: &Quorum,
+    ) {
+        let (now, leases, own, times) = (cx.now, quorum.leases(), header(parts, quorum), self.times(parts));
+        let Some(link) = self.links.get_mut(&beacon.interface) else { return };
+        let Some((from, sections)) = frame::decode(&beacon.payload) else { return };
+        let mut partner = self.partner.as_mut().filter(|it| it.address == from.sender.address);
+        let is_rival = partner.is_none() && !votes_with(&own.sender, &from.sender, parts.peers);
+        if from.sender.address == own.sender.address
+            && (!is_rival || is_same_cluster(&own.sender, &from.sender))
+        {
+            // It comes from another interface of this host.
+            return;
+        } else if !is_rival && parts.peers.get(from.sender.address).is_some() {
+            link.hear(cx, beacon.mac, &from, own);
+        }
+        let longest = with_drift(leases.longest_grant());
+        let grant = from.grant.min(partner.as_ref().map_or(longest, |it| it.grant_or(longest).max(longest)));
+        let heard = Heard { grant, is_mutual: from.flags.contains(Flags::HEARS_PARTNER) };
+        let it = situation(now, times, leases);
+        let obeys = is_rival && !parts.settings.plants.has(Plant::OtherClusterIsIgnored);
+        for (mark, addresses) in sections {
+            let is_here = |address: &IpAddr| {
+                parts.local.configured(*address).is_some_and(|one| one.interfaces.contains(&beacon.interface))
+            };
+            let mut here = addresses.into_iter().filter(is_here);
+            match (&mut partner, mark) {
+                (_, Mark::Asked) | (None, Mark::Wanted) => {
+                    link.is_urgent |= here.any(|one| leases.serves(one));
+                }
+                (Some(partner), _) => {
+                    here.for_each(|one| link.is_urgent |= partner.rule.hear(now, (one, mark), heard, &it));
+                }
+                (None, Mark::Held(_)) if obeys => {
+                    here.for_each(|one| self.rivals.hear(now, one, from.sender, grant));
+                }
+                (None, Mark::Held(_) | Mark::Standby) => {}
+            }
+        }
+    }
+
+    /// Takes in a peer's newest heartbeat: its number, its report and its tagged fields.
+    pub(crate) fn heartbeat(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        said: (u64, &Report, &[u8]),
+        parts: &Parts<'_>,
+        quorum: &mut Quorum,
+    ) {
+        self.ports.heartbeat(from, said.2, quorum.me());
+        let times = self.times(parts);
+        if let Some((partner, peer)) =
+            self.partner.as_mut().filter(|it| it.address == from).zip(parts.peers.get(from))
+        {
+            partner.heartbeat(now, said, peer, &times, quorum.leases_mut());
+        }
+    }
+
+    /// Appends the tagged fields of a heartbeat.
+    pub(crate) fn put_fields(&self, fields: &mut Vec<u8>) {
+        if self.failures.len() < self.requested.len() {
+            self.ports.put_field(fields);
+        }
+        self.partner.iter().for_each(|partner| partner.put_echo(fields));
+    }
+
+    /// The leases have accepted the death notice of a voter.
+    pub(crate) fn peer_died(&mut self, incarnation: u64) {
+        self.partner.iter_mut().for_each(|partner| partner.died(incarnation));
+    }
+
+    pub(crate) fn flushed(&mut self) {
+        self.partner.iter_mut().for_each(|partner| partner.rule.flushed());
+    }
+
+    /// In a pair, acquires and releases addresses as the rule allows.
+    pub(crate) fn poll_pair(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &Parts<'_>,
+        quorum: &mut Quorum,
+    ) -> Option<Steps> {
+        self.partner.as_ref()?;
+        let times = self.times(parts);
+        let steps = self.partner.as_mut()?.poll(cx, times, quorum);
+        self.frames_outdated |= steps.changed;
+        Some(steps)
+    }
+
+    /// Sends the beacons that are due. To be called last with each input.
+    pub(crate) fn send(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) {
+        let (now, leases, times) = (cx.now, quorum.leases(), self.times(parts));
+        let has_changed =
+            core::mem::take(&mut self.frames_outdated) && self.pack_frames(parts, &leases.lists());
+        let rule = self.partner.as_ref().map(|partner| &partner.rule);
+        let gives_notice = rule.is_some_and(PairRule::gives_notice);
+        let renews = differs(&mut self.followed.heartbeat, leases.heartbeat_number());
+        let why = Occasion {
+            is_required: rule.is_some() && (renews || has_changed && gives_notice),
+            every: if gives_notice { Some(times.repeat) } else { self.rivals.urgency(now) },
+            spacing: times.repeat,
+            partner: self.partner_address(),
+            is_together: rule.is_some_and(|rule| rule.is_echoed(now, &times)),
+        };
+        self.due = Instant::NEVER;
+        for link in self.links.values_mut() {
+            match link.is_up {
+                true => self.due = self.due.min(link.poll(cx, header(parts, quorum), why)),
+                false => link.poll_silently(now),
+            }
+        }
+        if let Some(partner) = &mut self.partner {
+            if why.is_required && !self.links.is_empty() {
+                partner.rule.sending(now, leases.lease_end());
+            }
+            self.due = self.due.min(partner.next_deadline(times.repeat));
+        }
+    }
+
+    /// Returns whether there is any link.
+    fn pack_frames(&mut self, parts: &Parts<'_>, lists: &Lists) -> bool {
+        let mut marks: Vec<_> = match &self.partner {
+            _ if self.links.is_empty() => return false,
+            Some(partner) => partner.rule.marks().collect(),
+            // Only the nodes of a pair compare ages.
+            None => lists.holds.iter().map(|address| (Mark::Held(Instant::NEVER), *address)).collect(),
+        };
+        marks.extend(self.rivals.open().map(|address| (Mark::Asked, address)));
+        let mut by_link: BTreeMap<&String, Vec<_>> = BTreeMap::new();
+        for (mark, address) in marks {
+            // An address that a reload has removed may have been on any of them.
+            let names = parts.local.configured(address).map_or(&self.requested, |one| &one.interfaces);
+            names.iter().for_each(|name| by_link.entry(name).or_default().push((mark, address)));
+        }
+        for (name, link) in &mut self.links {
+            link.set_frames(frame::pack(by_link.remove(name).unwrap_or_default()));
+        }
+        true
+    }
+
+    /// Takes the addresses that another cluster may serve out of this node's offers.
+    pub(crate) fn withhold(&self, lists: &mut Lists) {
+        for list in [&mut lists.offers, &mut lists.failed, &mut lists.refused] {
+            list.retain(|address| !self.rivals.withheld().contains(address));
+        }
+    }
+
+    /// Whether this node may assign an address to itself without a report of its partner.
+    pub(crate) fn may_hold_alone(&self, address: IpAddr) -> bool {
+        self.partner.as_ref().is_none_or(|partner| partner.rule.may_hold(address))
+    }
+
+    /// When the fence has to close, given the end of the lease.
+    pub(crate) fn fence_end(&self, lease_end: Instant) -> Instant {
+        self.partner.as_ref().and_then(|it| it.rule.fence_end()).map_or(lease_end, |end| end.min(lease_end))
+    }
+
+    pub(crate) fn next_deadline(&self) -> Instant {
+        self.due.min(self.rivals.next_deadline()).min(self.ports.next_deadline())
+    }
+
+    fn partner_address(&self) -> Option<IpAddr> {
+        self.partner.as_ref().map(|partner| partner.address)
+    }
+
+    fn times(&self, parts: &Parts<'_>) -> Times {
+        Times::of(parts.pace.timing(), !self.links.is_empty())
+    }
+}
+
+fn header(parts: &Parts<'_>, quorum: &Quorum) -> Header {
+    let list = quorum.membership().list();
+    let sender = Sender {
+        address: parts.settings.endpoint.ip(),
+        list_name: quorum.list_name(),
+        founded: list.founded().unwrap_or(0),
+        version: (list.made.term.number, list.made.number),
+    };
+    Header { sender, grant: parts.pace.timing().grant(), flags: Flags::empty() }
+}
+
+/// Stores a value, and returns whether it is another than before.
+fn differs<T: PartialEq>(known: &mut T, value: T) -> bool {
+    core::mem::replace(known, value) != *known
+}

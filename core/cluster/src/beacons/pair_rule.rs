@@ -1,0 +1,464 @@
+//! When a node of a pair may acquire an address. The rule trusts no leader, since each node may be one.
+//!
+//! An assigned address is acquired in one of two ways:
+//!
+//! - **With consent.** The partner's heartbeat echoes a recent one that named the address, and does not name it itself.
+//! - **After notice.** This node's beacons have wanted the address for a while, and neither a beacon nor the last heartbeat
+//!   of the partner has named it for one grant.
+//!
+//! `docs/development/beacons.md` explains why that is safe. `tests/simulation/leases/pair_rule.rs` checks this file.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::sorted::SortedMap;
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::{Addresses, Lists};
+use standin_leases::timing::Timing;
+use standin_leases::{Plant, Plants};
+
+use super::frame::Mark;
+
+/// The notice at `timing = "normal"` and longer ones.
+pub(super) const NOTICE: Duration = Duration::from_millis(100);
+
+/// The intervals of the rule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[doc(hidden, alias = "internal")]
+pub struct Times {
+    /// This node's grant.
+    pub grant: Duration,
+    /// For how long an address is wanted before it is acquired; zero without beacons.
+    pub notice: Duration,
+    /// The interval between beacons meanwhile.
+    pub repeat: Duration,
+    /// For how long after a heartbeat was sent its echo counts. With the notice, this is less than the grant.
+    pub consent: Duration,
+}
+
+impl Times {
+    pub(super) fn of(timing: &Timing, has_beacons: bool) -> Self {
+        let notice = NOTICE.min(Duration(NOTICE.0 * timing.lease.0 / Timing::NORMAL.lease.0));
+        Self {
+            grant: timing.grant(),
+            notice: notice.times(has_beacons.into()),
+            repeat: timing.retry.min(Timing::NORMAL.retry),
+            consent: Duration(timing.lease.0 * 4 / 5),
+        }
+    }
+}
+
+/// What the leases know now.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden, alias = "internal")]
+pub struct Situation {
+    /// The intervals.
+    pub times: Times,
+    /// From when on this node leads itself, unless heartbeats pass in both directions before.
+    pub apart_at: Instant,
+    /// The number of the last heartbeat that did not name all assigned addresses.
+    pub assigned_after: u64,
+}
+
+/// What the caller has to do.
+#[derive(Debug, Default)]
+#[doc(hidden, alias = "internal")]
+pub struct Steps {
+    /// Acquire these.
+    pub acquire: Vec<IpAddr>,
+    /// Release these, although they are assigned.
+    pub release: Vec<IpAddr>,
+    /// Announce these again: the partner has or had them too.
+    pub announce: Vec<IpAddr>,
+    /// The partner has begun or ceased to serve these.
+    pub partner_changed: Vec<IpAddr>,
+    /// Deliver all beacons that have arrived, then call [`PairRule::flushed`].
+    pub flush: bool,
+    /// [`PairRule::marks`] or [`PairRule::may_hold`] has changed.
+    pub changed: bool,
+}
+
+/// What a beacon of the partner says beside its addresses.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden, alias = "internal")]
+pub struct Heard {
+    /// The partner's grant.
+    pub grant: Duration,
+    /// The partner receives this node's beacons.
+    pub is_mutual: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum Offer {
+    #[default]
+    None,
+    /// Clients may not reach it here.
+    Impaired,
+    Working,
+}
+
+/// Both nodes hold an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Conflict {
+    /// When this node announces it: just after the partner, which may have acquired it only now.
+    announce_at: Instant,
+    /// Since when both know of the conflict.
+    mutual_since: Option<Instant>,
+    is_lost: bool,
+}
+
+/// The state of one address.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Slot {
+    offer: Offer,
+    is_assigned: bool,
+    is_leaving: bool,
+    /// What this node's beacons say of it.
+    mark: Option<Mark<Instant>>,
+    /// By when the first beacon that wants it had been sent.
+    wanted_since: Option<Instant>,
+    /// Its notice is over, and nothing blocks it.
+    is_free: bool,
+    blocked_until: Instant,
+    /// The end of the blocks during which this node does not even want it.
+    defers_until: Instant,
+    /// The last beacon in which the partner held it, and until when that counts.
+    partner_held: (Instant, Instant),
+    partner_serves: bool,
+    partner_stands_by_until: Instant,
+    conflict: Option<Conflict>,
+}
+
+impl Slot {
+    const fn held_since(&self) -> Option<Instant> {
+        if let Some(Mark::Held(since)) = self.mark { Some(since) } else { None }
+    }
+
+    fn block(&mut self, until: Instant, defers_until: Instant) {
+        self.blocked_until = self.blocked_until.max(until);
+        self.defers_until = self.defers_until.max(defers_until);
+    }
+
+    /// Follows whether the partner serves the address. Returns when to do so again.
+    fn follow_partner(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        is_apart: bool,
+        steps: &mut Steps,
+    ) -> Instant {
+        let serves = now < self.partner_held.1 && is_apart;
+        if core::mem::replace(&mut self.partner_serves, serves) != serves {
+            steps.partner_changed.push(address);
+        }
+        let is_held = self.held_since().is_some();
+        let mut announces = self.conflict.take_if(|_| !serves || !is_held).is_some() && is_held;
+        if let Some(conflict) = self.conflict.as_mut().filter(|it| now >= it.announce_at) {
+            (conflict.announce_at, announces) = (Instant::NEVER, true);
+        }
+        steps.announce.extend(announces.then_some(address));
+        let expiry = if serves { self.partner_held.1 } else { Instant::NEVER };
+        self.conflict.map_or(expiry, |conflict| expiry.min(conflict.announce_at))
+    }
+}
+
+type Group = Vec<(IpAddr, Slot)>;
+
+/// One node's state.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[doc(hidden, alias = "internal")]
+pub struct PairRule {
+    /// This node has the lower node address, and wins ties.
+    is_lower: bool,
+    plants: Plants,
+    groups: Vec<Group>,
+    /// Each address's group, and its place in that.
+    index: SortedMap<IpAddr, (usize, usize)>,
+    /// What the partner's last heartbeat has named, and until when that blocks.
+    claims: Addresses,
+    claimed_until: Instant,
+    /// The number of this node's heartbeat that it has echoed, and when that was sent.
+    echo: Option<(u64, Instant)>,
+    partner_is_dead: bool,
+    /// All beacons that had arrived by then have been heard.
+    flushed_at: Instant,
+    flushing: Option<Instant>,
+    /// When beacons were last handed to the host, and the lease's end then; until a later input shows that they are sent.
+    unconfirmed: Option<(Instant, Option<Instant>)>,
+    /// The end of the last lease whose beacon is known to have been sent in time.
+    fence_end: Option<Instant>,
+    /// Whether some address is assigned but not acquired, and whether some notice is running.
+    is_waiting: bool,
+    gives_notice: bool,
+    /// Nothing is to be done until the lists change, or the partner falls silent.
+    is_idle: bool,
+    due: Instant,
+}
+
+impl PairRule {
+    /// A node without addresses. `is_lower`: its node address is lower than its partner's.
+    #[must_use]
+    pub fn new(is_lower: bool, plants: Plants) -> Self {
+        Self { is_lower, plants, ..Self::default() }
+    }
+
+    /// Sets the addresses, by group. The caller must [`listen`](Self::listen) for new ones.
+    pub fn configure(&mut self, groups: Vec<Vec<IpAddr>>) {
+        let with_slot = |address| (address, self.slot(address).cloned().unwrap_or_default());
+        self.groups = groups.into_iter().map(|group| group.into_iter().map(with_slot).collect()).collect();
+        let places = self.groups.iter().enumerate().flat_map(|(group, all)| {
+            all.iter().enumerate().map(move |(place, (address, _))| (*address, (group, place)))
+        });
+        self.index = places.collect();
+    }
+
+    /// This node may have missed beacons, so it treats `these` addresses as the partner's.
+    pub fn listen(&mut self, until: Instant, these: impl Fn(IpAddr) -> bool) {
+        if !self.plants.has(Plant::PairDoesNotListen) {
+            let slots = self.groups.iter_mut().flatten().filter(|(address, _)| these(*address));
+            slots.for_each(|(_, slot)| slot.block(until, until));
+            self.due = Instant::START;
+        }
+    }
+
+    /// Follows the lists that this node's heartbeats report. [`marks`](Self::marks) may change.
+    pub fn follow(&mut self, now: Instant, lists: &Lists, serves: impl Fn(IpAddr) -> bool) {
+        for (address, slot) in self.groups.iter_mut().flatten() {
+            (slot.is_assigned, slot.is_leaving) =
+                (lists.holds.contains(address), lists.leaving.contains(address));
+            slot.offer = match () {
+                () if lists.offers.contains(address) || lists.failed.contains(address) => Offer::Working,
+                () if lists.refused.contains(address) => Offer::Impaired,
+                () => Offer::None,
+            };
+            if serves(*address) != slot.held_since().is_some() {
+                (slot.mark, slot.wanted_since) = (serves(*address).then_some(Mark::Held(now)), None);
+            }
+        }
+        (self.is_idle, self.due) = (false, Instant::START);
+    }
+
+    /// Takes in the partner's newest heartbeat: its lists if they have changed, and which heartbeat it echoes. Returns
+    /// whether it names a new address, for which the partner awaits consent.
+    pub fn hear_heartbeat(
+        &mut self,
+        until: Instant,
+        lists: Option<&Lists>,
+        echo: Option<(u64, Instant)>,
+    ) -> bool {
+        (self.claimed_until, self.echo) = (self.claimed_until.max(until), echo);
+        (self.partner_is_dead, self.due) = (false, Instant::START);
+        let Some(Lists { holds, leaving, .. }) = lists else { return false };
+        let before = core::mem::replace(&mut self.claims, holds.clone());
+        self.claims.merge(leaving);
+        holds.iter().any(|address| !before.contains(address))
+    }
+
+    /// The daemon that sent that heartbeat has died, and its addresses are silent. Its successor listens first, so for as
+    /// long as the echo counts, this is consent to everything.
+    pub fn partner_died(&mut self) {
+        self.claims.clear();
+        self.groups.iter_mut().flatten().for_each(|(_, slot)| slot.partner_held.1 = Instant::START);
+        (self.partner_is_dead, self.due) = (true, Instant::START);
+    }
+
+    /// Takes in one address of the partner's beacon. Returns whether to reply at once.
+    pub fn hear(
+        &mut self,
+        now: Instant,
+        (address, mark): (IpAddr, Mark<Duration>),
+        heard: Heard,
+        it: &Situation,
+    ) -> bool {
+        let Some(&(group, place)) = self.index.get(&address) else { return false };
+        let (slot, grant) = (&mut self.groups[group][place].1, heard.grant.max(it.times.grant));
+        self.due = Instant::START;
+        match mark {
+            Mark::Standby if heard.is_mutual => slot.partner_stands_by_until = now + grant,
+            Mark::Standby | Mark::Asked => {}
+            Mark::Wanted if self.plants.has(Plant::WantsBlockNothing) => {}
+            Mark::Wanted => {
+                slot.block(now + heard.grant, if self.is_lower { Instant::START } else { now + grant });
+                slot.partner_held.1 = Instant::START;
+                return slot.held_since().is_some();
+            }
+            Mark::Held(age) => {
+                slot.block(now + heard.grant, now + grant);
+                slot.partner_held = (now, now + heard.grant);
+                let Some(since) = slot.held_since().filter(|_| now >= it.apart_at) else { return false };
+                let own = now.since(since);
+                let is_junior = if age.0.abs_diff(own.0) > grant.0 { own < age } else { !self.is_lower };
+                let announce_at = if is_junior { Instant::NEVER } else { now + it.times.repeat };
+                let is_new = slot.conflict.is_none();
+                let conflict =
+                    slot.conflict.get_or_insert(Conflict { announce_at, mutual_since: None, is_lost: false });
+                conflict.mutual_since = conflict.mutual_since.or(Some(now)).filter(|_| heard.is_mutual);
+                // A single beacon may be a late one. If both count themselves as senior, the higher node gives up.
+                conflict.is_lost =
+                    conflict.mutual_since.map(|since| now.since(since)).is_some_and(|lasted| {
+                        is_junior && lasted >= it.times.repeat || !self.is_lower && lasted >= grant.times(2)
+                    }) && !self.plants.has(Plant::BothHoldersStay);
+                return is_new || heard.is_mutual;
+            }
+        }
+        false
+    }
+
+    /// Beacons with the current [`marks`](Self::marks) have been handed to the host. Each heartbeat needs that.
+    pub fn sending(&mut self, now: Instant, lease_end: Option<Instant>) {
+        self.unconfirmed = Some((now, lease_end));
+        if self.fence_end.is_none() || self.plants.has(Plant::LateBeaconRenews) {
+            self.fence_end = lease_end;
+        }
+    }
+
+    /// To be called first with each input, when the host has sent the beacons. Returns when the lease has ended, if it has:
+    /// its renewal does not count if the beacon may have left later than that.
+    pub fn confirm(&mut self, now: Instant) -> Option<Instant> {
+        if let Some(end) = self.fence_end.take_if(|end| now >= *end) {
+            self.unconfirmed = None;
+            return Some(end);
+        }
+        (_, self.fence_end) = self.unconfirmed.take_if(|(at, _)| now > *at)?;
+        if self.gives_notice {
+            for (_, slot) in
+                self.groups.iter_mut().flatten().filter(|(_, slot)| slot.mark == Some(Mark::Wanted))
+            {
+                slot.wanted_since.get_or_insert(now);
+            }
+            self.due = Instant::START;
+        }
+        None
+    }
+
+    /// The flush that [`Steps::flush`] has asked for is complete.
+    pub fn flushed(&mut self) {
+        (self.flushed_at, self.due) = (self.flushing.take().unwrap_or(self.flushed_at), Instant::START);
+    }
+
+    /// Decides what is due.
+    pub fn poll(&mut self, now: Instant, it: &Situation) -> Steps {
+        let (mut steps, doubt) = (Steps::default(), notice_begins(it.apart_at, &it.times));
+        if it.times.notice == Duration::ZERO {
+            (self.flushed_at, self.unconfirmed, self.fence_end) = (now, None, None);
+        }
+        if self.is_idle && now < doubt {
+            self.due = doubt;
+        } else if self.is_idle || now >= self.due {
+            (self.is_waiting, self.gives_notice, self.due) = (false, false, Instant::NEVER);
+            let mut groups = core::mem::take(&mut self.groups);
+            groups.iter_mut().for_each(|group| self.poll_group(now, group, it, &mut steps));
+            self.groups = groups;
+            self.wake_at(now, [doubt, it.apart_at]);
+            self.is_idle = now < doubt && !self.is_waiting;
+            steps.flush &= self.flushing.is_none();
+            self.flushing = self.flushing.or(steps.flush.then_some(now));
+        }
+        steps
+    }
+
+    fn poll_group(&mut self, now: Instant, group: &mut Group, it: &Situation, steps: &mut Steps) {
+        let slots = || group.iter().map(|(_, slot)| slot);
+        let is_claimed = group.iter().any(|(address, _)| self.claims.contains(address));
+        let is_blocked = is_claimed && !self.plants.has(Plant::ConsentBindsNobody);
+        let claimed_until = if is_blocked { self.claimed_until } else { Instant::START };
+        let blocked_until = slots().map(|slot| slot.blocked_until).fold(claimed_until, Instant::max);
+        let defers_until = slots().map(|slot| slot.defers_until).fold(claimed_until, Instant::max);
+        let stands_by_until =
+            slots().map(|slot| slot.partner_stands_by_until).fold(Instant::START, Instant::max);
+        let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
+        let (is_apart, works) = (now >= it.apart_at, slots().all(|slot| slot.offer == Offer::Working));
+        let is_lost = slots().any(|slot| slot.conflict.is_some_and(|conflict| conflict.is_lost));
+        let yields = is_apart && (is_lost || !works && now < stands_by_until);
+        let wants_from = notice_begins(it.apart_at.max(defers_until), &it.times);
+        let echo = self.echo.filter(|_| self.is_echoed(now, &it.times));
+        let has_consent = echo.is_some_and(|(number, _)| number > it.assigned_after);
+        let is_vacated = echo.is_some() && self.partner_is_dead;
+        self.wake_at(now, [wants_from, stands_by_until]);
+
+        for (address, slot) in group {
+            let (before, was_held) = ((slot.mark, slot.is_free), slot.held_since().is_some());
+            let wants = slot.is_assigned || slot.offer != Offer::None && !yields && now >= wants_from;
+            let noticed = slot.wanted_since.or((it.times.notice == Duration::ZERO).then_some(now));
+            let free_at = noticed.map_or(Instant::NEVER, |since| blocked_until.max(since + it.times.notice));
+            slot.is_free = !was_held && !yields && (is_vacated || wants && self.flushed_at >= free_at);
+            let is_agreed = has_consent && !self.claims.contains(address);
+            let holds = !yields && (was_held || slot.is_assigned && (slot.is_free || is_agreed));
+            slot.mark = match () {
+                () if holds => Some(Mark::Held(since)),
+                () if wants || slot.is_leaving => Some(Mark::Wanted),
+                () => (is_apart && works).then_some(Mark::Standby),
+            };
+            slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
+            if holds != was_held {
+                if holds { &mut steps.acquire } else { &mut steps.release }.push(*address);
+            }
+            self.is_waiting |= slot.is_assigned && !holds;
+            if wants && !holds && !yields && !slot.is_free {
+                self.gives_notice = true;
+                steps.flush |= now >= free_at;
+                self.wake_at(now, [free_at]);
+            }
+            steps.changed |= before != (slot.mark, slot.is_free);
+            self.wake_at(now, [slot.follow_partner(now, *address, is_apart, steps)]);
+        }
+    }
+
+    fn wake_at<const N: usize>(&mut self, now: Instant, times: [Instant; N]) {
+        self.due = times.into_iter().filter(|at| *at > now).fold(self.due, Instant::min);
+    }
+
+    fn slot(&self, address: IpAddr) -> Option<&Slot> {
+        self.index.get(&address).map(|(group, place)| &self.groups[*group][*place].1)
+    }
+
+    /// What this node's beacons have to say.
+    pub fn marks(&self) -> impl Iterator<Item = (Mark<Instant>, IpAddr)> {
+        self.groups.iter().flatten().filter_map(|(address, slot)| Some((slot.mark?, *address)))
+    }
+
+    /// Whether this node may assign an address to itself while it leads alone.
+    #[must_use]
+    pub fn may_hold(&self, address: IpAddr) -> bool {
+        self.slot(address).is_some_and(|slot| slot.is_free || slot.held_since().is_some())
+    }
+
+    /// When the fence has to close at the latest.
+    #[must_use]
+    pub const fn fence_end(&self) -> Option<Instant> {
+        self.fence_end
+    }
+
+    pub(super) fn next_deadline(&self) -> Instant {
+        self.unconfirmed.map_or(self.due, |(at, _)| at)
+    }
+
+    /// Whether heartbeats have just passed in both directions.
+    pub(super) fn is_echoed(&self, now: Instant, times: &Times) -> bool {
+        self.echo.is_some_and(|(_, sent)| {
+            now < sent + times.consent || self.plants.has(Plant::ConsentNeverExpires)
+        })
+    }
+
+    pub(super) const fn is_waiting(&self) -> bool {
+        self.is_waiting
+    }
+
+    pub(super) const fn gives_notice(&self) -> bool {
+        self.gives_notice
+    }
+
+    /// When the partner's beacons last held an address, and until when that counts.
+    pub(super) fn partner_held(&self, address: IpAddr) -> Option<(Instant, Instant)> {
+        self.slot(address).map(|slot| slot.partner_held).filter(|(at, _)| *at > Instant::START)
+    }
+}
+
+/// When a notice has to begin in order to be over by `end`.
+const fn notice_begins(end: Instant, times: &Times) -> Instant {
+    Instant(end.0.saturating_sub(times.notice.0 + times.repeat.0))
+}

@@ -1,0 +1,195 @@
+//! A cluster takes no address that a node of another cluster serves on the same link.
+//!
+//! This concerns only *open* addresses, which have had no holder in this cluster lately. A failover never waits.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::Addresses;
+use standin_leases::node_list::GENERATION_SHIFT;
+
+use super::frame::Sender;
+use super::pair_rule::NOTICE;
+use crate::api::notice::Notice;
+use crate::context::Context;
+use crate::quorum::Quorum;
+use crate::transport::peers::Peers;
+
+/// How much longer than its sender's grant an answer counts. It must outlast a failover within the other cluster.
+const ANSWER_LASTS: Duration = Duration::from_secs(2);
+/// So long before an answer expires, the holder's regular beacon is overdue, and the question is repeated.
+const ASK_AGAIN: Duration = Duration::from_millis(800);
+/// A node that joins hears the holders before it gets their list, so an answer is logged only once it has lasted.
+const LOG_AFTER: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Answer {
+    holder: Sender,
+    until: Instant,
+    log_at: Instant,
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Rivals {
+    open: BTreeMap<IpAddr, Option<Answer>>,
+    settled: BTreeSet<IpAddr>,
+    /// The settled addresses that had no holder at the last sweep, and when the next is due.
+    vacant: BTreeSet<IpAddr>,
+    sweep_at: Instant,
+    /// Until when open addresses wait for first answers.
+    asks_until: Instant,
+    has_heard: bool,
+    withheld: Addresses,
+    /// When an answer next expires.
+    expiry: Option<Instant>,
+    due: Instant,
+}
+
+/// Whether two lists descend from one majority.
+pub(super) const fn is_same_cluster(one: &Sender, other: &Sender) -> bool {
+    one.founded == other.founded && one.version.0 >> GENERATION_SHIFT == other.version.0 >> GENERATION_SHIFT
+}
+
+/// Whether the leases keep a sender from holding this node's addresses. A later list may have left this node's behind.
+pub(super) fn votes_with(own: &Sender, sender: &Sender, peers: &Peers) -> bool {
+    sender.list_name == own.list_name
+        || is_same_cluster(own, sender)
+            && peers.get(sender.address).is_some_and(|peer| peer.up || sender.version <= own.version)
+}
+
+impl Rivals {
+    pub(super) fn configure(&mut self, now: Instant, addresses: &BTreeSet<IpAddr>) {
+        self.settled.retain(|address| addresses.contains(address));
+        self.open.retain(|address, _| addresses.contains(address));
+        addresses.difference(&self.settled).for_each(|address| _ = self.open.entry(*address).or_default());
+        self.ask(now);
+    }
+
+    /// Open addresses wait for answers, since this node may have missed some.
+    pub(super) fn ask(&mut self, now: Instant) {
+        (self.asks_until, self.due) = (now + NOTICE, now);
+    }
+
+    /// This node is in another cluster now, or its quorum was forced.
+    pub(super) fn start_over(&mut self, now: Instant) {
+        self.open.values_mut().for_each(|answer| *answer = None);
+        self.reopen(now);
+    }
+
+    pub(super) fn lease_ended(&mut self, now: Instant) {
+        if self.has_heard { self.reopen(now) } else { self.ask(now) }
+    }
+
+    fn reopen(&mut self, now: Instant) {
+        self.open.extend(core::mem::take(&mut self.settled).into_iter().map(|address| (address, None)));
+        self.ask(now);
+    }
+
+    /// The holders in this cluster, or its list, may have changed.
+    pub(super) const fn invalidate(&mut self) {
+        self.due = Instant::START;
+    }
+
+    /// A node that does not vote with this one serves one of its addresses.
+    pub(super) fn hear(&mut self, now: Instant, address: IpAddr, holder: Sender, grant: Duration) {
+        let Some(known) = self.open.get_mut(&address) else { return self.has_heard = true };
+        if known.is_none() {
+            self.due = self.due.min(self.asks_until);
+        }
+        let log_at = known.map_or(now + LOG_AFTER, |known| known.log_at);
+        *known = Some(Answer { holder, until: now + grant + ANSWER_LASTS, log_at });
+    }
+
+    /// Returns whether the open or the withheld addresses have changed.
+    pub(super) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        is_rival: impl Fn(&Sender) -> bool,
+        can_ask: bool,
+        peers: &Peers,
+        quorum: &Quorum,
+    ) -> bool {
+        let (now, leases, count) = (cx.now, quorum.leases(), self.open.len());
+        let sweeps = self.has_heard && now >= self.sweep_at;
+        if now < self.due && !sweeps {
+            return false;
+        }
+        let has_lease = leases.lease_end().is_some();
+        let has_holder = |address: &IpAddr| {
+            leases.serves(*address)
+                || has_lease && peers.iter().any(|(_, peer)| peer.lists.holds.contains(address))
+        };
+        self.settled
+            .extend(self.open.extract_if(.., |address, _| has_holder(address)).map(|(address, _)| address));
+        if sweeps {
+            // An address that this cluster has given up, as in a migration, may be the other's by now.
+            let given_up =
+                self.settled.extract_if(.., |address| self.vacant.contains(address) && !has_holder(address));
+            self.open.extend(given_up.map(|address| (address, None)));
+            self.vacant = self.settled.iter().copied().filter(|address| !has_holder(address)).collect();
+            self.sweep_at = now + ANSWER_LASTS + leases.longest_grant().times(2);
+        }
+        let mut is_news = false;
+        for known in self.open.values_mut() {
+            *known = known.filter(|answer| now < answer.until && is_rival(&answer.holder));
+            if let Some(answer) = known.as_mut().filter(|answer| has_lease && now >= answer.log_at) {
+                (answer.log_at, is_news, self.has_heard) = (Instant::NEVER, true, true);
+            }
+        }
+        if is_news {
+            self.served()
+                .into_iter()
+                .for_each(|(at, addresses)| cx.notice(Notice::OtherCluster { addresses, at }));
+        }
+        let asks = can_ask && self.is_asking(now);
+        self.expiry = self.open.values().flatten().map(|answer| answer.until).min();
+        self.due = if asks {
+            self.asks_until
+        } else {
+            self.expiry.map_or(Instant::NEVER, |at| at.min(now + NOTICE))
+        };
+        let withheld =
+            self.open.iter().filter(|(_, answer)| asks || answer.is_some()).map(|(address, _)| *address);
+        core::mem::replace(&mut self.withheld, withheld.collect()) != self.withheld
+            || count != self.open.len()
+            || is_news
+    }
+
+    fn is_asking(&self, now: Instant) -> bool {
+        now < self.asks_until && !self.open.is_empty()
+    }
+
+    /// The interval between questions, if the regular beacons are too few.
+    pub(super) fn urgency(&self, now: Instant) -> Option<Duration> {
+        match self.is_asking(now) {
+            true => Some(Duration(NOTICE.0 / 5)),
+            false => self.expiry.filter(|at| now + ASK_AGAIN >= *at).map(|_| Duration(NOTICE.0 / 2)),
+        }
+    }
+
+    pub(super) fn open(&self) -> impl Iterator<Item = IpAddr> {
+        self.open.keys().copied()
+    }
+
+    pub(super) const fn withheld(&self) -> &Addresses {
+        &self.withheld
+    }
+
+    /// The addresses that this node leaves to other clusters, by their holders. A flood of senders yields few entries.
+    pub(super) fn served(&self) -> Vec<(IpAddr, Vec<IpAddr>)> {
+        let mut all: BTreeMap<IpAddr, Vec<IpAddr>> = BTreeMap::new();
+        for (address, answer) in self.open.iter().filter_map(|(address, answer)| Some((*address, (*answer)?)))
+        {
+            all.entry(answer.holder.address).or_default().push(address);
+        }
+        all.into_iter().take(16).collect()
+    }
+
+    pub(super) const fn next_deadline(&self) -> Instant {
+        self.due
+    }
+}

@@ -1,0 +1,67 @@
+//! What beacons add to the status and to the history of moves.
+
+use alloc::string::String;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+use standin_leases::Member;
+
+use super::Beacons;
+use crate::api::beacon_types::BeaconStatus;
+use crate::api::status::{NodeStatus, Status, Warning};
+use crate::settings::Settings;
+use crate::transport::peers::Peers;
+
+impl Beacons {
+    /// The partner of a pair, if its heartbeats do not arrive and its beacons say that it serves an address.
+    pub(crate) fn unheard_holder(&self, now: Instant, address: IpAddr, peers: &Peers) -> Option<Member> {
+        let partner = self.partner.as_ref()?;
+        partner.rule.partner_held(address).filter(|(_, until)| now < *until)?;
+        peers.get(partner.address).filter(|peer| !peer.up && !peer.has_stopped()).map(|peer| peer.member)
+    }
+
+    /// When the partner's beacons last said that it serves an address.
+    pub(crate) fn partner_last_held(&self, address: IpAddr) -> Option<Instant> {
+        Some(self.partner.as_ref()?.rule.partner_held(address)?.0)
+    }
+
+    pub(crate) fn add_to_status(
+        &self,
+        now: Instant,
+        status: &mut Status,
+        settings: &Settings,
+        peers: &Peers,
+    ) {
+        let addresses = settings.config.addresses_of(settings.endpoint.ip());
+        for one in status.addresses.iter_mut().filter(|one| one.node.is_none()) {
+            one.node = self.unheard_holder(now, one.address, peers).map(|member| member.0);
+        }
+        let reaches = |name: &String, at: IpAddr| {
+            let contact =
+                self.links.get(name).filter(|link| link.is_up).and_then(|link| link.contacts.get(&at));
+            contact.is_some_and(|contact| contact.is_two_way(now) && !contact.is_lost())
+        };
+        let of_interface = |name: &String| BeaconStatus {
+            interface: name.clone(),
+            reaches: status.nodes.iter().filter(|it| reaches(name, it.address)).map(|it| it.number).collect(),
+            problem: self.failures.get(name).cloned(),
+        };
+        status.beacons = self.requested.iter().filter(|_| !addresses.is_empty()).map(of_interface).collect();
+        status.protected = self.partner_address().map(|partner| {
+            !addresses.is_empty()
+                && addresses.iter().all(|one| one.interfaces.iter().any(|name| reaches(name, partner)))
+        });
+        let served = self.rivals.served().into_iter().filter(|_| status.majority == Some(true));
+        status.warnings.extend(served.map(|(holder, addresses)| Warning::OtherCluster { holder, addresses }));
+        // A node that knows of a problem with its interface reports that itself.
+        let seems_well =
+            |it: &&NodeStatus| it.up && it.interfaces.iter().all(|one| one.up && one.problem.is_none());
+        for link in self.links.values().filter(|link| self.followed.working.get(&link.name) == Some(&true)) {
+            let lost =
+                status.nodes.iter().filter(|it| link.lost().any(|at| at == it.address)).filter(seems_well);
+            status
+                .warnings
+                .extend(lost.map(|it| Warning::LinkSilent { node: it.name(), interface: link.name.clone() }));
+        }
+    }
+}

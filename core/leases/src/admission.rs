@@ -1,0 +1,86 @@
+//! A pair whose caller has the last word on each address, because it has evidence other than heartbeats.
+//!
+//! An assigned address then waits to be admitted. In return a node leads itself as soon as heartbeats fail in either
+//! direction, and never yields to a partner that does not hear it.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+
+use super::{Effect, Leases, Member};
+
+impl Leases {
+    /// While this node is in a pair, it acquires only what the caller [admits](Self::admit).
+    #[doc(hidden, alias = "internal")]
+    pub const fn require_admission(&mut self) {
+        self.pair.requires_admission = true;
+    }
+
+    /// The other voter, if addresses wait to be admitted.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn partner(&self) -> Option<Member> {
+        self.others().next().filter(|_| {
+            self.pair.requires_admission && self.voters.one_suffices() && self.voters.contains(self.me)
+        })
+    }
+
+    /// From when on the partner counts as lost, unless a heartbeat shows before that each node hears the other.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn apart_at(&self) -> Instant {
+        let granted = self.partner().and_then(|partner| self.grants.expiry(partner));
+        granted.max(self.pair.mutual_at.map(|at| at + self.peer_timeout())).unwrap_or(Instant::START)
+    }
+
+    /// When the start-up silence ends.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn silence_end(&self) -> Instant {
+        self.quarantine.end(&self.timing)
+    }
+
+    /// Acquires some assigned addresses, and releases others although they stay assigned.
+    #[doc(hidden, alias = "internal")]
+    pub fn admit(&mut self, now: Instant, acquire: &[IpAddr], release: &[IpAddr], out: &mut Vec<Effect>) {
+        self.holdings.admit(acquire, release, out);
+        self.acquire_assigned(now, out);
+    }
+
+    /// Whether an address has been admitted since it was assigned. It may still wait for its earlier release.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn is_admitted(&self, address: IpAddr) -> bool {
+        self.serves(address) || self.holdings.is_admitted(address)
+    }
+
+    /// Ends the lease early.
+    #[doc(hidden, alias = "internal")]
+    pub fn end_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        if self.lease.is_held() {
+            self.lapse(now, out);
+        }
+    }
+
+    /// The number of the last heartbeat that did not name all assigned addresses.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub const fn assigned_after(&self) -> u64 {
+        self.pair.assigned_after
+    }
+
+    /// The number of the last heartbeat.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub const fn heartbeat_number(&self) -> u64 {
+        self.heartbeats.number()
+    }
+
+    /// Changes whenever the [lists](Self::lists) have been computed again.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub const fn lists_revision(&self) -> (u64, u64) {
+        self.holdings.revision()
+    }
+}
