@@ -13,7 +13,7 @@ use standin_sim_engine::world::{News, World};
 use super::host::{self, Faults, NODE_LIST};
 use super::settings::Layout;
 use super::verbs::{Action, Edit, Verb, Whom};
-use super::{clients, options, provider};
+use super::{beacons, clients, options, provider};
 use crate::daemon::{RunsCluster as _, Simulated};
 
 pub(super) fn act(layout: &Layout, world: &mut World<impl Simulated>, action: &Action) {
@@ -49,7 +49,9 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         Verb::ClientsConnect(address, ..) | Verb::ClientsClose(address, _) => {
             world.members().filter(|host| world.host(*host).answers_for(*address)).take(1).collect()
         }
+        Verb::Port(behind, _) => behind[..1].to_vec(),
         Verb::Restart(who)
+        | Verb::Beacons(who, _)
         | Verb::StartDrained(who, _)
         | Verb::Edit(who, _)
         | Verb::Reconfigure(who, _)
@@ -165,6 +167,8 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
                 world.report(host, host::interface_problems(layout, !works));
             }
         }
+        Verb::Port(behind, works) => beacons::set_port(layout, world, behind, *works),
+        Verb::Beacons(_, dropped) => host::faults_mut(world, host).dropped_beacons = *dropped,
         Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
     }
 }

@@ -56,6 +56,7 @@ pub(super) const FACTS: &[&str] = &[
     "problem",
     "warning",
     "status-ok",
+    "protected",
     "quorum-lost",
     "node-lists",
     "log-dropped",
@@ -79,7 +80,10 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 16] = [
+const WARNINGS: [Named<Warning>; 19] = [
+    (|it| matches!(it, Warning::Unheard { .. }), "unheard"),
+    (|it| matches!(it, Warning::OtherCluster { .. }), "other-cluster"),
+    (|it| matches!(it, Warning::LinkSilent { .. }), "link-silent"),
     (|it| matches!(it, Warning::TimingTooShort { .. }), "timing-too-short"),
     (|it| matches!(it, Warning::TimingPending { .. }), "timing-pending"),
     (|it| matches!(it, Warning::Paused { .. }), "paused"),
@@ -158,6 +162,7 @@ pub(crate) enum Claim {
     Problem(HostId, HostId, fn(&NodeProblem) -> bool),
     Warning(HostId, fn(&Warning) -> bool),
     StatusOk(HostId),
+    Protected(HostId),
     QuorumLost(HostId),
     NodeLists(HostId, u32),
     LogDropped(HostId),
@@ -267,6 +272,7 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
         "log-dropped" => Claim::LogDropped(words.host()?),
         "quorum-lost" => Claim::QuorumLost(words.host()?),
         "node-lists" => Claim::NodeLists(words.host()?, count(words)?),
+        "protected" => Claim::Protected(words.host()?),
         "status-ok" => Claim::StatusOk(words.host()?),
         "response" => Claim::Response(words.host()?, words.one_of("a response", &RESPONSES)?),
         "noticed" => Claim::Noticed(words.host()?, words.notice_kind(Notice::KINDS)?),
@@ -405,6 +411,7 @@ impl<M: Simulated> View<'_, M> {
             Claim::NodeLists(host, count) => {
                 status(host).is_some_and(|it| it.node_lists.len() == *count as usize)
             }
+            Claim::Protected(host) => status(host).is_some_and(|status| status.protected == Some(true)),
             Claim::StatusOk(host) => status(host).is_some_and(|status| status.is_healthy()),
             Claim::LogDropped(host) => status(host).is_some_and(|status| status.log_lines_dropped > 0),
             Claim::Response(host, is) => activity(host).and_then(|it| it.response.as_ref()).is_some_and(is),

@@ -24,6 +24,7 @@ use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::{News, Translator, World};
 
+use super::beacons::{self, Dropped};
 use super::clients::{self, Clients};
 use super::provider::{self, Provider, ProviderFault};
 use super::remedy::Remedy;
@@ -94,6 +95,7 @@ pub(super) struct Faults {
     pub(super) drops_announcements: bool,
     /// Its interfaces on the clients' network are bridges whose uplink is down.
     pub(super) lacks_uplink: bool,
+    pub(super) dropped_beacons: Dropped,
     pub(super) provider: Option<ProviderFault>,
 }
 
@@ -114,6 +116,7 @@ pub(super) struct Activity {
     /// How often it has asked who answers for its addresses, and no host did.
     pub(super) unanswered_probes: u32,
     log_lines_dropped: u64,
+    pub(super) beacon_interfaces: Vec<String>,
     pub(super) last_request: u64,
     /// Its requests in the order of their ids, each with whether it was done, once it is answered.
     pub(super) requests: Vec<(Request, Option<bool>)>,
@@ -411,7 +414,7 @@ impl<M: Simulated> HostModel<M> for Layout {
                 world.report_soon(host, interface_problems(self, true));
                 return Some(what);
             }
-            other => return Some(other),
+            other => return beacons::start_job(self, world, (host, job), other),
         };
         if let Some((takes, done)) = result {
             world.finish_after(host, job, takes, done);

@@ -4,12 +4,14 @@
 //! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
 //! expect. `check` holds the invariants. `seeds` draws
 //! random clusters and what is done to them. `downtime` tells reports why an address is down. `clients` has idle TCP
-//! connections, and `provider` answers the calls of claims. All of that is generic over `daemon`, so that `wrapped` can
+//! connections, `beacons` is the clients' link, and `provider` answers the calls of claims.
+//! All of that is generic over `daemon`, so that `wrapped` can
 //! run the same seeds on a wrapper of the machine.
 //!
 //! **This crate is internal, and promises no stability.** Depend on `standin-sim`, which re-exports its stable items.
 
 mod act;
+mod beacons;
 mod check;
 mod clients;
 #[doc(hidden, alias = "internal")]
@@ -92,7 +94,8 @@ impl Kit for ClusterKit {
     const PROMISES: &'static [Promise] = check::PROMISES;
     const SPLIT_BRAIN: Option<&'static str> = Some(
         "Leases permit split brain only in the cases that docs/reference/leases.md lists, such as a partition \
-         between the two nodes of a pair, a clock that is more than 1% off, or an address added by hand.",
+         between the two nodes of a pair that stops their beacons too, a clock that is more than 1% off, \
+         or an address added by hand.",
     );
     const ASSUMPTIONS: &'static [(&'static str, &'static str)] = check::ASSUMPTIONS;
     const LEGEND: &'static [ColumnMeaning] = &[
@@ -162,6 +165,14 @@ impl Kit for ClusterKit {
         (Plant::PairYieldsToStaleHeartbeat.name(), 2_000),
         (Plant::JoiningNodeFounds.name(), 2_000),
         (Plant::UnrelatedClusterSilences.name(), 2_000),
+        (Plant::HolderYieldsToDeafPartner.name(), 2_000),
+        (Plant::PairDoesNotListen.name(), 2_000),
+        (Plant::WantsBlockNothing.name(), 2_000),
+        (Plant::BothHoldersStay.name(), 2_000),
+        (Plant::OtherClusterIsIgnored.name(), 2_000),
+        (Plant::DeadPortIsKept.name(), 2_000),
+        (Plant::OneLostBeaconBlames.name(), 2_000),
+        (Plant::GatewayIsIgnored.name(), 2_000),
     ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),
@@ -255,8 +266,8 @@ impl Kit for ClusterKit {
 
     fn permits_split_brain(&self) -> Option<&'static str> {
         (self.layout.files[0].nodes.len() == 2).then_some(
-            "A two-node cluster cannot tell a partition from a dead peer, so both nodes serve while they are cut \
-             off from each other. A third node, even a witness, rules that out.",
+            "A two-node cluster cannot tell a partition from a dead peer, so both nodes serve while neither \
+             heartbeats nor beacons pass. A third node, even a witness, rules that out.",
         )
     }
 

@@ -27,6 +27,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
         "`all`, `none`, or the hosts that have an address on the clients' network in `nodes`: `n0,n1`",
     ),
     ("new-cluster", "`true` or `false`"),
+    ("beacons", "`true` or `false`"),
     ("port", "a number from 1 to 65535"),
     ("timing", "`normal`, `fast`, or a time from 30ms to 5s"),
     ("fence", "`packets`, `guard`, `kernel` or `auto`"),
@@ -105,6 +106,7 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             config.additional_addresses = hosts.into_iter().map(entry).collect();
         }
         "new-cluster" => config.new_cluster = choice(value, "false", "true")?,
+        "beacons" => config.beacons = choice(value, "false", "true")?,
         "port" => config.port = Some(number(value, 1..=65_535)? as u16),
         "timing" if value == "normal" => config.timing = TimingProfile::Normal,
         "timing" if value == "fast" => config.timing = TimingProfile::Fast,
@@ -237,6 +239,7 @@ pub(super) fn digest_sections(config: &mut Config) {
     let has_claims = addresses.iter().any(|one| one.claim.is_some());
     sections.extend(has_claims.then(|| ("claims".to_owned(), format!("{:?}", config.claims))));
     sections.extend(config.port.map(|port| ("port".to_owned(), port.to_string())));
+    sections.extend((!config.beacons).then(|| ("beacons".to_owned(), "false".to_owned())));
     sections.extend((!config.reset_clients).then(|| ("reset-clients".to_owned(), "false".to_owned())));
     sections
         .extend(config.checks.iter().map(|check| (format!("check {}", check.name), format!("{check:?}"))));

@@ -25,6 +25,7 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ("node-addresses", "one address for each host, with commas between them"),
     ("node-names", "what a rehearsal calls the hosts, with commas between them"),
     ("cables", "1 or 2: with 1, heartbeats and clients share a host's cable"),
+    ("gateway", "0 or 1: the clients' network has a gateway"),
     ("provider-latency", "how long a call of a claim takes: from `10ms` to `60s`"),
     ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
@@ -62,6 +63,7 @@ pub struct Layout {
     pub(super) no_packet_fence: Vec<HostId>,
     pub(super) duplicate_detection: bool,
     pub(super) nonlocal_bind: bool,
+    pub(super) lacks_gateway: bool,
     pub(super) plants: Plants,
     pub(super) restraint: Restraint,
     pub(super) first_leader: Option<HostId>,
@@ -130,6 +132,7 @@ impl Layout {
             "node-names" => {
                 (value.split(',').count() <= count && !value.split(',').any(str::is_empty)).then_some(())?;
             }
+            "gateway" => self.lacks_gateway = !switch(value)?,
             "cables" => self.one_cable = choice(value, "2", "1")?,
             "provider-latency" => {
                 let range = Duration::from_millis(10)..=Duration::from_secs(60);

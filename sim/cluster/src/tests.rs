@@ -50,6 +50,8 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "routes-refuse n0 and routes-accept n1 and routes-flush all",
         "kill-guard n0 and udp all off",
         "uplink-down n0 and uplink-up all",
+        "port-dead n0 n1 and port-fine n2",
+        "beacons-drop n0 in and beacons-drop n1 out and beacons-drop all and beacons-pass n0",
         "log-stall n0 and log-resume all",
         "provider-refuse n0 and provider-throttle n1 and provider-hang all and provider-fine n0",
         "provider-slow n0 2s and provider-late n1 500ms and provider-point 10.1.0.10 n2",

@@ -12,6 +12,7 @@ use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::scripts::ScriptFault;
 
+use super::beacons::Dropped;
 use super::options::{self, HOOKS, OPTIONS, Scope};
 use super::provider::ProviderFault;
 
@@ -71,6 +72,10 @@ pub(super) const VERBS: &[&str] = &[
     "announcements-pass",
     "uplink-down",
     "uplink-up",
+    "port-dead",
+    "port-fine",
+    "beacons-drop",
+    "beacons-pass",
     "udp",
     "log-stall",
     "log-resume",
@@ -164,6 +169,9 @@ pub(crate) enum Verb {
     Announcements(Target, bool),
     /// Whether the uplink of the host's bridges works.
     Uplink(Target, bool),
+    /// Whether the switch port works behind which these hosts are.
+    Port(Vec<HostId>, bool),
+    Beacons(Target, Dropped),
     Udp(Target, bool),
     /// Whether the log is read.
     Log(Target, bool),
@@ -291,6 +299,15 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
             Verb::Announcements(words.who()?, first.text == "announcements-pass")
         }
         "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
+        "port-dead" | "port-fine" => Verb::Port(host_list(words)?, first.text == "port-fine"),
+        "beacons-drop" => {
+            let (who, ways) = (words.who()?, [(Dropped::Incoming, "in"), (Dropped::Outgoing, "out")]);
+            Verb::Beacons(
+                who,
+                optional(words, |words| words.one_of("a direction", &ways))?.unwrap_or(Dropped::All),
+            )
+        }
+        "beacons-pass" => Verb::Beacons(words.who()?, Dropped::None),
         "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
         _ => return Err(not_a_verb(first)),
     })
@@ -342,6 +359,15 @@ pub(crate) fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
     whole.ok_or_else(|| {
         rest[0].problem(format!("{} is not in whole seconds", rest[0].quoted()), "a time: `60s`")
     })
+}
+
+/// At least one host, up to the end of the line.
+fn host_list(words: &mut Words<'_, '_>) -> Result<Vec<HostId>, Problem> {
+    let mut hosts = vec![words.host()?];
+    while words.peek().is_some() {
+        hosts.push(words.host()?);
+    }
+    Ok(hosts)
 }
 
 fn client_count(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
@@ -409,6 +435,8 @@ impl Verb {
             Self::Fence(who, false) => Self::Fence(who, true),
             Self::Announcements(who, false) => Self::Announcements(who, true),
             Self::Uplink(who, false) => Self::Uplink(who, true),
+            Self::Port(hosts, false) => Self::Port(hosts, true),
+            Self::Beacons(who, dropped) if dropped != Dropped::None => Self::Beacons(who, Dropped::None),
             Self::Udp(who, false) => Self::Udp(who, true),
             _ => return None,
         })
@@ -510,6 +538,14 @@ impl fmt::Display for Verb {
                 write!(f, "announcements-{} {who}", if *pass { "pass" } else { "drop" })
             }
             Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
+            Self::Port(hosts, works) => {
+                write!(f, "port-{}", if *works { "fine" } else { "dead" })?;
+                hosts.iter().try_for_each(|host| write!(f, " {host}"))
+            }
+            Self::Beacons(who, Dropped::None) => write!(f, "beacons-pass {who}"),
+            Self::Beacons(who, Dropped::Incoming) => write!(f, "beacons-drop {who} in"),
+            Self::Beacons(who, Dropped::Outgoing) => write!(f, "beacons-drop {who} out"),
+            Self::Beacons(who, Dropped::All) => write!(f, "beacons-drop {who}"),
             Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
         }
     }

@@ -11,6 +11,7 @@ use standin_sim_engine::world::network::Weather;
 use standin_sim_engine::world::time::Moment;
 
 use super::observer::{DRIFT_MAX, Daemon, Link, Observer};
+use super::protection::Protection;
 use super::timeline::{Lingering, Since, before};
 use crate::daemon::Simulated;
 
@@ -35,7 +36,7 @@ pub(super) enum Assumption {
 
 /// The name of each, and what breaks it.
 pub(crate) const ASSUMPTIONS: &[(&str, &str)] = &[
-    ("pair", "the two nodes of a pair could not reach each other"),
+    ("pair", "the two nodes of a pair exchanged neither heartbeats nor beacons"),
     ("clocks", "a voter's clock jumped or was more than 1% off"),
     ("fence", "a host's fence did not hold"),
     ("node-list", "hosts without the current node list formed a second cluster"),
@@ -73,6 +74,7 @@ pub(super) struct HostState {
     pub(super) serves_in_pair: Lingering,
     /// For each other host, whether this one is cut off from it. Empty until it is in a pair.
     cut_off: Vec<Lingering>,
+    protection: Vec<Protection>,
     /// It has a clone, which a peer may have taken for it.
     pub(super) votes_twice: Lingering,
 }
@@ -135,7 +137,7 @@ impl HostState {
         self.misses_renewals.update(now, misses, grant);
     }
 
-    fn follow_partner(&mut self, seen: &Observer, host: HostId) {
+    fn follow_partner(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) {
         if seen.membership.pair(host).is_empty() && self.cut_off.is_empty() {
             return;
         }
@@ -144,6 +146,10 @@ impl HostState {
         let lists = [seen.lists.served_under(host), seen.lists.of(host)];
         self.serves_in_pair.update(now, lists.iter().flatten().any(|known| known.voters.len() == 2), REUNION);
         self.cut_off.resize(seen.layout.hosts.len(), Lingering::default());
+        self.protection.resize(seen.layout.hosts.len(), Protection::default());
+        for other in world.members().filter(|other| *other != host) {
+            self.protection[other.index()].follow(seen, world, [host, other]);
+        }
         for (other, cut_off) in (0..).map(HostId).zip(&mut self.cut_off) {
             let daemons = [host, other].map(|host| seen.hosts.get(host).daemon.value);
             // A daemon that has ended cannot be told to release what it had.
@@ -179,6 +185,11 @@ impl HostState {
     /// Whether its addresses may have outlasted its lease since `from`.
     pub(super) fn is_unfenced(&self, from: Moment) -> bool {
         self.unfenced.applies(from) || self.trusts_defeated_fence.applies(from)
+    }
+
+    /// Whether beacons may have let this host, the first, serve beside the second from `since` until now.
+    pub(super) fn is_unprotected(&self, seen: &Observer, hosts: [HostId; 2], since: Moment) -> bool {
+        self.protection.get(hosts[1].index()).is_none_or(|it| it.permits_conflict(seen, hosts, since))
     }
 
     pub(super) fn is_cut_off(&self, from: HostId, now: Moment) -> bool {
@@ -234,14 +245,17 @@ impl Assumptions {
             state.follow_clock(seen, world, host, grant);
             state.follow_guard(seen, world, host);
             state.follow_fence(seen, host, world.host(host).fence_defeated);
-            state.follow_partner(seen, host);
+            state.follow_partner(seen, world, host);
             self.broken.extend(state.follow_clone(seen, world, host).then_some(Assumption::Clone));
             let voters = seen.lists.of(host).map(|known| known.voters).unwrap_or_default();
             let partners = (voters & seen.membership.pair(host) & seen.hosts.running).without(host);
             let all = [
                 (
                     Assumption::Pair,
-                    voters.len() == 2 && partners.iter().any(|other| state.is_cut_off(other, now)),
+                    voters.len() == 2
+                        && partners.iter().any(|other| {
+                            state.is_cut_off(other, now) && state.is_unprotected(seen, [host, other], now)
+                        }),
                 ),
                 (Assumption::Clocks, voters.contains(host) && state.has_wrong_clock(now)),
                 (Assumption::Fence, seen.lists.served_under(host).is_some() && state.is_unfenced(now)),

@@ -1,14 +1,16 @@
 //! The invariants of a cluster. They follow the manual, and judge by files, faults, requests, kernels and disks. A
 //! daemon's node list counts only as evidence: of which majority it belongs to, and of a second cluster.
 //!
-//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests`, `pauses`, `lists`, `membership` and
-//! `assumptions`. Each of the other files has one family of promises, as a [`Rule`].
+//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests`, `pauses`, `lists`, `membership`,
+//! `client_link`, `protection` and `assumptions`. Each of the other files has one family of promises, as a [`Rule`].
 
 mod address_checks;
 mod adoption;
 mod announced;
 mod assumptions;
+mod beacons;
 mod claims;
+mod client_link;
 mod clients;
 mod clocks;
 mod deaths;
@@ -27,6 +29,7 @@ mod one_holder;
 mod paths;
 mod pauses;
 mod placement;
+mod protection;
 mod reachable;
 mod recovery;
 mod requests;
@@ -95,6 +98,11 @@ pub(super) const PROMISES: &[Promise] = &[
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("holder-can-announce", "announcements", "docs/development/fencing.md, Dropped announcements"),
     ("holder-is-reachable", "reachability", "docs/guides/addresses.md, When clients cannot reach a host"),
+    ("holder-stays-while-apart", "beacons", "docs/development/beacons.md, A pair"),
+    ("protected-is-true", "beacons", "docs/development/beacons.md, A pair"),
+    ("second-cluster-waits", "beacons", "docs/development/beacons.md, Other clusters"),
+    ("dead-port-fails-over", "beacons", "docs/development/beacons.md, Dead ports"),
+    ("working-port-is-kept", "beacons", "docs/development/beacons.md, Dead ports"),
     ("served-is-verified", "claims", "docs/development/claims.md, Guarantees"),
     ("claim-converges", "claims", "docs/development/claims.md, Guarantees"),
     ("refused-claim-moves", "claims", "docs/development/claims.md, Guarantees"),
@@ -194,6 +202,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<lapses::Lapses>::boxed(&observer, false),
         RuleChecker::<deaths::Deaths>::boxed(&observer, false),
         RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
+        RuleChecker::<beacons::Beacons>::boxed(&observer, false),
     ]
 }
 

@@ -14,6 +14,7 @@ use standin_sim_engine::world::time::Moment;
 use super::super::host;
 use super::super::settings::{Layout, long_timing};
 use super::assumptions::Assumptions;
+use super::client_link::ClientLink;
 use super::eligibility::Eligibility;
 use super::host_set::{HostSet, Numbering};
 use super::lists::Lists;
@@ -65,6 +66,9 @@ pub(super) struct Host {
     /// The file that its last daemon has loaded, and when.
     pub(super) file: Rc<Config>,
     pub(super) loaded: Moment,
+    /// The grant that this file calls for at most, and the longest of all files of that daemon.
+    pub(super) grant: Duration,
+    pub(super) longest_grant: Duration,
     /// The nodes of that file.
     pub(super) nodes: Since<HostSet>,
     pub(super) disk_fails: Since<bool>,
@@ -122,6 +126,16 @@ impl Hosts {
             && self.get(one).has_kernel_fence == self.get(other).has_kernel_fence
     }
 
+    /// Whether heartbeats between two hosts have failed in some direction ever since `from`.
+    pub(super) fn are_apart(&self, one: HostId, other: HostId, from: Moment) -> bool {
+        let (low, high) = (one.index().min(other.index()), one.index().max(other.index()));
+        self.links[high].get(low).is_some_and(|(_, paths)| paths.are_broken(from))
+    }
+
+    pub(super) fn longest_grant(&self, [one, other]: [HostId; 2]) -> Duration {
+        self.get(one).longest_grant.max(self.get(other).longest_grant)
+    }
+
     /// The daemons that have run reliably ever since `from`.
     pub(super) fn steady(&self, from: Moment) -> HostSet {
         let is_steady = |it: &Host| it.daemon.was(Daemon::Running, from) && it.stopping.is_none();
@@ -148,6 +162,7 @@ impl Hosts {
 pub(super) struct Observer {
     pub(super) layout: Rc<Layout>,
     pub(super) hosts: Hosts,
+    pub(super) client_link: ClientLink,
     pub(super) membership: Membership,
     pub(super) lists: Lists,
     pub(super) assumptions: Assumptions,
@@ -175,6 +190,7 @@ impl Observer {
         let links = (0..count).map(|row| vec![Default::default(); row]).collect();
         Self {
             hosts: Hosts { all: vec![Host::default(); count], links, ..Hosts::default() },
+            client_link: ClientLink::new(count),
             membership: Membership::new(count),
             lists: Lists::new(count),
             assumptions: Assumptions::new(count),
@@ -252,6 +268,7 @@ impl Observer {
                 self.refresh_host(world, host);
                 self.refresh_links(world);
             }
+            self.refresh_assumptions(world);
         } else if matches!(notice, Notice::ClaimRefused { .. }) {
             self.hosts.all[host.index()].eligibility.claim_refused.update(world.now(), true, Duration::ZERO);
         } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
@@ -288,6 +305,12 @@ impl Observer {
     }
 
     fn refresh_assumptions(&mut self, world: &World<impl Simulated>) {
+        if self.client_link.refresh(&self.layout, &self.hosts, world) {
+            for (host, it) in world.members().zip(&mut self.hosts.all) {
+                let known = &mut it.eligibility.reach.may_be_cut_off;
+                known.set(world.now(), self.client_link.may_be_cut_off(host, known.value));
+            }
+        }
         let mut assumptions = std::mem::take(&mut self.assumptions);
         assumptions.refresh(self, world);
         self.assumptions = assumptions;
@@ -338,7 +361,7 @@ impl Observer {
         it.eligibility.follow_kernel(now, &there.kernel, &self.layout.interfaces);
         it.eligibility.reach.follow(world, host, &it.file);
         if has_started {
-            (it.started, it.stopping) = (now, None);
+            (it.started, it.stopping, it.longest_grant) = (now, None, Duration::ZERO);
             it.had_kernel_fence = host::stored_grant_limit(&there.disk)[1] >= KERNEL_FENCE;
             it.has_kernel_fence = host::active_config(world, host).fence == Some(Fence::Kernel);
             self.requests.started(world, host);
@@ -361,6 +384,9 @@ impl Observer {
             (known.unwrap_or_else(|| Rc::new(active.clone())), &mut self.hosts.all[host.index()]);
         if !Rc::ptr_eq(&it.file, &file) || it.started == now {
             (it.file, it.loaded, self.changed) = (file, now, now);
+            let fence = if it.has_kernel_fence { Fence::Kernel } else { Fence::Guard };
+            it.grant = it.file.lease_timing(self.layout.address(host), fence).grant();
+            it.longest_grant = it.longest_grant.max(it.grant);
             it.eligibility.reach.follow(world, host, &it.file);
             it.eligibility.loaded(world, host, &it.file, self.layout.address(host));
         }

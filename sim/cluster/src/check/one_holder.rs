@@ -50,8 +50,8 @@ impl Conflict {
         } else if self.hosts.iter().any(|host| self.outlasts_lease(seen, world, *host)) {
             return Some(Assumption::Fence);
         }
-        let pair =
-            (serves_alone(seen, one, other) || serves_alone(seen, other, one)).then_some(Assumption::Pair);
+        let pair = (serves_alone(seen, one, other, self.since) || serves_alone(seen, other, one, self.since))
+            .then_some(Assumption::Pair);
         let apart = self.separation(seen).or(pair).filter(|_| !self.have_met(seen));
         apart
             .or_else(|| self.follows_wrong_clock(seen).then_some(Assumption::Clocks))
@@ -128,7 +128,7 @@ impl Conflict {
 }
 
 /// Whether `host` may serve as the survivor of a pair although `other` does.
-fn serves_alone(seen: &Observer, host: HostId, other: HostId) -> bool {
+fn serves_alone(seen: &Observer, host: HostId, other: HostId, since: Moment) -> bool {
     let (pair, now) = (seen.membership.pair(host), seen.hosts.now);
     let is_cut_off = |from: HostId| seen.assumptions.on(host).is_cut_off(from, now);
     // A replaced host knows only its former partner.
@@ -139,6 +139,7 @@ fn serves_alone(seen: &Observer, host: HostId, other: HostId) -> bool {
     };
     !pair.is_empty()
         && seen.assumptions.on(host).serves_in_pair.applies(now)
+        && seen.assumptions.on(host).is_unprotected(seen, [host, other], since)
         && (is_cut_off(other) || !pair.contains(other) && pair.without(host).iter().any(is_lost))
 }
 

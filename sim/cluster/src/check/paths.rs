@@ -31,9 +31,18 @@ pub(super) fn ports(
 
 /// The paths between two hosts.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Paths([Since<Link>; 2]);
+pub(super) struct Paths {
+    each: [Since<Link>; 2],
+    /// In each direction, whether no path carries anything.
+    is_silent: [Since<bool>; 2],
+}
 
 impl Paths {
+    /// Whether nothing has passed in some direction since `from`.
+    pub(super) fn are_broken(&self, from: Moment) -> bool {
+        self.is_silent.iter().any(|it| it.was(true, from))
+    }
+
     /// Follows the networks and both hosts' [`ports`] and files, and updates their `link`. Returns whether that has changed,
     /// or now rests on a path that has worked for a shorter time.
     pub(super) fn update(
@@ -57,9 +66,16 @@ impl Paths {
                 (false, false) => Link::Severed,
                 _ => Link::Impaired,
             };
-            self.0[index].set(world.now(), way.max(here[index]).max(there[index]).max(limits[index]));
+            self.each[index].set(world.now(), way.max(here[index]).max(there[index]).max(limits[index]));
         }
-        let best = self.0.iter().map(|path| (path.value, path.since)).min();
+        for (is_silent, (from, to)) in self.is_silent.iter_mut().zip([(one, other), (other, one)]) {
+            let mut paths = NETS.into_iter().zip(self.each);
+            is_silent.set(
+                world.now(),
+                paths.all(|(net, path)| path.value == Link::Severed || !network.open(net, from, to)),
+            );
+        }
+        let best = self.each.iter().map(|path| (path.value, path.since)).min();
         let (value, since) = best.unwrap_or((Link::Severed, Moment::START));
         let is_younger = value <= Link::Narrow && since > link.since;
         if link.set(world.now(), value) {

@@ -27,6 +27,8 @@ const WITHHELD_MAX: Duration = Duration::from_secs(601);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reach {
     lacks_uplink: Since<bool>,
+    /// Beacons may show that its switch port is dead.
+    pub(super) may_be_cut_off: Since<bool>,
     /// The first address that is on several links, of which one is down.
     lacks_link: Since<Option<IpAddr>>,
     /// The first address whose routes failed when they were last tried.
@@ -49,7 +51,10 @@ impl Reach {
 
     /// Whether it has surely withheld no address since `from`.
     pub(super) fn is_flawless(&self, from: Moment) -> bool {
-        self.lacks_uplink.was(false, from) && self.lacks_link.was(None, from) && !self.withholds.applies(from)
+        self.lacks_uplink.was(false, from)
+            && self.may_be_cut_off.was(false, from)
+            && self.lacks_link.was(None, from)
+            && !self.withholds.applies(from)
     }
 
     /// Why clients have surely not reached an address here since `from`.

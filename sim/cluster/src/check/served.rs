@@ -40,7 +40,7 @@ fn quorum_of(
     let is_gone = |partner: HostId| {
         partner.index() >= seen.layout.hosts.len()
             || seen.hosts.get(partner).daemon.was(Daemon::Down, from)
-            || seen.hosts.link(server, partner).was(Link::Severed, from)
+            || seen.hosts.are_apart(server, partner, from)
     };
     let is_survivor = pair.is_some_and(|pair| {
         pair.len() == 2

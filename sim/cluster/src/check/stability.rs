@@ -48,7 +48,7 @@ pub(super) struct Stability {
 }
 
 /// The other node, if this one is in a pair.
-fn partner(seen: &Observer, host: HostId) -> Option<HostId> {
+pub(super) fn partner(seen: &Observer, host: HostId) -> Option<HostId> {
     let pair = seen.membership.settled().filter(|pair| pair.len() == 2 && pair.contains(host))?;
     pair.without(host).iter().find(|other| other.index() < seen.layout.hosts.len())
 }

@@ -100,6 +100,15 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("returning-node-revives-pause", "pause/resume_outlasts_an_absent_node", "pause-lasts-as-ordered"),
         ("stored-drain-is-ignored", "drain/persistent_drain", "drain-survives-restart"),
         ("weights-are-ignored", "checks/weights_are_added_up", "highest-score-serves"),
+        ("holder-yields-to-deaf-partner", "beacons/deaf_standby_without_beacons", "holder-stays-while-apart"),
+        ("pair-does-not-listen", "beacons/holder_hangs_as_a_cable_returns", split),
+        ("wants-block-nothing", "beacons/simultaneous_start", split),
+        ("both-holders-stay", "beacons/divided_link_heals", split),
+        ("other-cluster-is-ignored", "beacons/new_hosts_out_of_reach", "second-cluster-waits"),
+        ("other-cluster-is-ignored", "beacons/forced_quorum_waits", "second-cluster-waits"),
+        ("dead-port-is-kept", "beacons/dead_port_with_a_second_path", "dead-port-fails-over"),
+        ("one-lost-beacon-blames", "beacons/loss_is_no_dead_port", "working-port-is-kept"),
+        ("gateway-is-ignored", "beacons/holder_reaches_the_gateway", "working-port-is-kept"),
         ("take-counts-as-verified", "claims/served_only_once_verified", "served-is-verified"),
         ("take-outlives-lease", "claims/late_call_is_repaired", "take-needs-lease"),
         ("claim-is-verified-once", "claims/late_call_is_repaired", "claim-converges"),
@@ -118,7 +127,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
 
 #[test]
 fn hosts_without_a_list_that_are_cut_off_may_found_a_second_cluster() {
-    let text = "nodes 6\nset nodes n0 n1 n2; set vips 1\nat 4s partition private n0 n1 n2 | n3 n4 n5\n\
+    let text = "nodes 6\nset nodes n0 n1 n2; set vips 1; set beacons false\nat 4s partition private n0 n1 n2 | n3 n4 n5\n\
                 at 5s edit n3 nodes n2 n3 n4 and edit n4 nodes n2 n3 n4\nat 5s start all\n\
                 expect within 3s address 10.1.0.10 twice\nend 9s";
     let played = run_text::<ClusterKit>(text, Show::Verdict)

@@ -135,4 +135,12 @@ pub(crate) const FAMILIES: &[Family<Action>] = &[
         let address = claims::address(rng, &Layout::new(setup).ok()?.files[0])?;
         said(setup, &format!("provider-point {address} {}", host(rng, setup)))
     }),
+    Family::new("beacons", A_WHILE, |rng, setup| {
+        let who = host_or(rng, setup, "all");
+        match pick(rng, &["", "in", "out", "off"]) {
+            "off" => said(setup, &format!("reconfigure {who} beacons false")),
+            way => said(setup, &format!("beacons-drop {who} {way}")),
+        }
+    }),
+    Family::new("dead-port", A_WHILE, |rng, setup| on_one(rng, setup, "port-dead", "")),
 ];

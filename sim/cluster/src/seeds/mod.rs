@@ -4,6 +4,7 @@
 //! All of it is drawn as the text of a scenario, so whatever a seed does, a scenario can do.
 
 mod address_checks;
+mod beacons;
 mod claims;
 mod clients;
 mod clones;
@@ -60,7 +61,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 61] = [
+const SEQUENCES: [Sequence; 63] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -169,6 +170,8 @@ const SEQUENCES: [Sequence; 61] = [
     sequence(lost_lists::NEED_UNNAMED, |_| 0, lost_lists::need_unnamed_host),
     sequence(neighbours::UNRELATED, |_| 0, neighbours::unrelated_cluster),
     sequence(neighbours::JOIN_ONLY, |_| 0, neighbours::join_only),
+    sequence(beacons::APART, |it| when(it.nodes.len() == 2, 30), beacons::pair_apart),
+    sequence(beacons::LINK, |_| 0, beacons::fail_link),
     sequence("lose-uplink", |_| 0, operations::lose_uplink),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
@@ -200,6 +203,9 @@ pub(super) fn draw_sequences(
     }
     if script.steps.is_empty() {
         first::draw(&mut script, rng.clone().bits(), &allowed);
+    }
+    if script.steps.is_empty() {
+        beacons::draw(&mut script, rng.clone().bits(), &allowed);
     }
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));

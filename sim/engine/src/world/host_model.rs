@@ -68,7 +68,7 @@ impl UnwindSafe for Attachment {}
 impl RefUnwindSafe for Attachment {}
 
 impl Attachment {
-    fn of<T: Any + Send + Sync>(value: T) -> Self {
+    pub(super) fn of<T: Any + Send + Sync>(value: T) -> Self {
         Self(Some(Arc::new(value)))
     }
 

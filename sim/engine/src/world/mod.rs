@@ -12,6 +12,7 @@ mod dispatch;
 mod endpoint;
 pub mod fault;
 mod fault_injection;
+mod frames;
 mod guard;
 mod health;
 pub mod host;
@@ -182,6 +183,7 @@ enum Event {
     InterfaceReturns { host: HostId, net: Net },
     FlapToggles { serial: u32 },
     Datagram(Box<datagrams::InFlight>),
+    Frame(Box<frames::Frame>),
     Guard { host: HostId, serial: u32 },
     Kernel { host: HostId },
     Renewal { host: HostId },
@@ -204,6 +206,7 @@ enum Stream {
     Prober = 7,
     Datagrams = 8,
     Guards = 9,
+    Frames = 10,
 }
 
 /// Simulated hosts, their daemons and the networks between them.
@@ -250,6 +253,7 @@ pub struct World<M: Machine> {
     scripts: Rng,
     datagrams: Rng,
     guards: Rng,
+    frames: Rng,
     /// From when on inputs and effects are written down.
     log_from: Moment,
     /// Whether one cable connects each host to both networks.
@@ -306,6 +310,7 @@ impl<M: Machine> World<M> {
             scripts: stream(Stream::Scripts),
             datagrams: stream(Stream::Datagrams),
             guards: stream(Stream::Guards),
+            frames: stream(Stream::Frames),
             log_from: Moment::NEVER,
             one_cable: false,
             stops_at_writes: false,
@@ -424,6 +429,7 @@ impl<M: Machine> World<M> {
         (self.network.latency, self.network.loss) = (stream(Stream::Latency), stream(Stream::Loss));
         [self.effort, self.chance, self.scripts, self.datagrams, self.guards] =
             [Stream::Effort, Stream::Chance, Stream::Scripts, Stream::Datagrams, Stream::Guards].map(stream);
+        self.frames = stream(Stream::Frames);
         self.seed = seed;
     }
 
@@ -468,6 +474,7 @@ impl<M: Machine> World<M> {
             Event::InterfaceReturns { host, net } => self.interface_returns(host, net),
             Event::FlapToggles { serial } => self.toggle_flap(serial),
             Event::Datagram(flight) => self.datagram_arrives(flight),
+            Event::Frame(frame) => self.frame_arrives(*frame),
             Event::Guard { host, serial } => self.guard_due(host, serial),
             Event::Kernel { host } => self.kernel_due(host),
             Event::Renewal { host } => self.renewal_due(host),

@@ -1,0 +1,110 @@
+//! The clients' link: it carries beacons, its switch ports can fail, and its gateway is where the client is.
+
+use standin_base::machine::JobId;
+use standin_base::time::Duration;
+use standin_cluster::{Beacon, Done, Fact, Job};
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::fault::{CutScope, Fault};
+use standin_sim_engine::world::ids::{HostId, Net};
+
+use crate::daemon::Simulated;
+use crate::host::{self, Faults};
+use crate::settings::Layout;
+
+/// How long a daemon takes to empty its socket.
+const FLUSH: Duration = Duration(50);
+/// How long the gateway takes to answer, and how long a daemon waits for that.
+const GATEWAY_ANSWERS: Duration = Duration::from_millis(1);
+const GATEWAY_TIMEOUT: Duration = Duration::from_millis(600);
+
+/// Which of a host's beacons the network drops.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Dropped {
+    #[default]
+    None,
+    Incoming,
+    Outgoing,
+    All,
+}
+
+impl Faults {
+    pub(crate) const fn sends_beacons(&self) -> bool {
+        !self.lacks_uplink && matches!(self.dropped_beacons, Dropped::None | Dropped::Incoming)
+    }
+
+    pub(crate) const fn receives_beacons(&self) -> bool {
+        !self.lacks_uplink && matches!(self.dropped_beacons, Dropped::None | Dropped::Outgoing)
+    }
+}
+
+/// Starts a job that concerns beacons, and returns any other.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the world does the other jobs")]
+pub(crate) fn start_job(
+    layout: &Layout,
+    world: &mut World<impl Simulated>,
+    (host, job): (HostId, JobId),
+    what: Job,
+) -> Option<Job> {
+    match what {
+        Job::OpenBeacons { interfaces } => {
+            let opened = interfaces.iter().map(|name| (name.clone(), Ok(()))).collect();
+            host::activity_mut(world, host).beacon_interfaces = interfaces;
+            world.report_soon(host, Fact::BeaconInterfaces(opened));
+        }
+        Job::SendBeacon(beacon) => send(world, host, &beacon),
+        // The result queues behind the frames that have arrived.
+        Job::FlushBeacons => world.finish_after(host, job, FLUSH, Done::Finished),
+        Job::ProbeGateway { .. } => {
+            let answers = reaches_gateway(layout, world, host);
+            let takes = if answers { GATEWAY_ANSWERS } else { GATEWAY_TIMEOUT };
+            world.finish_after(host, job, takes, Done::Gateway(answers));
+        }
+        other => return Some(other),
+    }
+    None
+}
+
+/// The hardware address of an interface that has a carrier on the clients' network.
+fn mac_of(world: &World<impl Simulated>, host: HostId, name: &str) -> Option<[u8; 6]> {
+    world.host(host).kernel.interface(name).filter(|it| it.net == Net::Public && it.is_up()).map(|it| it.mac)
+}
+
+fn send(world: &mut World<impl Simulated>, from: HostId, beacon: &Beacon) {
+    let source = mac_of(world, from, &beacon.interface);
+    if source.is_none() || !host::faults(world, from).sends_beacons() {
+        return;
+    }
+    let mut copies = Vec::new();
+    for to in
+        world.members().filter(|to| world.host(*to).runs() && host::faults(world, *to).receives_beacons())
+    {
+        for name in host::activity(world, to).into_iter().flat_map(|it| &it.beacon_interfaces) {
+            if let Some(mac) = mac_of(world, to, name)
+                && beacon.mac.is_none_or(|wanted| wanted == mac)
+                && (to, name) != (from, &beacon.interface)
+            {
+                copies.push(((to, mac), Beacon::new(name.clone(), source, beacon.payload.clone())));
+            }
+        }
+    }
+    copies.into_iter().for_each(|(to, copy)| world.send_frame(from, to, Fact::Beacons(vec![copy])));
+}
+
+/// Whether frames pass between a host and the client.
+pub(crate) fn reaches_client(world: &World<impl Simulated>, host: HostId) -> bool {
+    let (client, network) = (HostId(world.host_count() as u32 - 1), world.network());
+    network.open(Net::Public, host, client) && network.open(Net::Public, client, host)
+}
+
+pub(crate) fn reaches_gateway(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
+    !layout.lacks_gateway && !host::faults(world, host).lacks_uplink && reaches_client(world, host)
+}
+
+/// The switch port behind which these hosts are stops forwarding, or works again. They keep their carrier.
+pub(crate) fn set_port(layout: &Layout, world: &mut World<impl Simulated>, behind: &[HostId], works: bool) {
+    let others = (0..world.host_count() as u32).map(HostId).filter(|host| !behind.contains(host));
+    let sides = CutScope::Sides(vec![behind.to_vec(), others.collect()]);
+    for net in [Net::Public].into_iter().chain(layout.one_cable.then_some(Net::Private)) {
+        world.inject(&if works { Fault::Mend(net, sides.clone()) } else { Fault::Cut(net, sides.clone()) });
+    }
+}

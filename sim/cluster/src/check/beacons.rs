@@ -1,0 +1,241 @@
+//! What beacons promise besides a pair's single holder: a second cluster takes no served address, a holder keeps its addresses
+//! without heartbeats, only a dead port moves an address, and the status says whether a pair is protected.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use standin_base::time::Duration;
+use standin_cluster::Notice;
+use standin_sim_engine::check::Violation;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+
+use super::address_checks::Demands;
+use super::assumptions::Assumption;
+use super::client_link::{NOTICE, Passage, delay};
+use super::observer::{Daemon, Holders, Observer};
+use super::placement::group_of;
+use super::stability::partner;
+use super::timeline::before;
+use super::{Rule, TICK, Verdict};
+use crate::beacons::reaches_client;
+use crate::daemon::Simulated;
+use crate::host;
+
+/// A dead port costs at most 4 s. This is two ticks less: one to see it fail, and one to see the result.
+const DEAD_PORT: Duration = Duration::from_millis(3_500);
+/// How long the status takes to follow the link.
+const STATUS_LAG: Duration = Duration::from_millis(3_500);
+/// The interval between a holder's broadcasts.
+const BROADCAST: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct Beacons {
+    /// The addresses that each branch of node lists has acquired.
+    acquired: BTreeSet<(usize, IpAddr)>,
+    /// The host that has had an address alone for a while, and has not released it since.
+    senior: BTreeMap<IpAddr, (HostId, Moment)>,
+    /// When beacons had last passed between all nodes for a while.
+    intact: Option<Moment>,
+    status_due: Moment,
+    looked: u64,
+}
+
+impl Beacons {
+    /// The host of another cluster whose address a new, restored or forced one is acquiring.
+    fn robbed(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        address: IpAddr,
+    ) -> Option<HostId> {
+        let own = seen.lists.of(host).filter(|own| self.acquired.insert((own.branch, address)))?;
+        let holder =
+            world.public_holders(address).find(|it| *it != host && !world.is_added_by_hand(*it, address))?;
+        let began = match seen.lists.separation(own, seen.lists.of(holder)?)? {
+            Assumption::ForcedQuorum => seen.lists.get(host).voters_since,
+            cause => (cause == Assumption::NodeList).then_some(seen.hosts.get(host).started)?,
+        };
+        let from = before(began, BROADCAST)?;
+        let has_served =
+            seen.addresses(world).any(|(one, it)| one == address && it.was(Holders::One(holder), from));
+        let applies = has_served
+            && [host, holder].iter().all(|it| seen.hosts.get(*it).daemon.was(Daemon::Running, began))
+            && seen.client_link.connects(host, holder, began)
+            && delay(world, host, holder).times(2) < NOTICE;
+        applies.then_some(holder)
+    }
+
+    /// Whether a host is the eligible and senior holder of an address's group, in a pair that is apart.
+    fn must_keep(
+        &self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        address: IpAddr,
+    ) -> Option<bool> {
+        let (it, other, from) = (seen.hosts.get(host), partner(seen, host)?, seen.horizon(world.now())?);
+        let group = group_of(&it.file, address);
+        let is_senior = |one: &IpAddr| {
+            self.senior
+                .get(one)
+                .is_some_and(|(holder, since)| *holder == host && it.daemon.was(Daemon::Running, *since))
+                && !world.is_added_by_hand(host, *one)
+        };
+        Some(
+            seen.hosts.are_apart(host, other, before(world.now(), seen.hosts.longest_grant([host, other]))?)
+                && seen.membership.is_one_cluster(from)
+                && it.stopping.is_none()
+                && Rc::ptr_eq(&it.file, &seen.hosts.get(other).file)
+                && seen.is_eligible(host, from)
+                && Demands::of(seen, &it.file, address).are_met(host, from)
+                && !group.is_empty()
+                && group.iter().all(is_senior),
+        )
+    }
+
+    fn check_dead_ports(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let Some((intact, from)) = self
+            .intact
+            .filter(|at| world.now().since(*at) > DEAD_PORT)
+            .and_then(|at| Some((at, seen.horizon(at)?)))
+        else {
+            return Ok(());
+        };
+        let Some((nodes, file)) = seen.agreed(from) else { return Ok(()) };
+        let (link, nodes) = (&seen.client_link, nodes & seen.hosts.steady(from));
+        let is_dead = |host: &HostId| {
+            !reaches_client(world, *host)
+                && seen.stepped <= intact + TICK
+                && nodes.iter().all(|other| link.passage(*host, other).value == Passage::Closed)
+        };
+        let can_tell = |other: &HostId| {
+            seen.is_eligible(*other, from) && nodes.iter().any(|third| link.connects(*other, third, from))
+        };
+        let Some((host, other)) = nodes.iter().find(is_dead).zip(nodes.iter().find(can_tell)) else {
+            return Ok(());
+        };
+        self.looked += 1;
+        for (address, holders) in seen.addresses(world) {
+            if holders.was(Holders::One(host), intact)
+                && !world.is_added_by_hand(host, address)
+                && Demands::of(seen, file, address).are_met(other, from)
+            {
+                let what =
+                    format!("{host} keeps {address} behind a dead port, although {other} can serve it");
+                return Err(Violation::liveness("dead-port-fails-over", what));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_status(&mut self, seen: &Observer, world: &World<impl Simulated>, from: Moment) -> Verdict {
+        let steady = seen.hosts.steady(from).filter(|host| seen.lists.get(host).since <= from);
+        let pair = |host: HostId| {
+            seen.lists.of(host).map(|known| known.voters).filter(|all| all.len() == 2 && all.contains(host))
+        };
+        for host in steady.iter() {
+            let Some(other) =
+                pair(host).and_then(|all| (all.without(host) & seen.hosts.everyone()).iter().next())
+            else {
+                continue;
+            };
+            let is_closed = seen.client_link.passage(host, other).was(Passage::Closed, from)
+                || seen.hosts.get(other).daemon.was(Daemon::Down, from);
+            let is_open = steady.contains(other)
+                && pair(other) == pair(host)
+                && seen.client_link.connects(host, other, from)
+                && seen.hosts.get(host).file.witnesses.is_empty();
+            if (is_closed || is_open)
+                && world.clone_of(other).is_none()
+                && let Some(shown) = host::status(world, host).and_then(|status| status.protected)
+            {
+                self.looked += 1;
+                if shown != is_open {
+                    let what = format!(
+                        "the status on {host} has `protected` {shown}, which has been wrong since {from}"
+                    );
+                    return Err(Violation::safety("protected-is-true", what));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Rule for Beacons {
+    const NAME: &'static str = "beacons";
+    const PROMISE: &'static str =
+        "Beacons keep a served address where it is, unless its holder's switch port is dead.";
+
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
+        if let Notice::Acquiring { address, .. } = notice
+            && let Some(holder) = self.robbed(seen, world, host, *address)
+        {
+            let what = format!("{host} acquires {address}, which {holder} serves for another cluster");
+            return Err(Violation::safety("second-cluster-waits", what));
+        } else if let Notice::Releasing { address } | Notice::AddressFenced { address } = notice {
+            self.looked += 1;
+            if self.must_keep(seen, world, host, *address) == Some(true) {
+                let what = format!(
+                    "{host} gives {address} up while it is apart from its partner, although it is eligible"
+                );
+                return Err(Violation::safety("holder-stays-while-apart", what));
+            }
+            if self.senior.get(address).is_some_and(|(holder, _)| *holder == host) {
+                self.senior.remove(address);
+            }
+        } else if let Notice::InterfaceUnreachable { problem, .. } = notice
+            && problem.contains("cut off")
+            && seen.horizon(world.now()).is_some_and(|from| {
+                seen.hosts.get(host).daemon.was(Daemon::Running, from)
+                    && seen.hosts.get(host).eligibility.reach.may_be_cut_off.was(false, from)
+            })
+        {
+            let what = format!(
+                "{host} counts itself as cut off, although it reaches the gateway or the other nodes"
+            );
+            return Err(Violation::safety("working-port-is-kept", what));
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let now = world.now();
+        let Some(from) = seen.horizon(now) else { return Ok(()) };
+        for (address, holders) in
+            seen.addresses(world).filter(|_| seen.membership.settled().is_some_and(|all| all.len() == 2))
+        {
+            match holders.value {
+                Holders::One(host) if holders.since <= from => _ = self.senior.insert(address, (host, from)),
+                Holders::None | Holders::One(_) => _ = self.senior.remove(&address),
+                Holders::Several => {}
+            }
+        }
+        if let Some((nodes, _)) = seen.agreed(from)
+            && nodes
+                .iter()
+                .all(|one| nodes.without(one).iter().all(|other| seen.client_link.connects(one, other, from)))
+        {
+            self.intact = Some(now);
+        }
+        if let Some(from) = before(now, STATUS_LAG).filter(|_| now >= self.status_due) {
+            self.status_due = now + STATUS_LAG;
+            self.check_status(seen, world, from)?;
+        }
+        self.check_dead_ports(seen, world)
+    }
+
+    fn looked(&self) -> u64 {
+        self.looked
+    }
+}

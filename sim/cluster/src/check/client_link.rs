@@ -1,0 +1,117 @@
+//! Between which hosts beacons pass, and since when, judged by their files and the faults of the clients' network.
+
+use standin_base::time::Duration;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::time::Moment;
+
+use super::observer::Hosts;
+use super::timeline::Since;
+use crate::daemon::Simulated;
+use crate::settings::Layout;
+use crate::{beacons, host};
+
+/// The longest delay that the manual allows for, at `timing = "normal"` and longer ones.
+pub(super) const NOTICE: Duration = Duration::from_millis(100);
+/// The loss that must not look like a dead port.
+const LOSS_PPM_MAX: u32 = 300_000;
+
+/// How beacons pass between two hosts in the worse direction, from the best to the worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Passage {
+    Clear,
+    Lossy,
+    /// They are late, or many are lost.
+    Poor,
+    #[default]
+    Closed,
+}
+
+/// One host's end of the link.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Port {
+    /// Its file has beacons on, and the network drops none.
+    has_beacons: bool,
+    /// It has a daemon and a carrier.
+    is_present: bool,
+    reaches_gateway: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct ClientLink {
+    ports: Vec<Since<Port>>,
+    /// A row for each host, with the hosts before it. Daemons and carriers do not count here.
+    passages: Vec<Vec<Since<Passage>>>,
+    network_revision: u64,
+}
+
+impl ClientLink {
+    pub(super) fn new(hosts: usize) -> Self {
+        let passages = (0..hosts).map(|row| vec![Since::default(); row]).collect();
+        Self { ports: vec![Since::default(); hosts], passages, network_revision: 0 }
+    }
+
+    /// Returns whether anything may have changed.
+    pub(super) fn refresh(&mut self, layout: &Layout, hosts: &Hosts, world: &World<impl Simulated>) -> bool {
+        let (now, network) = (world.now(), world.network());
+        let mut differs =
+            std::mem::replace(&mut self.network_revision, network.revision()) != network.revision();
+        for (host, known) in world.members().zip(&mut self.ports) {
+            let (it, faults) = (hosts.get(host), host::faults(world, host));
+            let is_on = it.file.beacons && !it.file.addresses.is_empty();
+            let port = Port {
+                has_beacons: is_on && faults.sends_beacons() && faults.receives_beacons(),
+                is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
+                reaches_gateway: beacons::reaches_gateway(layout, world, host),
+            };
+            differs |= known.set(now, port);
+        }
+        for (one, row) in world.members().zip(&mut self.passages).filter(|_| differs) {
+            for (other, known) in world.members().zip(row) {
+                let is_open = |from: HostId, to| {
+                    self.ports[from.index()].value.has_beacons && network.open(Net::Public, from, to)
+                };
+                let passage = match network.weather(Net::Public, one, other).loss_ppm {
+                    _ if !is_open(one, other) || !is_open(other, one) => Passage::Closed,
+                    loss if loss > LOSS_PPM_MAX || delay(world, one, other) > NOTICE => Passage::Poor,
+                    0 => Passage::Clear,
+                    _ => Passage::Lossy,
+                };
+                known.set(now, passage);
+            }
+        }
+        differs
+    }
+
+    pub(super) fn passage(&self, one: HostId, other: HostId) -> Since<Passage> {
+        let (low, high) = (one.index().min(other.index()), one.index().max(other.index()));
+        self.passages[high].get(low).copied().unwrap_or_default()
+    }
+
+    /// Whether all beacons between two different hosts have arrived since `from`.
+    pub(super) fn connects(&self, one: HostId, other: HostId, from: Moment) -> bool {
+        let ports = [one, other].map(|host| self.ports[host.index()]);
+        self.passage(one, other).was(Passage::Clear, from)
+            && ports.iter().all(|port| port.value.is_present && port.since <= from)
+    }
+
+    /// Whether a host may count itself as cut off: it reaches no gateway, and has lost a host that may still reach a third.
+    /// If it `was_cut_off`, that lasts until it reaches another host.
+    pub(super) fn may_be_cut_off(&self, host: HostId, was_cut_off: bool) -> bool {
+        let port = |host: HostId| self.ports[host.index()].value;
+        let others =
+            || (0..self.ports.len() as u32).map(HostId).filter(|it| *it != host && port(*it).is_present);
+        let is_lost = |other: HostId| self.passage(host, other).value > Passage::Lossy;
+        let has_company =
+            |other: HostId| others().any(|third| self.passage(other, third).value < Passage::Closed);
+        !port(host).reaches_gateway
+            && (others().any(|other| is_lost(other) && has_company(other))
+                || was_cut_off && others().all(is_lost))
+    }
+}
+
+/// The longest time that a frame takes between two hosts, beyond that of the wire.
+pub(super) fn delay(world: &World<impl Simulated>, one: HostId, other: HostId) -> Duration {
+    let weather = world.network().weather(Net::Public, one, other);
+    weather.latency + weather.jitter
+}
