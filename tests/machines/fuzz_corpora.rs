@@ -54,7 +54,7 @@ replayed! {
     allocation_problem scenario
     gossip_stream resp_requests resp_replies nodes_conf gossip_options gossip_cluster gossip_commands
     kernel_news
-    lease_datagram node_list_file sealed_datagrams cluster_file cluster recording
+    lease_datagram node_list_file sealed_datagrams cluster_file cluster beacons recording
 }
 
 /// Runs a target on seeded mutations of its corpus: changed bytes, cuts, and pieces of other inputs.
@@ -100,6 +100,11 @@ fn mutated_sealed_datagram_runs_keep_their_properties() {
 #[test]
 fn mutated_cluster_files_keep_their_properties() {
     mutate("cluster_file", 1_000);
+}
+
+#[test]
+fn mutated_beacon_runs_keep_their_properties() {
+    mutate("beacons", 100);
 }
 
 #[test]

@@ -58,6 +58,17 @@ impl Host {
             Job::Check { .. } | Job::Hook { .. } | Job::Claim { .. } => {
                 Done::Command(CommandEnd::Exited(0), String::new())
             }
+            Job::OpenBeacons { interfaces } if self.beacons.is_some() => {
+                let opened = interfaces.into_iter().map(|name| (name, Ok(())));
+                return (Some(Fact::BeaconInterfaces(opened.collect())), Done::Finished);
+            }
+            Job::SendBeacon(beacon) => {
+                if let Some(sent) = &mut self.beacons {
+                    sent.push(beacon);
+                }
+                Done::Finished
+            }
+            Job::ProbeGateway { .. } => Done::Gateway(false),
             Job::Respond(id, response) => {
                 self.responses.push((id, response));
                 Done::Finished

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_core::cluster::{Config, RequestId, Response};
+use standin_core::cluster::{Beacon, Config, RequestId, Response};
 use standin_core::host::{AddressError, Done, Fact, FileError, Job, LockNews, Placed, Script, ScriptEnd};
 
 /// What a host keeps, whether a machine runs on it or not.
@@ -21,6 +21,8 @@ pub struct Host {
     pub config: Config,
     /// The cluster machine's responses to control requests.
     pub responses: Vec<(RequestId, Response)>,
+    /// The beacons that it has sent; none if the host does not support them.
+    pub beacons: Option<Vec<Beacon>>,
 }
 
 impl Host {

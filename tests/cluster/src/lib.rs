@@ -154,6 +154,11 @@ impl<M: Resident, W: Wire<M>> TestCluster<M, W> {
         self.post(0, host, Due::Fact(fact));
     }
 
+    /// Gives a machine one of its own facts, at once.
+    pub fn observe(&mut self, host: usize, fact: M::Fact) {
+        self.feed(host, Input::Fact(fact));
+    }
+
     /// The operator's side speaks.
     pub fn order(&mut self, host: usize, order: M::Order) {
         self.post(0, host, Due::Order(order));

@@ -6,8 +6,9 @@
 //!
 //! Reading order: `unstructured` (how bytes become actions), then the families: `ctdb` and `gossip` (the
 //! codecs), `leases`, `sealed_datagrams`, `files`, `cluster_file`, `recording`, `kernel` (what only a real host hears), and the
-//! machines: `fuzzed_wire` (what happens to bytes between several of them), `cluster`, `ctdb_cluster`, `gossip_cluster`.
+//! machines: `fuzzed_wire` (what happens to bytes between several of them), `cluster`, `beacons`, `ctdb_cluster`, `gossip_cluster`.
 
+mod beacons;
 mod cluster;
 mod cluster_file;
 mod ctdb;
@@ -82,6 +83,7 @@ pub const TARGETS: &[Target] = &[
     target("sealed_datagrams", "three nodes with a key on a hostile network", 512, sealed_datagrams::run),
     target("cluster_file", "standin.toml", 2_048, cluster_file::read),
     target("cluster", "three cluster machines: datagrams, streams and local sockets", 2_048, cluster::run),
+    target("beacons", "two or three cluster machines: frames on the clients' link", 2_048, beacons::run),
     target("recording", "the flight recorder's files and messages", 4_096, recording::read),
 ];
 
