@@ -2,7 +2,7 @@
 //!
 //! Reading order: `situations` (what happens, and what is measured of it), `tables`; `address_counts` (the same few
 //! figures for clusters of ten to thousands of addresses), `address_table`; `by_file` (published and rehearsed files);
-//! `network_restarts`; `comparison` (the README's table).
+//! `network_restarts`; `comparison` (the README's table); `pair` (two hosts).
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -24,6 +24,7 @@ mod address_table;
 mod by_file;
 mod comparison;
 mod network_restarts;
+mod pair;
 mod situations;
 mod tables;
 
@@ -60,6 +61,10 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with_all = ["beside", "rehearsed", "network_restarts", "leases", "situation", "program",
                                       "strict", "ctdbd", "lock", "tunable"])]
     compare: bool,
+    /// Measure two hosts beside keepalived: a power loss, cut heartbeats, and with a witness a dead switch port.
+    #[arg(long, conflicts_with_all = ["beside", "compare", "rehearsed", "network_restarts", "leases", "situation", "program",
+          "strict", "ctdbd", "lock", "tunable", "nodes", "public"])]
+    pair: bool,
     /// Compare the predictions of `standin rehearse` for a file with real hosts.
     #[arg(long, conflicts_with_all = ["beside", "addresses", "situation", "program", "strict", "ctdbd"])]
     rehearsed: bool,
@@ -104,6 +109,8 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     }
     if args.published {
         print!("{}", by_file::published(args, &options.programs[0])?);
+    } else if args.pair {
+        print!("{}", pair::table(args, &options.programs[0])?);
     } else if args.network_restarts {
         print!("{}", network_restarts::table(args, &options)?);
     } else if args.rehearsed {

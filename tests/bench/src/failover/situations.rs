@@ -116,7 +116,7 @@ pub(super) const IDLE: Duration = Duration::from_secs(30);
 
 /// How long a network is cut, and how long clients are watched after it is healed: a wrong entry
 /// in a neighbour table lives for half a minute.
-const CUT: Duration = Duration::from_secs(60);
+pub(super) const CUT: Duration = Duration::from_secs(60);
 pub(super) const HEALED: Duration = Duration::from_secs(40);
 
 /// How a cluster's daemons are configured, beyond its [`Options`].
