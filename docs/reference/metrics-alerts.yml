@@ -83,6 +83,22 @@ groups:
         annotations:
           summary: "Another device answers for an address of {{ $labels.job }}"
           description: "Clients may reach the wrong device. `standin status` shows its hardware address: remove the address there."
+      - alert: StandinOtherCluster
+        expr: max by (job, kind) (standin_problem{kind=~"other_cluster"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Another cluster serves an address of {{ $labels.job }}"
+          description: "`standin status` names its node. Let the hosts reach each other if they belong together, or change the address."
+      - alert: StandinLinkSilent
+        expr: max by (job, kind) (standin_problem{kind=~"link_silent"}) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "Hosts of {{ $labels.job }} no longer reach each other on the clients' link"
+          description: "Clients may not reach the holder. `standin status` names the interface: check the switch ports."
       - alert: StandinNoQuorum
         expr: max by (job, kind) (standin_problem{kind=~"no_majority"}) > 0
         for: 1m
@@ -132,7 +148,7 @@ groups:
           summary: "The configuration on {{ $labels.instance }} was changed and not reloaded"
           description: "Its next start would use the changed files. Run `standin check` and `standin reload` there, or undo the edit."
       - alert: StandinHostDegraded
-        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|timing_too_short"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|timing_too_short"}) > 0
         for: 5m
         labels:
           severity: warning

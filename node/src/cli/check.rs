@@ -13,6 +13,7 @@ use crate::cluster::sources::Sources;
 use crate::cluster::{self, ClusterFile, Tolerance};
 use crate::config::words::joined;
 use crate::net::fence::Fence;
+use crate::os::instance;
 use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
 use serde::Serialize;
@@ -21,7 +22,7 @@ use standin_core::cluster::{HostName, Status, Warning};
 
 use super::client::Client;
 use super::failure::{CONFIG, Outcome, WELL};
-use super::{key, table};
+use super::{key, other_holders, table};
 
 /// How long another node may take to answer a connection.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -72,7 +73,7 @@ impl Findings {
 
 /// Looks at the file, then at the host.
 pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, as_json: bool) -> Outcome {
-    let path = file.unwrap_or(Path::new(cluster::PATH));
+    let path = file.unwrap_or(instance::config_file());
     let findings = match cluster::read_with_sources(path) {
         Ok((file, _)) if no_host => Findings::of(&file).with_timing(&file),
         Ok((file, sources)) => {
@@ -155,6 +156,10 @@ fn on_this_host(path: &Path, file: &ClusterFile, sources: &Sources, running: Opt
         findings.wrong.push(format!("this host has none of the nodes' addresses (expected one of {nodes})"));
         return findings;
     };
+    if let Some(why) = role.instance_refusal() {
+        findings.wrong.push(format!("{}: {why}", path.display()));
+        return findings;
+    }
     findings.node_name = file.names.get(&own).copied();
     let located = |what: &String| file.located(path, what);
     findings.wrong.extend(role.complaints(&host).iter().map(located));
@@ -175,6 +180,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, sources: &Sources, running: Opt
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
         findings.warnings.extend(file.network_warnings());
+        findings.warnings.extend(other_holders::warnings(file, &host, running));
         if running.is_none() {
             look_for_addresses(file, &host, &served, &mut findings);
         }
@@ -205,7 +211,7 @@ fn on_this_host(path: &Path, file: &ClusterFile, sources: &Sources, running: Opt
 
 /// Whether this host is known to have stored no node list that names it.
 fn lacks_node_list(own: IpAddr) -> bool {
-    match fs::read_to_string(Path::new(cluster::STATE).join("nodes")) {
+    match fs::read_to_string(instance::state_directory().join("nodes")) {
         Ok(list) => !list.split_whitespace().any(|word| word.parse() == Ok(own)),
         Err(error) => error.kind() == ErrorKind::NotFound,
     }
@@ -214,8 +220,12 @@ fn lacks_node_list(own: IpAddr) -> bool {
 /// The fence that a daemon would use with this file, judged by the interfaces as they are. A daemon that runs and has fallen
 /// back knows better: what keeps displacing the fence cannot be seen at one moment.
 fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> FenceHere {
-    let addresses = if file.role_of(host).is_witness { &[] } else { &file.addresses[..] };
-    let interfaces = addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
+    if file.role_of(host).is_witness {
+        // It attaches nothing, so nothing can make it fall back.
+        let fence = file.fence.unwrap_or(Fence::Packets);
+        return FenceHere { fence, uses: fence.name(), why: None };
+    }
+    let interfaces = file.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
     let fallback = running.and_then(|status| status.node(status.this_node)?.fence_fallback.clone());
     let (fence, why) = match Fence::here(file.fence, &interfaces.collect()) {
         (Fence::Packets, _) if fallback.is_some() => (Fence::Guard, fallback),
@@ -319,6 +329,9 @@ fn lost(file: &ClusterFile, status: &Status, findings: &mut Findings) {
     for node in status.nodes.iter().filter(|node| !node.up && file.nodes.contains(&node.address)) {
         findings.warnings.push(format!("the local daemon has no connection to node {}", node.name()));
     }
-    let paths = status.warnings.iter().filter(|warning| matches!(warning, Warning::PathDown { .. }));
+    let paths = status
+        .warnings
+        .iter()
+        .filter(|warning| matches!(warning, Warning::PathDown { .. } | Warning::Unheard { .. }));
     findings.warnings.extend(paths.map(Warning::to_string));
 }

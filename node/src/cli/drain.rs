@@ -1,7 +1,6 @@
 //! `standin drain` and `standin undrain`: a node hands its addresses over, and becomes eligible again.
 
 use std::fs;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
@@ -10,8 +9,8 @@ use standin_core::cluster::{Maintenance, NodeStatus, Request, Status, rounded_up
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL, well_if};
 use super::{nodes, table};
-use crate::cluster::RUN;
 use crate::ctdb::settings::DRAINED;
+use crate::os::instance;
 
 /// How long a drained node may take to release its addresses, and other nodes to acquire them.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -93,7 +92,7 @@ pub(crate) fn drain(
 pub(crate) fn keep(status: &Status) -> Outcome {
     if let Some(seconds_left) = status.node(status.this_node).and_then(NodeStatus::drained) {
         let text = seconds_left.map_or_else(String::new, |left| left.to_string());
-        fs::write(Path::new(RUN).join(DRAINED), text).map_err(Failure::refused)?;
+        fs::write(instance::run_directory().join(DRAINED), text).map_err(Failure::refused)?;
     }
     Ok(WELL)
 }

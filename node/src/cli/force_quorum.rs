@@ -136,7 +136,7 @@ fn report(status: &Status, was_forced: bool, as_json: bool) {
     }
     if !is_stored {
         table::say(
-            "Warning: /var/lib/standin/nodes cannot be written. Free space there: until then lost hosts do not get \
+            "Warning: the node list in /var/lib/standin cannot be written. Free space there: until then lost hosts do not get \
              their votes back, and after a restart this command may be needed again.",
         );
     }

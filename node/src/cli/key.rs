@@ -9,6 +9,7 @@ use standin_core::cluster::{KeyStatus, NodeStatus, PeerKey, Status};
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
 use crate::config::words::joined;
+use crate::os::instance;
 use crate::runtime::cluster_key::key_file::{self, Existing};
 use crate::runtime::cluster_key::peers::{Has, Peers};
 
@@ -18,7 +19,7 @@ pub(crate) const NONE: &str =
 
 /// Makes a key.
 pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Outcome {
-    let path = file.unwrap_or(Path::new(key_file::PATH));
+    let path = file.unwrap_or(instance::key_file());
     key_file::make(path, existing).map_err(Failure::refused)?;
     let shown = path.display();
     if as_json {
@@ -26,6 +27,13 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
         return Ok(WELL);
     }
     match existing {
+        Existing::None | Existing::Replaced if file.is_none() && instance::name().is_some() => {
+            table::say(format_args!(
+                "{shown} has a new key. Copy it to {0} on the other nodes, readable only by root, and add `key-file = \
+             \"{0}\"` to standin.toml on all.",
+                key_file::PATH
+            ))
+        }
         Existing::None | Existing::Replaced => table::say(format_args!(
             "{shown} has a new key. Copy this file to the other nodes, readable only by root, and add `key-file = \
              \"{shown}\"` to standin.toml."

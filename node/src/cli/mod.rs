@@ -3,6 +3,7 @@
 //! `import` converts keepalived and CTDB configurations, `rehearsal` runs the simulator on a configuration, and
 //! `other_programs` detects other address managers on this host.
 
+mod beacons;
 mod check;
 mod claims;
 mod client;
@@ -18,6 +19,7 @@ pub mod manual;
 mod move_address;
 mod node_lists;
 mod nodes;
+mod other_holders;
 pub mod other_programs;
 mod pause;
 mod plan;

@@ -7,7 +7,7 @@ use standin_core::cluster::{HostName, NodeStatus, Problem, Status};
 use standin_core::text::nearest;
 
 use super::failure::{Failure, Outcome};
-use super::{key, table};
+use super::{beacons, key, table};
 use crate::config::words::joined;
 
 /// The node that a command line specifies by its name, its address or its number.
@@ -69,6 +69,9 @@ pub(crate) fn is_eligible(node: &NodeStatus) -> bool {
 pub(crate) fn problems(status: &Status, node: &NodeStatus) -> Vec<String> {
     match status.key.as_ref().filter(|_| !node.up).and_then(|key| key::mismatch(key, node.address)) {
         Some(mismatch) => vec![format!("lost: it {mismatch}")],
+        None if node.problems == [Problem::Lost] && beacons::serves_unheard(status, node) => {
+            vec!["lost: no heartbeats, but it still serves".into()]
+        }
         None => node.problems.iter().map(Problem::to_string).collect(),
     }
 }

@@ -8,7 +8,7 @@ use serde_json::json;
 use standin_core::cluster::Status;
 
 use super::failure::{Failure, Outcome, WELL};
-use super::table;
+use super::{beacons, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::{LastReload, planned_restarts};
 use crate::cluster::restart::Renumbering;
@@ -37,6 +37,14 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
     {
         // The old nodes keep serving until one has restarted at its new address.
         then.iter_mut().for_each(|(address, holder)| *holder = now.get(address).copied().flatten());
+    }
+    // Without heartbeats, nothing is taken from a partner whose beacons hold it.
+    for node in status.nodes.iter().filter(|node| beacons::serves_unheard(status, node)) {
+        for address in
+            status.served_by(node.number).filter(|_| config.beacons && config.nodes.contains(&node.address))
+        {
+            then.entry(address).and_modify(|holder| *holder = Some(node.address));
+        }
     }
     let all: BTreeSet<_> = now.keys().chain(then.keys()).copied().collect();
     let moves: Vec<_> = all.into_iter().filter(|address| now.get(address) != then.get(address)).collect();

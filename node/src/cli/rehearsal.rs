@@ -153,6 +153,7 @@ impl Rehearsal {
                 new.assume("there are two heartbeat paths, and the second uses the cables to the clients");
             }
         }
+        new.set_beacons(file);
         new.copy(settings, &["prefer", "groups"]);
         new.set_claims(file, settings, claim_latency.unwrap_or(CLAIM_LATENCY));
         new.set_checks(&file.checks, settings);
@@ -184,6 +185,27 @@ impl Rehearsal {
             "each host has {what} for heartbeats and clients{why} (otherwise use `--cables {other}`)"
         ));
         self.assume("clients still reach both sides when the nodes' network splits");
+    }
+
+    /// Providers pass no beacons, and an address that is routed to its host has no link to send them on.
+    fn set_beacons(&mut self, file: &ClusterFile) {
+        let mut interfaces = file.addresses.iter().flat_map(|one| &one.public.interfaces);
+        let is_routed =
+            !file.claims.is_empty() || interfaces.any(|name| name == "lo" || name.starts_with("dummy"));
+        if file.no_beacons {
+            self.set("beacons", false);
+        } else if is_routed {
+            self.set("beacons", false);
+            self.assume("no beacons pass, since addresses are routed to their hosts");
+        } else if file.nodes.len() > 1 {
+            self.assume(
+                "beacons pass between all nodes on the clients' link (`standin status` shows this), also when the nodes' \
+                 network splits",
+            );
+        }
+        if let Some(check) = file.checks.iter().find(|check| check.name.contains("gateway")) {
+            self.assume(format!("check {} fails without delay behind a dead switch port", check.name));
+        }
     }
 
     fn set_claims(&mut self, file: &ClusterFile, settings: &Settings, latency: Duration) {
@@ -380,7 +402,7 @@ mod tests {
         let file = "nodes = [['10.0.0.1', '192.0.2.1'], ['10.0.0.2', '192.0.2.2'], '10.0.0.3']\nfence = 'guard'\n\
                     [[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
         let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
-        assert!(head.contains("set second-path 0,1\n") && assumed.len() == 3, "{head}{assumed:?}");
+        assert!(head.contains("set second-path 0,1\n") && assumed.len() == 4, "{head}{assumed:?}");
     }
 
     #[test]

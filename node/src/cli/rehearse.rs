@@ -18,6 +18,7 @@ use crate::cluster;
 use crate::cluster::last_reload::IN_FORCE;
 use crate::config::words::joined;
 use crate::ctdb::paths::Paths;
+use crate::os::instance;
 
 use super::client::Client;
 use super::failure::{Failure, OUT, Outcome};
@@ -97,7 +98,7 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
             return Err(Failure::usage("--cables needs a standin.toml, but the daemon uses CTDB's files"));
         }
         (.., Some(_)) => of_directory(&Paths::find(None).base),
-        (.., None) => of_file(Path::new(cluster::PATH)),
+        (.., None) => of_file(instance::config_file()),
     };
     let mut cluster = cluster.map_err(Failure::config)?;
     if let Some(now) = &now {

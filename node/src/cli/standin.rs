@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use crate::cli::manual;
+use crate::os::instance::{self, Instance};
 use crate::runtime::cluster_key::key_file::Existing;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use standin_core::text::parse_duration;
@@ -45,6 +46,10 @@ struct Arguments {
     /// /run/standin/ctdbd.socket, else /var/run/ctdb/ctdbd.socket]
     #[arg(long, value_name = "PATH", global = true)]
     socket: Option<PathBuf>,
+
+    /// Use the daemon and the files of `standind --instance NAME`
+    #[arg(long, value_name = "NAME", global = true, value_parser = Instance::parse)]
+    instance: Option<Instance>,
 
     /// Print JSON, as described in docs/reference/control-protocol.md
     #[arg(long, global = true)]
@@ -189,10 +194,11 @@ pub fn main() -> ExitCode {
             return ExitCode::from(if error.use_stderr() { USAGE } else { 0 });
         }
     };
+    arguments.instance.iter().for_each(Instance::select);
     match run(&arguments) {
         Ok(status) => ExitCode::from(status),
         Err(Failure { status, what }) => {
-            let _ = writeln!(io::stderr(), "standin: {what}");
+            let _ = writeln!(io::stderr(), "standin: {}", instance::in_message(what));
             ExitCode::from(status)
         }
     }

@@ -12,6 +12,7 @@ use crate::ctdb::start::{self, StartOptions};
 use crate::gossip::state_file::StateFile;
 use crate::net::fence::{self, Fence, LeaseOptions};
 use crate::net::guard;
+use crate::os::instance::{self, Instance};
 use crate::os::log::{self, Form};
 use crate::os::startup_error::{StartupError, system};
 use crate::os::{daemon, process_one, supervisor};
@@ -24,6 +25,10 @@ use standin_core::machine::Level;
 
 /// Default of `--database-mib`.
 const DATABASE_MIB: u32 = (DATABASE_BYTES_MAX >> 20) as u32;
+
+/// The options that do not apply to a `standin.toml` cluster.
+const OTHER_MODES: [&str; 9] =
+    ["base", "strict", "quorum", "timing", "fence", "recover_databases", "ctdb_version", "metrics", "gossip"];
 
 /// The Standin daemon: virtual IP failover for high availability. With --config it runs the cluster of a
 /// standin.toml; without, it replaces ctdbd, using CTDB's files and protocol.
@@ -55,7 +60,7 @@ struct Arguments {
     foreground: bool,
 
     /// Run in the background, write the pid file and log to a file; the default if this program is named ctdbd
-    #[arg(long, conflicts_with_all = ["foreground", "gossip", "config"])]
+    #[arg(long, conflicts_with_all = ["foreground", "gossip", "config", "instance"])]
     background: bool,
 
     /// Format of log lines
@@ -104,9 +109,14 @@ struct Arguments {
 
     /// Run the cluster that this file describes, in the foreground [default: /etc/standin/standin.toml]. See
     /// docs/reference/configuration.md
-    #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = cluster::PATH)]
-    #[arg(conflicts_with_all = ["base", "strict", "quorum", "timing", "fence", "recover_databases", "ctdb_version", "metrics", "gossip"])]
-    config: Option<PathBuf>,
+    #[arg(long, value_name = "FILE")]
+    #[arg(conflicts_with_all = OTHER_MODES)]
+    config: Option<Option<PathBuf>>,
+
+    /// Run as the witness of one more cluster, beside other daemons on this host. The default of --config is then
+    /// /etc/standin/instances/NAME/standin.toml. See docs/guides/two-nodes.md
+    #[arg(long, value_name = "NAME", value_parser = Instance::parse, conflicts_with_all = OTHER_MODES)]
+    instance: Option<Instance>,
 
     /// Print a template for --config with every option, its unit and its default
     #[arg(long, exclusive = true)]
@@ -146,6 +156,7 @@ pub fn main() -> ExitCode {
     match begin() {
         Ok(status) => ExitCode::from(status),
         Err(StartupError { status, what }) => {
+            let what = instance::in_message(what);
             log::stderr::write_last(what.lines().map(|line| format!("standind: {line}\n")).collect());
             ExitCode::from(status as u8)
         }
@@ -186,7 +197,9 @@ fn begin() -> Result<u8, StartupError> {
     log::stderr::report_panics();
     // If this fails, the old limit holds.
     let _ = fd_limit::raise();
-    if let Some(file) = &arguments.config {
+    if arguments.config.is_some() || arguments.instance.is_some() {
+        arguments.instance.iter().for_each(Instance::select);
+        let file = arguments.config.as_ref().and_then(Option::as_deref).unwrap_or(instance::config_file());
         return crate::compat::ctdb_tools::begin(file, arguments.log);
     }
     if let Some(file) = &arguments.gossip {

@@ -4,9 +4,10 @@ use serde_json::{Value, json};
 use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Problem, Status, Warning};
 
 use super::failure::{Outcome, well_if};
-use super::{force_quorum, key, node_lists, nodes, pause, table};
+use super::{beacons, force_quorum, key, node_lists, nodes, pause, table};
 use crate::cluster::last_reload::pending_renumbering;
 use crate::config::words::joined;
+use crate::os::instance;
 
 /// Advice for a cluster that follows CTDB's rules. It does not affect the exit status.
 const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run standind with --quorum, the addresses of \
@@ -49,6 +50,12 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         if force_quorum::forced(status).is_some() {
             object["quorum_forced"] = true.into();
         }
+        if let Some(protected) = status.protected {
+            object["protected"] = protected.into();
+        }
+        if !status.beacons.is_empty() {
+            object["beacons"] = json!(status.beacons);
+        }
         if status.waits_to_join {
             object["waits_to_join"] = true.into();
         }
@@ -72,6 +79,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             table::say(WITHOUT_QUORUM);
         }
         advice.iter().for_each(|advice| table::paragraph(advice));
+        beacons::lines(status).iter().for_each(table::say);
         print_fences(status);
         print_timing(status);
         troubles(status).iter().for_each(|trouble| table::say(format_args!("Problem: {trouble}.")));
@@ -92,6 +100,9 @@ fn troubles(status: &Status) -> Vec<String> {
     let describe = |warning: &Warning| {
         if *warning == Warning::NodesPending && pending_renumbering(status).is_some() {
             "the `nodes` of standin.toml are not active yet: this host needs a restart".into()
+        } else if matches!(warning, Warning::NodeListNotStored { node, .. } if node.number == status.this_node)
+        {
+            instance::in_message(warning.to_string())
         } else {
             warning.to_string()
         }
@@ -210,7 +221,8 @@ fn fence_json(node: &NodeStatus) -> Value {
 /// The fence of this node, and of each node that has fallen back or uses another.
 fn print_fences(status: &Status) {
     let Some(own) = status.fence else { return };
-    table::say(format_args!("Fence: {}.", own.name()));
+    let is_witness = status.node(status.this_node).is_some_and(|node| node.witness);
+    table::say(format_args!("Fence: {}.", if is_witness { "none needed on a witness" } else { own.name() }));
     for node in &status.nodes {
         if let Some(why) = &node.fence_fallback {
             table::say(format_args!(
@@ -294,6 +306,10 @@ fn print_addresses(status: &Status) {
         let scores =
             one.scores.iter().map(|one| format!("{} on node {}", one.score, nodes::short(status, one.node)));
         let notes = [
+            one.node
+                .and_then(|node| status.node(node))
+                .filter(|node| beacons::serves_unheard(status, node))
+                .map(|_| "according to its beacons".to_owned()),
             one.moved_by_hand.then(|| "moved manually".to_owned()),
             (!one.checks.is_empty()).then(|| format!("requires {}", one.checks.join(", "))),
             (!one.scores.is_empty()).then(|| format!("scores: {}", joined(scores, ", "))),
@@ -309,12 +325,7 @@ fn majority(status: &Status) -> String {
     let (up, all) = (voters().filter(|node| node.answers()).count(), voters().count());
     let is_pair = status.pair.unwrap_or(all == 2);
     let rule = match status.majority {
-        Some(true) if is_pair && up == 2 => {
-            "a two-node cluster has no majority, so in a partition both serve all addresses (split brain)"
-        }
-        Some(true) if is_pair => {
-            "this node serves all addresses; if the other is only cut off, so does it (split brain)"
-        }
+        Some(true) if is_pair => beacons::pair_rule(status, up == 2),
         Some(true) if force_quorum::forced(status).is_some() => "a forced quorum",
         Some(true) => "a majority",
         Some(false) if 2 * up > all => node_lists::why_no_majority(status),

@@ -5,6 +5,8 @@ use std::io::{self, Write as _};
 use std::iter::once;
 use std::process::exit;
 
+use crate::os::instance;
+
 /// Rows of words below their titles, as wide as they have to be.
 pub(crate) fn print<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
     let rows: Vec<_> = once(titles.map(str::to_owned)).chain(rows).collect();
@@ -47,7 +49,7 @@ pub(crate) fn paragraph(text: &str) {
 
 /// A line. Its reader may go away (`| head`): that is the end, and no error.
 pub(crate) fn say(line: impl Display) {
-    if writeln!(io::stdout(), "{line}").is_err() {
+    if writeln!(io::stdout(), "{}", instance::in_commands(line.to_string())).is_err() {
         exit(0);
     }
 }

@@ -21,6 +21,7 @@ use super::sources::Sources;
 use super::{Address, ClusterFile};
 use crate::net::Net;
 use crate::net::routes::worker::WithAddress;
+use crate::os::instance;
 use crate::os::worker::Worker;
 use crate::runtime::cluster_key::{ClusterKey, Key, Keys};
 use crate::runtime::metrics::Metrics;
@@ -43,7 +44,11 @@ impl Loaded {
     /// file. Blocks, and changes nothing.
     pub(super) fn read(path: &Path, own: IpAddr, active: &ClusterFile) -> Result<(Self, Config), String> {
         let (file, sources) = read_with_sources(path)?;
-        let (loaded, config) = Self::check(path, file, sources)?;
+        let (loaded, mut config) = Self::check(path, file, sources)?;
+        // A named instance has no fence, so it stays a witness while it is removed or renumbered.
+        if instance::name().is_some() && !config.witnesses.contains(&own) {
+            config.witnesses.push(own);
+        }
         let renumbering = Renumbering::of(own, loaded.node, &loaded.file);
         match renumbering.and_then(|change| change.refusal(&active.nodes, &loaded.file)) {
             Some(why) => Err(format!("{}: {why}", path.display())),
@@ -57,6 +62,9 @@ impl Loaded {
         let keys = file.keys()?.all.into_iter().filter_map(Rc::into_inner).collect();
         let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
         let role = file.role_of(&host);
+        if let Some(why) = role.instance_refusal() {
+            return Err(format!("{}: {why}", path.display()));
+        }
         let errors: Vec<_> = role.complaints(&host).iter().map(|what| file.located(path, what)).collect();
         if !errors.is_empty() {
             return Err(errors.join("\n"));

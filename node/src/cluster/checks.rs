@@ -1,16 +1,14 @@
 //! `checks.json`: the state of this node's health checks, for other programs.
 
-use std::path::Path;
-
 use standin_core::cluster::{CheckStatus, Cluster};
 
-use super::RUN;
+use crate::os::instance;
 use crate::os::worker::RUN_FILES;
 use crate::runtime::private_files::{public_failure, write_both};
 
 pub use crate::compat::cluster_file::checks::*;
 
-/// The file's name in [`RUN`].
+/// The file's name in the run directory.
 pub const STATES: &str = "checks.json";
 
 /// Keeps the file up to date.
@@ -26,7 +24,7 @@ impl ChecksFile {
             RUN_FILES.submit(STATES, move || {
                 let mut public = checks.clone();
                 public.iter_mut().for_each(|check| check.failure = public_failure(&check.failure));
-                write_both(&Path::new(RUN).join(STATES), &public, &checks);
+                write_both(&instance::run_directory().join(STATES), &public, &checks);
             });
         }
     }

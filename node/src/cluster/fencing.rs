@@ -25,6 +25,10 @@ pub(super) struct Fencing {
     clock: Clock,
     guard: Option<GuardSupervisor>,
     packets: Option<Deadline>,
+    /// This node has been a witness since its start, so there is nothing to fence.
+    is_witness: bool,
+    /// Where the verdicts go if a reload gives that witness addresses, and it attaches the packet fence after all.
+    deferred: Option<UnboundedSender<Fact>>,
     /// Whether the packet fence knows all addresses.
     completeness: watch::Sender<Verdict>,
     lifetimes: Lifetimes,
@@ -43,14 +47,22 @@ pub(super) struct Fencing {
 }
 
 impl Fencing {
-    pub(super) fn new(net: Net, clock: Clock, guard: Guard, owner: Option<Owner>) -> Self {
-        let (guard, lifetimes) = (Some(GuardSupervisor::new(guard)), Lifetimes::new(net.clone(), clock));
+    pub(super) fn new(
+        net: Net,
+        clock: Clock,
+        guard: Option<Guard>,
+        owner: Option<Owner>,
+        is_witness: bool,
+    ) -> Self {
+        let (guard, lifetimes) = (guard.map(GuardSupervisor::new), Lifetimes::new(net.clone(), clock));
         let scopes = LinkScopes::default();
         Self {
             net,
             clock,
             guard,
             packets: None,
+            is_witness,
+            deferred: None,
             completeness: watch::Sender::new(Ok(())),
             lifetimes,
             revision: None,
@@ -65,6 +77,10 @@ impl Fencing {
 
     /// Attaches the packet fence, closed. Later verdicts on it go to `facts`.
     pub(super) fn attach(&mut self, interfaces: Vec<String>, facts: UnboundedSender<Fact>) -> Verdict {
+        if self.is_witness {
+            self.deferred = Some(facts);
+            return Ok(());
+        }
         let started = fence::attach(self.owner.as_ref(), &interfaces.into_iter().collect());
         let Started { fence, verdict, mut verdicts } = started.map_err(|error| error.to_string())?;
         self.net.put_behind(fence.interfaces());
@@ -83,6 +99,16 @@ impl Fencing {
         verdict
     }
 
+    /// Attaches the packet fence of a former witness, before it can acquire an address.
+    fn attach_deferred(&mut self, cluster: &Cluster) {
+        let addresses = || cluster.config().addresses_of(cluster.address());
+        if let Some(facts) = self.deferred.take_if(|_| !addresses().is_empty()) {
+            self.is_witness = false;
+            let interfaces = addresses().iter().flat_map(|one| &one.interfaces).cloned().collect();
+            let _ = facts.send(Fact::PacketFence(self.attach(interfaces, facts.clone())));
+        }
+    }
+
     /// How often the packet fence was repaired.
     pub(super) fn repairs(&self) -> u64 {
         self.packets.as_ref().map_or(0, |packets| packets.fence.repairs())
@@ -90,6 +116,7 @@ impl Fencing {
 
     /// To be called after each input, before its jobs run. If the lease was renewed, returns when it would have ended.
     pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Instant> {
+        self.attach_deferred(cluster);
         let revision = cluster.guarded_revision();
         if self.revision.replace(revision) != Some(revision) || self.completeness.borrow().is_err() {
             self.scopes = LinkScopes(cluster.link_scopes().collect());

@@ -12,6 +12,7 @@ use standin_core::address_syntax::PublicAddress;
 
 use super::{Address, ClusterFile};
 use crate::config::words::joined;
+use crate::os::instance;
 
 /// The network of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -181,7 +182,7 @@ impl ClusterFile {
         let by_another =
             || self.nodes.iter().find(|node| self.addresses_of_node(**node).any(|one| is_own(&&one)));
         let node = self.nodes.iter().find(is_own).or_else(by_another).copied();
-        let is_witness = node.is_some_and(|node| self.witnesses.contains(&node));
+        let is_witness = node.map_or(instance::name().is_some(), |node| self.witnesses.contains(&node));
         let mut role = Role { node, is_witness, unplaced: Vec::new(), absent: BTreeSet::new() };
         let mut seen = BTreeSet::new();
         let served = self.addresses.iter().filter(|_| !is_witness);
@@ -199,6 +200,15 @@ impl ClusterFile {
 }
 
 impl Role<'_> {
+    /// Why a named instance cannot have this role.
+    pub(crate) fn instance_refusal(&self) -> Option<String> {
+        let (name, node) = instance::name().zip(self.node).filter(|_| !self.is_witness)?;
+        Some(format!(
+            "the instance {name} would serve addresses, which only the daemon without `--instance` may: a host has one \
+             packet fence and one set of routes (expected {node} in `witnesses`)"
+        ))
+    }
+
     /// Which interfaces the host lacks, a line for each list of them: `4: there is no interface eth9 here …`, with
     /// the line of the file.
     #[must_use]

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::{
     Done, Fact, Job, MoveRecord, Notice, OtherHolder, RequestId, Response, RouteFailure, RouteSet,
@@ -20,6 +21,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{AbortHandle, spawn_local};
 
 use super::active::{Active, Loaded};
+use super::beacons::Beacons;
 use super::claims::ClaimRunner;
 use super::connections::Connections;
 use super::control::Control;
@@ -31,10 +33,12 @@ use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::start::Extension;
 use super::views::Views;
-use super::{STATE, commands, maintenance_files};
+use super::{commands, maintenance_files};
 use crate::clock::Clock;
+use crate::net::gateways::GatewayProbes;
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::{on_file, within};
+use crate::os::instance;
 use crate::os::worker::RUN_FILES;
 use crate::os::{self, realtime};
 use crate::runtime::cluster_key::guard::KeyGuard;
@@ -58,6 +62,7 @@ pub(super) struct ClusterHostOps<E: Extension> {
     pub(super) active: Active,
     pub(super) key: KeyGuard,
     pub(super) fencing: Fencing,
+    pub(super) beacons: Beacons,
     pub(super) duplicates: DuplicateWatch,
     pub(super) probes: Rc<Probes>,
     pub(super) connections: Connections,
@@ -85,6 +90,7 @@ pub(super) struct Work {
     /// The number of dropped log lines that the machine knows of.
     log_lines_dropped: u64,
     claims: ClaimRunner,
+    gateways: GatewayProbes,
     log: Log,
     /// Limits the time spent on views.
     pace: Pace,
@@ -128,6 +134,7 @@ impl<E: Extension> ClusterHostOps<E> {
         self.probes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
         self.probes.configure(&loaded.file);
         self.duplicates.reloaded();
+        self.beacons.set_nodes(&loaded.file.nodes, self.address);
         self.recorder.reloaded(loaded.file.recorder);
         self.relay.set_ring(self.recorder.ring());
         self.active.last_reload.set_ring_size(self.recorder.ring_size());
@@ -186,11 +193,11 @@ pub(super) fn read_serial() -> std::io::Result<Result<Vec<u8>, host::FileError>>
 }
 
 fn serial_file() -> PathBuf {
-    Path::new(STATE).join("serial")
+    instance::state_directory().join("serial")
 }
 
 fn node_list() -> PathBuf {
-    Path::new(STATE).join("nodes")
+    instance::state_directory().join("nodes")
 }
 
 impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
@@ -290,6 +297,15 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     found.map(|all| all.into_iter().map(|it| OtherHolder::new(it.address, it.mac)).collect()),
                 )
             }),
+            Job::OpenBeacons { interfaces } => {
+                self.beacons.open(interfaces);
+                self.beacons.set_nodes(&self.active.file.nodes, self.address);
+            }
+            Job::SendBeacon(beacon) => self.beacons.send(&beacon),
+            Job::FlushBeacons => self.spawn(job, self.beacons.flush().map(|()| Done::Finished)),
+            Job::ProbeGateway { interface } => {
+                self.spawn(job, self.work.gateways.probe(kernel.net, interface).map(Done::Gateway));
+            }
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),
             Job::Relayed { from, bytes } => self.relay.received(from, bytes),
@@ -348,6 +364,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     fn giving(&mut self, now: Instant, input: &Input<'_, E::Machine>) {
         self.recorder.input(now, input);
         self.extension.giving(input);
+        if let Input::Fact(fact) = input {
+            self.beacons.follow(fact);
+        }
     }
 
     fn giving_datagram(&mut self, now: Instant, datagram: &Datagram) {

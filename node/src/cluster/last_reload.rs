@@ -8,18 +8,19 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use standin_core::cluster::{Fence, Status};
 
+use super::ClusterFile;
 use super::restart::{FixedOptions, Renumbering};
 pub use super::sources::IN_FORCE;
 use super::sources::Sources;
 use super::timing::fence_to_config;
-use super::{ClusterFile, RUN};
+use crate::os::instance;
 use crate::os::worker::RUN_FILES;
 use crate::runtime::jobs::files::read_json;
 use crate::runtime::private_files::{WITHHELD, private_path, write_both};
 
 pub(super) const NAME: &str = "reload.json";
 
-/// The file below [`RUN`].
+/// The file in the run directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastReload {
     /// The file that the daemon goes by.
@@ -62,8 +63,8 @@ impl LastReload {
         sections: BTreeMap<String, String>,
     ) {
         RUN_FILES.submit(IN_FORCE, move || {
-            if let Err(error) = sources.write_copy(Path::new(RUN)) {
-                tracing::debug!("{RUN}/{IN_FORCE} cannot be written: {error}");
+            if let Err(error) = sources.write_copy(instance::run_directory()) {
+                tracing::debug!("{IN_FORCE} cannot be written: {error}");
             }
         });
         (self.wrong, self.needs_restart, self.sections) = (Vec::new(), self.needs_restart(cluster), sections);
@@ -76,7 +77,7 @@ impl LastReload {
     /// # Errors
     /// If none by such a file has run since the host started.
     pub fn read() -> io::Result<Self> {
-        let path = Path::new(RUN).join(NAME);
+        let path = instance::run_directory().join(NAME);
         let public: Self = read_json(&path)?;
         // After a downgrade, the private file is out of date.
         Ok(read_json::<Self>(&private_path(&path))
@@ -98,7 +99,8 @@ impl LastReload {
 
     pub(super) fn write(&self) {
         let copy = self.clone();
-        RUN_FILES.submit(NAME, move || write_both(&Path::new(RUN).join(NAME), &copy.public(), &copy));
+        RUN_FILES
+            .submit(NAME, move || write_both(&instance::run_directory().join(NAME), &copy.public(), &copy));
     }
 
     /// What of this file would count from the next start only, a line each.

@@ -13,20 +13,20 @@ use standin_core::host::FileError;
 use standin_core::leases::timing::{KERNEL_FENCE, Timing};
 use standin_core::time::Duration;
 
-use super::STATE;
 use crate::os::blocking::on_file;
+use crate::os::instance;
 use crate::runtime::jobs::files;
 
 fn drained() -> PathBuf {
-    Path::new(STATE).join("drained")
+    instance::state_directory().join("drained")
 }
 
 fn pause_version() -> PathBuf {
-    Path::new(STATE).join("pause-version")
+    instance::state_directory().join("pause-version")
 }
 
 fn grant_limit() -> PathBuf {
-    Path::new(STATE).join("grant-limit")
+    instance::state_directory().join("grant-limit")
 }
 
 /// Reads the files. Blocks.
@@ -59,7 +59,7 @@ pub(super) async fn store_drain(is_set: bool) -> Result<(), FileError> {
     let remove = |path: &Path| {
         let removed = match fs::symlink_metadata(path) {
             Err(error) if is_missing(&error) => Ok(()),
-            _ => fs::remove_file(path).and_then(|()| File::open(STATE)?.sync_all()),
+            _ => fs::remove_file(path).and_then(|()| File::open(instance::state_directory())?.sync_all()),
         };
         removed.map_err(|error| files::told(path, &error))
     };

@@ -8,7 +8,7 @@
 //! | `address_checks` | the checks and scores of single addresses in the file |
 //! | [`host`], `late_network`, `network_warnings` | what the file means on this host |
 //! | [`start`] | from the command line to a running driver |
-//! | `host_ops`, `facts` | the machine's jobs and facts |
+//! | `host_ops`, `facts`, `beacons` | the machine's jobs and facts |
 //! | `active`, `restart`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
 //! | `probes`, `commands`, `claims` | running checks, hooks and claims |
 //! | `edits` | noticing files that were changed and not reloaded |
@@ -20,6 +20,7 @@
 mod active;
 mod address_checks;
 mod address_ranges;
+mod beacons;
 pub mod checks;
 mod claims;
 mod commands;
@@ -61,6 +62,7 @@ use standin_core::time::Duration;
 
 use crate::net::fence::Fence;
 use crate::net::routes::{Route, Rule};
+use crate::os::instance;
 use crate::os::services::service_port;
 use crate::runtime::cluster_key::{Keys, key_file};
 
@@ -76,17 +78,14 @@ pub(crate) use self::timing::Tolerance;
 pub use crate::compat::cluster_file::base;
 
 /// Where the file is, unless a command line says otherwise.
-pub const PATH: &str = "/etc/standin/standin.toml";
+pub const PATH: &str = instance::CONFIG;
 
 /// Where a daemon that goes by such a file has its sockets and what it writes.
-pub const RUN: &str = "/run/standin";
+pub const RUN: &str = instance::RUN;
 
 /// The file in [`RUN`] that makes the next start begin drained: for as many seconds as it holds, or else until an
 /// operator ends that.
 pub const DRAINED: &str = "drained";
-
-/// Where the daemon keeps what outlives a reboot.
-pub(crate) const STATE: &str = "/var/lib/standin";
 
 /// The most nodes a file may name.
 const NODES_MAX: usize = 250;
@@ -107,6 +106,8 @@ pub struct ClusterFile {
     pub witnesses: Vec<IpAddr>,
     /// Whether the file has `new-cluster = false`.
     pub join_only: bool,
+    /// Whether the file has `beacons = false`.
+    pub no_beacons: bool,
     /// The files that were read from `standin.d`, by the number that their first line has in [`Address::line`].
     pub fragments: BTreeMap<usize, PathBuf>,
     /// The port of all nodes, TCP and UDP; none for the default.
@@ -299,6 +300,7 @@ impl ClusterFile {
         config.names.clone_from(&self.names);
         config.witnesses.clone_from(&self.witnesses);
         config.new_cluster = !self.join_only;
+        config.beacons = !self.no_beacons;
         config.timing = self.timing.to_config();
         config.fence = self.fence.map(timing::fence_to_config);
         config.addresses = link_sections::merged(&self.addresses);
@@ -329,19 +331,19 @@ impl ClusterFile {
                  number in each entry of `nodes`: a path joins the addresses at one position)"
             ));
         }
-        if self.nodes.len() == 2 && self.additional_addresses.len() == 2 {
-            warnings.push(
-                "of two nodes neither is a majority: if all heartbeat paths fail at once, both serve all addresses \
-                 (expected a third node, which may be one of `witnesses`)"
-                    .into(),
-            );
-        } else if self.nodes.len() == 2 {
-            warnings.push(
-                "a two-node cluster permits split brain: while the nodes cannot reach each other, both serve all \
-                 addresses \
-                 (expected a third node, which may be one of `witnesses`)"
-                    .into(),
-            );
+        if self.nodes.len() == 2 {
+            let paths =
+                if self.additional_addresses.len() == 2 { "all heartbeat paths" } else { "heartbeats" };
+            let beacons = match self.no_beacons {
+                true => ", because of `beacons = false` (expected beacons,",
+                false => {
+                    ", unless beacons pass on the clients' link (expected `standin status` to call the pair protected,"
+                }
+            };
+            warnings.push(format!(
+                "a two-node cluster permits split brain if {paths} fail{beacons} or a third node, which may be one of \
+                 `witnesses`)"
+            ));
         }
         if self.key_file.is_some() && self.accept_without_key {
             warnings.push(

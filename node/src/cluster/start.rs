@@ -13,6 +13,7 @@ use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::active::{Active, Loaded};
+use super::beacons::Beacons;
 use super::connections::Connections;
 use super::control::Control;
 use super::facts::{DuplicateWatch, Kernel};
@@ -24,13 +25,14 @@ use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::sources::Sources;
 use super::views::Views;
-use super::{ClusterFile, DRAINED, RUN, STATE, effective_port, late_network, maintenance_files};
+use super::{ClusterFile, DRAINED, effective_port, late_network, maintenance_files};
 use crate::clock::Clock;
 use crate::net::guard::Guard;
 use crate::net::packet_fence::Owner;
 use crate::net::routes::remove_left_over;
 use crate::net::try_to_listen;
 use crate::os::daemon::{self, PidFile, on_signal};
+use crate::os::instance;
 use crate::os::log::{self, Form, LevelControl};
 use crate::os::realtime;
 use crate::os::startup_error::{StartupError, Status, system};
@@ -68,7 +70,7 @@ pub(crate) trait Extension: 'static {
 pub(crate) fn run(path: &Path, form: Form, extension: impl Extension) -> Result<u8, StartupError> {
     let (file, sources) = read_with_sources(path).map_err(StartupError::config)?;
     // From here on `standin` can tell that a daemon is starting.
-    let _pid_file = PidFile::take_at_start(&Path::new(RUN).join("standind.pid"))?;
+    let _pid_file = PidFile::take_at_start(&instance::run_directory().join("standind.pid"))?;
     late_network::wait(&file);
     start(path, (file.clone(), sources), form, extension)
         .map_err(|error| late_network::may_pass(&file, error))
@@ -89,6 +91,21 @@ fn start(
     }
     extension.log_began(log::begin(log::To::terminal(form), form, Level::Info));
     realtime::claim_resources(true, true, "");
+    let (guard, owner) = if instance::name().is_some() { (None, None) } else { take_over_host()? };
+    // A failure shows when a file is written there.
+    let _ = fs::create_dir_all(instance::state_directory());
+    let mut startup = Startup::new(address, config);
+    startup.port = port;
+    maintenance_files::read(&mut startup);
+    if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
+        (startup.drained, startup.drained_for) = (true, left);
+    }
+    daemon::in_runtime(drive(path, loaded, startup, (guard, owner), extension))
+}
+
+/// Starts the guard, and removes the fence and the routes that a killed daemon left. In a named instance, both would
+/// remove what belongs to the default one.
+fn take_over_host() -> Result<(Option<Guard>, Option<Owner>), StartupError> {
     // Before there is anything to guard, and before the runtime.
     let guard = Guard::spawn().map_err(system("cannot start the guard"))?;
     let owner =
@@ -96,15 +113,7 @@ fn start(
     if let Err(error) = remove_left_over() {
         tracing::warn!("cannot remove the routes that a killed daemon left: {error}");
     }
-    // A failure shows when a file is written there.
-    let _ = fs::create_dir_all(STATE);
-    let mut startup = Startup::new(address, config);
-    startup.port = port;
-    maintenance_files::read(&mut startup);
-    if let Some(left) = take_drained(&Path::new(RUN).join(DRAINED)) {
-        (startup.drained, startup.drained_for) = (true, left);
-    }
-    daemon::in_runtime(drive(path, loaded, startup, (guard, owner), extension))
+    Ok((Some(guard), owner))
 }
 
 /// This node's address, if its port is free. Checked before the guard starts, which would remove the floating addresses
@@ -133,7 +142,8 @@ fn own_address(path: &Path, loaded: &Loaded, port: u16) -> Result<IpAddr, String
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
                 return Err(format!(
-                    "another daemon runs here: it listens on {at} (stop it, or set another `port` on all nodes)"
+                    "another daemon runs here: it listens on {at} (stop it, or set another `port` on all nodes: \
+                     clusters that share a host need different ports)"
                 ));
             }
             Err(error) => failures.push(format!("{}: {error}", at.ip())),
@@ -154,7 +164,7 @@ async fn drive<E: Extension>(
     path: &Path,
     loaded: Loaded,
     mut startup: Startup,
-    (guard, owner): (Guard, Option<Owner>),
+    (guard, owner): (Option<Guard>, Option<Owner>),
     extension: E,
 ) -> Result<u8, StartupError> {
     let clock = Clock::start_steady();
@@ -165,15 +175,17 @@ async fn drive<E: Extension>(
     };
     handle_signals(&order).map_err(system("cannot install signal handlers"))?;
     let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
-    let relay = Relay::open(Path::new(RUN), startup.address, order.clone());
-    let control = Control::open(Path::new(RUN), move |id, request| order(Order::Request(id, request)))
-        .map_err(system("cannot open the control socket"))?;
+    let relay = Relay::open(instance::run_directory(), startup.address, order.clone());
+    let control =
+        Control::open(instance::run_directory(), move |id, request| order(Order::Request(id, request)))
+            .map_err(system("cannot open the control socket"))?;
     startup.stored_serial = read_serial().map_err(system("cannot read /var/lib/standin/serial"))?;
-    let (moves, records) =
-        MovesFile::open(Path::new(STATE).join("moves.json")).map_err(system("cannot start a thread"))?;
+    let (moves, records) = MovesFile::open(instance::state_directory().join("moves.json"))
+        .map_err(system("cannot start a thread"))?;
     startup.last_holders = last_holders(&records);
     drop(records);
-    extension.activated(&loaded.file, loaded.is_witness);
+    let is_witness = loaded.is_witness;
+    extension.activated(&loaded.file, is_witness);
     let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
     let active = Active::new(path, loaded, &kernel, read_only_sockets);
     // Programs that find the daemon running also find its files.
@@ -184,11 +196,12 @@ async fn drive<E: Extension>(
     let mut metrics = NodeMetrics::new(active.metrics.clone(), clock);
     metrics.recorder = Some(recorder.counts.clone());
     let machine = extension.wrap(Cluster::new(startup));
-    let probes = Rc::new(Probes::new(facts.clone(), Path::new(STATE)));
+    let probes = Rc::new(Probes::new(facts.clone(), instance::state_directory()));
     probes.configure(&active.file);
     let host = ClusterHostOps {
-        key: KeyGuard::new(active.key.clone(), RUN.into()),
-        fencing: Fencing::new(kernel.net.clone(), clock, guard, owner),
+        key: KeyGuard::new(active.key.clone(), instance::run_directory().into()),
+        fencing: Fencing::new(kernel.net.clone(), clock, guard, owner, is_witness),
+        beacons: Beacons::new(facts.clone()),
         duplicates: DuplicateWatch::new(kernel.net.clone()),
         probes,
         connections: Connections::start(kernel.net.clone(), facts.clone())

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::Group;
 
-use super::{ClusterFile, RUN, STATE, checks, last_reload};
+use super::{ClusterFile, checks, last_reload};
+use crate::os::instance;
 use crate::os::worker::{RUN_FILES, Worker};
 use crate::runtime::private_files::{private_path, set_group, share};
 
@@ -46,10 +47,10 @@ impl ClusterFile {
 fn share_private_files(group: Option<u32>) {
     static STATE_FILES: Worker = Worker::new("state-access");
     // A file that does not exist yet is shared when it is written.
-    let update = |directory: &str, name: &str| _ = share(&private_path(&Path::new(directory).join(name)));
+    let update = |directory: &Path, name: &str| _ = share(&private_path(&directory.join(name)));
     set_group(group);
     RUN_FILES.submit("access", move || {
-        [checks::STATES, last_reload::NAME].iter().for_each(|name| update(RUN, name));
+        [checks::STATES, last_reload::NAME].iter().for_each(|name| update(instance::run_directory(), name));
     });
-    STATE_FILES.submit("access", move || update(STATE, "moves.json"));
+    STATE_FILES.submit("access", move || update(instance::state_directory(), "moves.json"));
 }

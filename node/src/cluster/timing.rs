@@ -128,8 +128,8 @@ impl ClusterFile {
         }
         if self.nodes.len() == 2 && wanted < Timing::FAST.lease {
             warnings.push(format!(
-                "in a two-node cluster, a network outage of {name} is enough for split brain with this `timing` \
-                 (expected a third node, or a longer `timing`)"
+                "in a two-node cluster, a network outage of {name} is enough for split brain with this `timing`, \
+                 if it stops beacons too (expected a third node, or a longer `timing`)"
             ));
         }
         warnings

@@ -85,6 +85,7 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
         lease_left: Some(lease_left),
         fence: status.fence.map(|fence| (fence.name(), this.and_then(|node| node.fence_fallback.clone()))),
         timing: status.timing,
+        protected: status.protected,
         problems: status.problem_counts(),
     }
 }

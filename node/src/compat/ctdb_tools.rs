@@ -14,9 +14,10 @@ use standin_ctdb_tools::ToolEvent;
 
 use super::log_events::LogEvents;
 use crate::cluster::start::{self, Extension};
-use crate::cluster::{Address, ClusterFile, RUN};
+use crate::cluster::{Address, ClusterFile};
 use crate::ctdb::log_level;
 use crate::os::daemon::remove_at_exit;
+use crate::os::instance;
 use crate::os::log::{self, Form, LevelControl};
 use crate::os::startup_error::StartupError;
 use crate::os::syscalls;
@@ -48,7 +49,7 @@ impl Extension for CtdbTools {
     type Machine = WithCtdbTools;
 
     fn wrap(&self, cluster: Cluster) -> Self::Machine {
-        let (socket, status_socket) = (format!("{RUN}/{SOCKET}"), format!("{RUN}/{STATUS_SOCKET}"));
+        let [socket, status_socket] = [SOCKET, STATUS_SOCKET].map(|name| in_run(name).display().to_string());
         WithCtdbTools::new(cluster, &socket, &status_socket, std::process::id())
     }
 
@@ -98,7 +99,7 @@ impl Extension for CtdbTools {
 }
 
 fn in_run(name: &str) -> PathBuf {
-    Path::new(RUN).join(name)
+    instance::run_directory().join(name)
 }
 
 fn write_base(base: &Path, nodes: &str, addresses: &str) -> io::Result<()> {

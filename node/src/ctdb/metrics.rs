@@ -69,6 +69,7 @@ pub(super) fn snapshot(
         lease_left: machine.leases_in_force().map(|_| left()),
         fence: fencing.map(Fencing::state),
         timing: None,
+        protected: None,
         problems: BTreeMap::new(),
     };
     snapshot.problems = problems(&snapshot, other_holders);

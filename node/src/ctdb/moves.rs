@@ -16,6 +16,7 @@ use standin_core::time::{Duration, Instant};
 
 use super::plain_words::node_name;
 use crate::clock::Clock;
+use crate::os::instance;
 use crate::runtime::moves_file::MovesFile;
 
 pub use crate::compat::host_ops::*;
@@ -31,7 +32,7 @@ pub fn file_of(socket: &Path) -> PathBuf {
 /// Where a daemon with this control socket keeps what is to outlive it.
 pub(crate) fn lasting_folder(socket: &Path) -> PathBuf {
     if socket.starts_with("/run") || socket.starts_with("/var/run") {
-        PathBuf::from("/var/lib/standin")
+        instance::state_directory().into()
     } else {
         socket.parent().map(PathBuf::from).unwrap_or_default()
     }

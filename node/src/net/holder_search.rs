@@ -15,6 +15,7 @@ use tokio::task::spawn_blocking;
 
 use super::duplicate_address::{OtherHolder, PROBE_TIMEOUT, arp_socket, claim, ndp_socket, shown};
 use super::kernel_state::KernelState;
+use super::netlink::Link;
 use super::raw_sockets::RawSockets;
 use super::{Net, arp, ndp};
 
@@ -26,11 +27,14 @@ const PAUSE: Duration = Duration::from_millis(2);
 
 /// The questions of one search, and its answers so far.
 #[derive(Debug, Default)]
-struct Search {
+pub(super) struct Search {
     /// Each address with the index of an interface, and that interface's hardware address.
     probes: BTreeMap<(IpAddr, u32), [u8; 6]>,
     own_macs: BTreeSet<[u8; 6]>,
     holders: BTreeMap<IpAddr, [u8; 6]>,
+    /// The interfaces on which an address that was asked for there has answered.
+    answered_on: BTreeSet<u32>,
+    sender: RawSockets,
 }
 
 impl Net {
@@ -41,12 +45,11 @@ impl Net {
     /// If no interface has Ethernet, the probes cannot be sent, or answers cannot be received.
     pub(crate) async fn find_holders(&self, places: &[Placed]) -> io::Result<Vec<OtherHolder>> {
         let prepare = |state: &KernelState| {
-            let probe = |place: &Placed| {
-                let link = state.link(&place.interface).filter(|link| !link.loopback)?;
-                Some(((place.address, link.index), link.mac?))
-            };
-            let own_macs = state.links.values().filter_map(|link| link.mac).collect();
-            Search { probes: places.iter().filter_map(probe).collect(), own_macs, ..Search::default() }
+            let mut search = Search::new(state);
+            for place in places {
+                state.link(&place.interface).into_iter().for_each(|link| search.add(place.address, link));
+            }
+            search
         };
         let search = self.look_up(prepare).await?;
         if search.probes.is_empty() && !places.is_empty() {
@@ -60,28 +63,53 @@ impl Net {
 }
 
 impl Search {
+    pub(super) fn new(state: &KernelState) -> Self {
+        Self { own_macs: state.links.values().filter_map(|link| link.mac).collect(), ..Self::default() }
+    }
+
+    /// Adds a question, if the interface has Ethernet.
+    pub(super) fn add(&mut self, address: IpAddr, link: &Link) {
+        self.probes.extend(link.mac.map(|mac| ((address, link.index), mac)));
+    }
+
     fn run(mut self) -> io::Result<Vec<OtherHolder>> {
-        let families: BTreeSet<bool> = self.probes.keys().map(|(address, _)| address.is_ipv6()).collect();
-        let sockets = families.into_iter().map(|is_ipv6| if is_ipv6 { ndp_socket() } else { arp_socket() });
-        let (sockets, sender) = (sockets.collect::<io::Result<Vec<_>>>()?, RawSockets::default());
-        let probes: Vec<_> = self.probes.clone().into_iter().collect();
+        let sockets = self.open()?;
         for _ in 0..ROUNDS {
-            for batch in probes.chunks(BATCH) {
-                for &((address, index), mac) in batch {
-                    let frame = match address {
-                        IpAddr::V4(address) => arp::probe(mac, address),
-                        IpAddr::V6(address) => ndp::probe(mac, address),
-                    };
-                    sender.frames(index, &[frame])?;
-                }
-                self.listen(&sockets, PAUSE);
-            }
-            self.listen(&sockets, PROBE_TIMEOUT);
+            self.round(&sockets, PROBE_TIMEOUT)?;
             if !self.holders.is_empty() {
                 break;
             }
         }
         Ok(self.holders.into_iter().map(|(address, mac)| OtherHolder { address, mac: shown(mac) }).collect())
+    }
+
+    /// The sockets for the answers.
+    pub(super) fn open(&self) -> io::Result<Vec<Socket>> {
+        let families: BTreeSet<bool> = self.probes.keys().map(|(address, _)| address.is_ipv6()).collect();
+        families.into_iter().map(|is_ipv6| if is_ipv6 { ndp_socket() } else { arp_socket() }).collect()
+    }
+
+    /// Asks once on each interface that has had no answer, and waits. A probe that cannot be sent does not stop the others.
+    pub(super) fn round(&mut self, sockets: &[Socket], timeout: Duration) -> io::Result<()> {
+        let probes: Vec<_> =
+            self.probes.clone().into_iter().filter(|((_, index), _)| !self.was_answered_on(*index)).collect();
+        let mut result = Ok(());
+        for batch in probes.chunks(BATCH) {
+            for &((address, index), mac) in batch {
+                let frame = match address {
+                    IpAddr::V4(address) => arp::probe(mac, address),
+                    IpAddr::V6(address) => ndp::probe(mac, address),
+                };
+                result = result.and(self.sender.frames(index, &[frame]));
+            }
+            self.listen(sockets, PAUSE);
+        }
+        self.listen(sockets, timeout);
+        result
+    }
+
+    pub(super) fn was_answered_on(&self, index: u32) -> bool {
+        self.answered_on.contains(&index)
     }
 
     /// Notes the answers that arrive within `span`.
@@ -101,6 +129,9 @@ impl Search {
                         && self.concerns(claim.address, claim.index)
                     {
                         self.holders.insert(claim.address, claim.mac);
+                        let index = claim.index as u32;
+                        self.answered_on
+                            .extend(self.probes.contains_key(&(claim.address, index)).then_some(index));
                     }
                 }
             }

@@ -5,6 +5,7 @@
 //! `raw_sockets` (sent), `tcp_sockets` (connections listed), `tcp_kill` (ended), `connection_watch` (tracked),
 //! `tickle_thread` (their clients reset), `duplicate_address` (who else has an address of
 //! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
+//! `beacon_socket` (beacons sent and received), `gateways` (whether they answer),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies) and `guard_instructions`, `fence` (which of the two a host uses).
 
@@ -25,6 +26,7 @@ use tokio::task::AbortHandle;
 
 mod addresses;
 mod arp;
+pub(crate) mod beacon_socket;
 mod checksum;
 pub(crate) mod connection_watch;
 #[cfg(test)]
@@ -32,6 +34,7 @@ mod ctdbd_frames;
 mod duplicate_address;
 #[doc(hidden)]
 pub mod fence;
+pub(crate) mod gateways;
 #[doc(hidden)]
 pub mod guard;
 pub(crate) mod guard_instructions;

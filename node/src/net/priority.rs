@@ -7,7 +7,7 @@ use socket2::SockRef;
 /// DSCP CS6, "network control" (RFC 4594), in the upper six bits of the header's byte. VRRP and BFD use it too.
 const CS6: u32 = 48 << 2;
 /// `TC_PRIO_INTERACTIVE`: the first band of `pfifo_fast`, and the highest priority that needs no privilege.
-const PRIORITY: u32 = 6;
+pub(super) const PRIORITY: u32 = 6;
 
 /// Marks what a socket with this local address sends. If the kernel refuses, it is sent unmarked.
 pub(crate) fn prioritise(socket: &SockRef<'_>, local: IpAddr) {

@@ -20,7 +20,7 @@ pub(super) struct RawSockets {
 impl RawSockets {
     /// Sends frames, each from its Ethernet header on, out of an interface.
     pub(super) fn frames(&self, index: u32, frames: &[Vec<u8>]) -> io::Result<()> {
-        let to = link_address(index)?;
+        let to = link_address(index, 0, [0; 6])?;
         with(&self.frames, Domain::PACKET, Protocol::from(0), |socket| {
             frames.iter().try_for_each(|frame| socket.send_to(frame, &to).map(drop))
         })
@@ -56,8 +56,8 @@ fn with<T>(
     send(socket)
 }
 
-/// Where a frame leaves the host.
-fn link_address(index: u32) -> io::Result<SockAddr> {
+/// Where a frame leaves the host. The type and the receiver matter only if the kernel writes the Ethernet header.
+pub(super) fn link_address(index: u32, ether_type: u16, mac: [u8; 6]) -> io::Result<SockAddr> {
     let index = i32::try_from(index).map_err(|_| io::Error::from(io::ErrorKind::NotFound))?;
     let mut storage = SockAddrStorage::zeroed();
     // SAFETY: the storage is zeroed and large enough for any socket address, and `sockaddr_ll` is
@@ -65,6 +65,8 @@ fn link_address(index: u32) -> io::Result<SockAddr> {
     let address = unsafe { storage.view_as::<libc::sockaddr_ll>() };
     address.sll_family = u16::try_from(libc::AF_PACKET).expect("a small constant");
     address.sll_ifindex = index;
+    (address.sll_protocol, address.sll_halen) = (ether_type.to_be(), 6);
+    address.sll_addr[..6].copy_from_slice(&mac);
     let length = libc::socklen_t::try_from(size_of::<libc::sockaddr_ll>()).expect("a small size");
     // SAFETY: the storage was initialised as the `sockaddr_ll` that its family and length name.
     Ok(unsafe { SockAddr::new(storage, length) })

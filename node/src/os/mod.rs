@@ -3,6 +3,7 @@
 pub(crate) mod blocking;
 pub mod daemon;
 mod descendants;
+pub(crate) mod instance;
 pub mod lockfile;
 pub mod log;
 pub(crate) mod mutex;

@@ -128,7 +128,7 @@ fn a_split_pair_leaves_clients_with_the_host_that_served_them() {
     let Some(bed) = hosts("beats-split", 2) else { return };
     let addresses = &bed.addresses()[..2];
     let sections: String = (0..2).map(|node| section(&addresses[node]) + &prefer(node)).collect();
-    write(&bed, &(nodes_line(&[0, 1]) + &sections));
+    write(&bed, &(nodes_line(&[0, 1]) + "beacons = false\n" + &sections));
     let client = Client::asking(&bed, addresses).unwrap();
     bed.client_remembers().unwrap();
     bed.start_all().unwrap();

@@ -2,6 +2,7 @@
 //! its checks, commands and rules hold.
 
 mod address_checks;
+mod beacons;
 mod bgp;
 mod claims;
 #[path = "../common/mod.rs"]
@@ -18,6 +19,7 @@ mod history;
 mod host_network;
 mod import;
 mod incidents;
+mod instances;
 mod interfaces;
 mod key;
 mod maintenance;

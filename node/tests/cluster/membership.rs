@@ -7,7 +7,9 @@ use serde_json::json;
 use standin_testbed::{Client, Network, Observer, Testbed};
 
 use super::common::bed::{out_less_than, served_by_any, shows, status, wait};
-use super::{ALL, FILE, LIMIT, NODES, STANDIN, hosts, nodes_line, section, shell, wait_until_healthy, write};
+use super::{
+    ALL, FILE, LIMIT, NODES, STANDIN, frozen, hosts, nodes_line, section, shell, wait_until_healthy, write,
+};
 
 const JOIN_ONLY: &str = "new-cluster = false\n";
 
@@ -143,7 +145,10 @@ fn a_quorum_can_be_forced_on_a_removed_node() {
     write(&bed, &file(&bed, &[3], ""));
     standin(&bed, 3, "reload");
     shows(|| standin(&bed, 3, "status"), "does not name, then run `standin force-quorum` on one host");
-    assert_eq!(status(&bed, 3)["node_lists"][0]["voters"], json!(ALL.map(node_address)));
+    let (own, mut fields) = (status(&bed, 3)["node_lists"][0].take(), frozen::Entries::new());
+    assert_eq!(own["voters"], json!(ALL.map(node_address)));
+    frozen::json::add_fields(&mut fields, "status", &json!({ "node_lists": [own] }), &[]);
+    frozen::verify([frozen::List::open("standin.node-lists.json").compare(&fields)]);
     let said = standin(&bed, 3, "force-quorum --yes");
     assert!(said.starts_with("The quorum is forced.") && said.contains("is served by node"), "{said}");
     served_by_any(&client, &[3], LIMIT);

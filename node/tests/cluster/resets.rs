@@ -21,10 +21,9 @@ fn cluster(name: &str, count: usize) -> Option<Testbed> {
     let prefer = nodes_line(&nodes).replace("nodes", "prefer");
     let section = |address| format!("[[address]]\naddress = '{address}'\ninterface = 'eth1'\n{prefer}");
     let routing = "routes = 'fd7a::/64 table 100'\nrules = 'from fd79::1 table 100'\n";
-    write(
-        &bed,
-        &(nodes_line(&nodes) + "metrics = '127.0.0.1:4380'\n" + &ADDRESSES.map(section).concat() + routing),
-    );
+    // With beacons a pair would not split.
+    let options = format!("metrics = '127.0.0.1:4380'\nbeacons = {}\n", count > 2);
+    write(&bed, &(nodes_line(&nodes) + &options + &ADDRESSES.map(section).concat() + routing));
     in_client(
         &bed,
         "ip address add fd78::fa/64 dev eth1 nodad && ip address add fd7a::fa/128 dev eth1 nodad && \

@@ -11,11 +11,11 @@ use serde_json::Value;
 use standin_testbed::test_network::{http_get, in_namespace, ip, wait_until};
 use standin_testbed::{CommandOutput, Error, Options, Testbed, comes_true, test_has, usable};
 
-use crate::common::bed::{log, standind, unique, wait};
+use crate::common::bed::{log, shows, standind, status, unique, wait};
 use crate::common::folder::Folder;
 use crate::common::process::Process;
 use crate::frozen::{Entries, List, json, verify};
-use crate::{FILE, LIMIT, STANDIN};
+use crate::{FILE, LIMIT, STANDIN, hosts, nodes_line, section, shell, wait_until_healthy, write};
 
 const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
 const METRICS: &str = "127.0.0.1:4380";
@@ -236,6 +236,39 @@ const TOML_EVENTS: &[&str] = &[
     "addresses-reloaded",
     "moved",
 ];
+
+#[test]
+fn json_and_metrics_of_a_pair_and_of_a_new_host_stay() {
+    let Some(bed) = hosts("surface-pair", 3) else { return };
+    let file = |nodes: &[usize], options: &str| nodes_line(nodes) + options + &section(&bed.addresses()[0]);
+    let check = |node| shell(&bed, node, &format!("{STANDIN} check {FILE}"));
+    let mut fields = Entries::new();
+    let mut note = |node, field: &str, value: bool| {
+        wait(LIMIT, || status(&bed, node)[field] == value, || status(&bed, node).to_string());
+        let mut status = status(&bed, node);
+        let wanted = ["protected", "beacons", "waits_to_join", "advice"];
+        status.as_object_mut().unwrap().retain(|name, _| wanted.contains(&name.as_str()));
+        json::add_fields(&mut fields, "status", &status, &[]);
+    };
+    write(&bed, &file(&[0, 1], &format!("metrics = '{METRICS}'\n")));
+    (0..2).for_each(|node| bed.start(node).unwrap());
+    wait_until_healthy(&bed, &[0, 1]);
+    note(0, "protected", true);
+    shows(|| bed.inside(0, || http_get(METRICS, "/metrics")).unwrap(), "\nstandin_pair_protected 1\n");
+    assert!(!(check(0) + &check(1)).contains("already answers"));
+
+    write(&bed, &file(&[0, 1], "beacons = false\n"));
+    (0..2).for_each(|node| drop(shell(&bed, node, &format!("{STANDIN} reload"))));
+    note(0, "protected", false);
+    wait_until_healthy(&bed, &[0, 1]);
+
+    write(&bed, &file(&[2, 3, 4], "new-cluster = false\n"));
+    shows(|| check(2), &format!("already answers for {}", bed.addresses()[0]));
+    bed.start(2).unwrap();
+    wait(LIMIT, || status(&bed, 2)["advice"].is_array(), || status(&bed, 2).to_string());
+    note(2, "waits_to_join", true);
+    verify([List::open("standin.pair.json").compare(&fields)]);
+}
 
 /// The simulator prints the JSON. Its own test has the fields of a full rehearsal, which takes longer.
 #[test]

@@ -18,10 +18,11 @@ use socket2::{Domain, SockAddr, Socket, Type};
 use standin_core::cluster::{Request, Response, Status};
 
 use super::failure::{Failure, Outcome};
+use crate::cluster;
 use crate::cluster::control::{READ_ONLY_SOCKET, SOCKET};
-use crate::cluster::{self, RUN};
 use crate::ctdb::moves::Move;
 use crate::ctdb::paths::installed_socket;
+use crate::os::instance;
 
 /// The names of the sockets for CTDB's protocol: for root, and read-only.
 const CTDB_SOCKET: &str = "ctdbd.socket";
@@ -82,7 +83,7 @@ impl Client {
             tried += &format!("\n  {}: {error}", socket.display());
         }
         let why = sockets(given).iter().find_map(|socket| liveness::without_socket(socket));
-        let why = why.unwrap_or_else(|| "standind is not running".to_owned());
+        let why = why.unwrap_or_else(not_running);
         Err(Failure::no_daemon(format!("no daemon answers on this host: {why}{tried}")))
     }
 
@@ -157,11 +158,23 @@ impl Client {
     }
 }
 
+/// Names the instances that may have been meant.
+fn not_running() -> String {
+    let which = instance::name().map(|name| format!(" --instance {name}")).unwrap_or_default();
+    match instance::configured().join(", ") {
+        names if names.is_empty() => format!("standind{which} is not running"),
+        names => format!("standind{which} is not running (configured for `--instance`: {names})"),
+    }
+}
+
 /// The sockets to try, in order. Where a socket for CTDB's protocol is named, a control socket beside it comes first.
 pub(crate) fn sockets(given: Option<&Path>) -> Vec<PathBuf> {
+    if given.is_none() && instance::name().is_some() {
+        return vec![instance::run_directory().join(SOCKET)];
+    }
     let from_environment = env::var_os("CTDB_SOCKET").filter(|path| !path.is_empty());
     let Some(named) = given.map(PathBuf::from).or(from_environment.map(PathBuf::from)) else {
-        let own = [SOCKET, CTDB_SOCKET].map(|name| Path::new(RUN).join(name));
+        let own = [SOCKET, CTDB_SOCKET].map(|name| instance::run_directory().join(name));
         let installed = Some(installed_socket()).filter(|socket| !is_beside_ctdbd(socket));
         return own.into_iter().chain(installed).collect();
     };
@@ -174,7 +187,7 @@ pub(crate) fn sockets(given: Option<&Path>) -> Vec<PathBuf> {
 /// Whether this host runs a `standin.toml` cluster on a port of its own, beside the ctdbd that has this socket. While
 /// standind is down, that ctdbd must not answer in its place.
 fn is_beside_ctdbd(socket: &Path) -> bool {
-    socket.exists() && cluster::read(Path::new(cluster::PATH)).is_ok_and(|file| file.port.is_some())
+    socket.exists() && cluster::read(instance::config_file()).is_ok_and(|file| file.port.is_some())
 }
 
 fn speaks_json(socket: &Path) -> bool {

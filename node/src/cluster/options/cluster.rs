@@ -4,6 +4,7 @@ use super::super::Profile;
 use super::super::option_values::{name, path};
 use super::{Spec, nodes};
 use crate::net::fence::Fence;
+use crate::os::instance;
 use crate::runtime::metrics;
 
 pub(super) const CLUSTER: &[Spec] = &[
@@ -11,7 +12,7 @@ pub(super) const CLUSTER: &[Spec] = &[
         .takes_list("an IP address for each node, with or without a name: [\"10.0.0.1\", { name = \"web2\", address = \"10.0.0.2\" }]")
         .required("[\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]")
         .says(&[
-            "All nodes, up to 250. Three or more rule out split brain. They communicate by",
+            "All nodes, up to 250. Three or more rule out split brain; two rely on `beacons`. They communicate by",
             "TCP and UDP: see `port`. For a second heartbeat path, give each node a list of up to 4 addresses:",
             "[[\"10.0.0.1\", \"192.0.2.1\"], [\"10.0.0.2\", \"192.0.2.2\"]]. The first one identifies the node.",
             "If all nodes have names, a table is shorter: { web1 = \"10.0.0.1\", web2 = \"10.0.0.2\" }. A name starts with a letter,",
@@ -35,11 +36,19 @@ pub(super) const CLUSTER: &[Spec] = &[
             "Set that while `nodes` changes, so that new hosts cannot form a second cluster. Hosts may differ in this option.",
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.file.join_only = !yes)),
+    Spec::new("beacons")
+        .takes("true or false")
+        .default("true")
+        .says(&[
+            "Whether nodes say what they hold in Ethernet frames (type 0x88B5) on the addresses' interfaces. This protects two",
+            "nodes from split brain, keeps a second cluster from served addresses, and finds dead switch ports.",
+        ])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.file.no_beacons = !yes)),
     Spec::new("port")
         .takes("a number from 1 to 65535")
         .unset("that of `ctdb` in /etc/services, or 4379", "4378")
         .says(&[
-            "The TCP and UDP port of all nodes. Set it if ctdbd runs on the same hosts. Nodes on different ports cannot",
+            "The TCP and UDP port of all nodes. Set it if ctdbd or another instance shares a host. Nodes on different ports cannot",
             "reach each other: stop all nodes before you start one with a new port.",
         ])
         .read(|value, parsed| value.number(1..=65_535).map(|port| parsed.file.port = Some(port as u16))),
@@ -51,9 +60,13 @@ pub(super) const CLUSTER: &[Spec] = &[
         )
         .says(&[
             "The cluster key, identical on all nodes. With it, traffic between nodes is authenticated and encrypted,",
-            "and all other traffic is ignored.",
+            "and all other traffic is ignored. With `--instance NAME`, /etc/standin/key stands for /etc/standin/instances/NAME/key.",
         ])
-        .read(|value, parsed| path(value).map(|path| parsed.file.key_file = Some(path))),
+        .read(|value, parsed| {
+            let path = path(value)?;
+            parsed.file.key_file = Some(if path.as_os_str() == instance::KEY { instance::key_file().into() } else { path });
+            Ok(())
+        }),
     Spec::new("accept-without-key")
         .takes("true or false")
         .default("false")

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Read as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
@@ -11,8 +11,8 @@ use standin_recording::collection::{Catalogue, Event, Query};
 use standin_recording::file::{Part, SIZE_MAX, parts};
 use standin_recording::ring::Content;
 
-use super::super::{RUN, STATE};
 use super::annotation::{TIME_MAX, section_with_events};
+use crate::os::instance;
 
 /// The ring's name in the run directory.
 pub(super) const RING: &str = "recording";
@@ -47,7 +47,11 @@ impl StoredFile {
 impl Archive {
     /// Without a `ring`, one that is in the run directory counts as that of a daemon that has ended.
     pub(crate) fn of_this_host(ring: Option<Arc<File>>) -> Self {
-        Self { ring, run: RUN.into(), directory: Path::new(STATE).join("incidents") }
+        Self {
+            ring,
+            run: instance::run_directory().into(),
+            directory: instance::state_directory().join("incidents"),
+        }
     }
 
     /// The files on disk, the oldest first.

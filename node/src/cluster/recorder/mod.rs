@@ -27,7 +27,6 @@ use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -49,8 +48,8 @@ pub(crate) use self::saver::{AFTER, BEFORE};
 use self::shadow::Shadow;
 use self::triggers::Triggers;
 use super::restart::recorder_change;
-use super::{RUN, STATE};
 use crate::clock::Clock;
+use crate::os::instance;
 use crate::os::worker::RUN_FILES;
 use crate::runtime::metrics::recorder::RecorderCounts;
 
@@ -105,7 +104,7 @@ impl Recorder {
         let counts = Arc::<RecorderCounts>::default();
         let mut recorder = Self { running: None, options, counts };
         if !options.enabled {
-            mapping::remove(Path::new(RUN));
+            mapping::remove(instance::run_directory());
         } else if let Err(error) = recorder.begin(startup.clone(), wrap, clock) {
             stopped(&error);
         }
@@ -128,7 +127,7 @@ impl Recorder {
             installation: installation(),
         };
         let RecorderOptions { ring_size, disk_size, .. } = self.options;
-        let (mapping, crashed) = Mapping::create(Path::new(RUN), ring_size, &header)?;
+        let (mapping, crashed) = Mapping::create(instance::run_directory(), ring_size, &header)?;
         let (file, counts) = (Arc::clone(mapping.file()), Arc::clone(&self.counts));
         let saver = Saver::start(
             Archive::of_this_host(Some(Arc::clone(&file))),
@@ -213,7 +212,7 @@ impl Recorder {
     pub(super) fn reloaded(&mut self, options: RecorderOptions) {
         if !options.enabled && self.running.is_some() {
             self.stop();
-            RUN_FILES.submit(RING, || mapping::remove(Path::new(RUN)));
+            RUN_FILES.submit(RING, || mapping::remove(instance::run_directory()));
         }
         self.running.iter().for_each(|running| running.saver.set_disk_size(options.disk_size));
         if let Some(change) = recorder_change(self.ring_size(), options) {
@@ -260,7 +259,7 @@ fn random<const N: usize>() -> io::Result<[u8; N]> {
 
 /// Tells this host from one with the same address in another cluster, without a file of its own.
 fn installation() -> u64 {
-    let directory = fs::metadata(STATE).ok();
+    let directory = fs::metadata(instance::state_directory()).ok();
     let identity = directory.map(|directory| directory.created().map_err(|_| directory.ino()));
     digest(format!("{identity:?}").as_bytes())
 }

@@ -12,7 +12,7 @@ use standin_core::text::decode;
 use super::{KEYS_MAX, Key};
 
 /// Where it is, unless a file says otherwise.
-pub const PATH: &str = "/etc/standin/key";
+pub const PATH: &str = crate::os::instance::KEY;
 
 /// A larger file is none.
 const SIZE_MAX: u64 = 64 * 1024;

@@ -68,7 +68,7 @@ impl Peers {
             return false;
         }
         self.noted.insert(peer, Instant::now());
-        tracing::warn!("{peer} {what}");
+        tracing::warn!("{}", crate::os::instance::in_commands(format!("{peer} {what}")));
         self.peers.insert(peer, has);
         true
     }

@@ -110,6 +110,8 @@ pub(crate) struct Snapshot {
     pub(crate) fence: Option<(&'static str, Option<String>)>,
     /// None by CTDB's rules.
     pub(crate) timing: Option<TimingStatus>,
+    /// Whether beacons protect the pair; none in other clusters.
+    pub(crate) protected: Option<bool>,
     /// How many problems of each kind `standin status` shows.
     pub(crate) problems: BTreeMap<&'static str, usize>,
 }
@@ -289,6 +291,10 @@ impl State for NodeState {
             let help = "How often the packet fence was found displaced or removed, and was attached again.";
             page.family("standin_fence_repairs_total", "counter", help).sample(&[], self.fence_repairs);
         }
+        if let Some(protected) = self.snapshot.protected {
+            let help = "Whether beacons pass both ways between the two nodes on the link of every address.";
+            page.gauge("standin_pair_protected", help, u8::from(protected));
+        }
         self.snapshot.timing.iter().for_each(|timing| write_timing(page, timing));
         if let Some(counts) = &self.connections {
             write_outages(page, &self.moves);
@@ -418,6 +424,7 @@ mod tests {
             lease_left: None,
             fence: None,
             timing: None,
+            protected: None,
             problems: BTreeMap::new(),
         };
         let state = NodeState {

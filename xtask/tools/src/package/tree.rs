@@ -10,8 +10,9 @@ use super::programs::Program;
 use super::tools::{self, copy, empty_directory, output};
 
 /// Files of `xtask/package`, where they go, and their mode.
-const TEXTS: [(&str, &str, u32); 8] = [
+const TEXTS: [(&str, &str, u32); 9] = [
     ("standin.service", "usr/lib/systemd/system", 0o644),
+    ("standin@.service", "usr/lib/systemd/system", 0o644),
     ("standin-ctdb.service", "usr/lib/systemd/system", 0o644),
     ("standin-witness.service", "usr/lib/systemd/system", 0o644),
     ("ctdb-node-lost", "usr/lib/standin", 0o755),

@@ -65,7 +65,7 @@ enums! {
         DrainPersists, StateNotStored { file, error }, QuorumForced { voters, probed }, ForcedQuorumJoined { voters },
         ForcedQuorumEnded, SerialIssued { addresses, serial }, SerialNotRead { problem }, SerialNotStored { error },
         MetricCarried { serial }, MetricExhausted { serial }, AddressFenced { address }, DaemonDied { node, at },
-        GrantLimitNotStored { error };
+        GrantLimitNotStored { error }, PartnerServes { at }, Yielding { addresses, at }, OtherCluster { addresses, at };
     cluster::Fence => Packets, Guard, Kernel;
     cluster::FlagsCause => Monitor, Ban, BanEnd, Itself, Told(what);
     cluster::RequestOrigin => Client, Node(what);

@@ -1,0 +1,88 @@
+//! What `standin status` says of beacons, and of the pair that they protect.
+
+use standin_core::cluster::{BeaconStatus, NodeStatus, Status};
+
+use super::nodes;
+use crate::config::words::joined;
+
+/// What keeps a pair from split brain, or that nothing does.
+pub(super) fn pair_rule(status: &Status, both_are_up: bool) -> &'static str {
+    match (status.protected == Some(true), both_are_up) {
+        (true, true) => {
+            "the pair is protected by beacons, so an address has one holder even if heartbeats fail"
+        }
+        (true, false) => {
+            "heartbeats do not pass, but the pair is protected by beacons, so an address has one holder"
+        }
+        (false, true) => {
+            "the pair is not protected, so if heartbeats fail both may serve an address (split brain)"
+        }
+        (false, false) => {
+            "the pair is not protected, so if the other is only cut off, both may serve (split brain)"
+        }
+    }
+}
+
+/// Whether a node's heartbeats are missing while its beacons say that it serves.
+pub(super) fn serves_unheard(status: &Status, node: &NodeStatus) -> bool {
+    status.protected.is_some() && !node.up && status.served_by(node.number).next().is_some()
+}
+
+/// A line for each interface.
+pub(super) fn lines(status: &Status) -> Vec<String> {
+    let serves =
+        !status.addresses.is_empty() && status.node(status.this_node).is_some_and(|node| !node.witness);
+    if status.beacons.is_empty() && status.protected.is_some() && serves {
+        return vec!["Beacons: off (`beacons = false`).".into()];
+    }
+    let links = status.beacons.iter().filter(|_| status.nodes.len() > 1);
+    links.map(|link| format!("Beacons on {}: {}.", link.interface, state(status, link))).collect()
+}
+
+fn state(status: &Status, link: &BeaconStatus) -> String {
+    let mut own = status.node(status.this_node).into_iter().flat_map(|node| &node.interfaces);
+    let mut others = status.nodes.iter().filter(|node| node.number != status.this_node && !node.witness);
+    if let Some(problem) = &link.problem {
+        format!("cannot be sent: {problem}")
+    } else if !link.reaches.is_empty() {
+        let names = joined(link.reaches.iter().map(|node| nodes::short(status, *node)), ", ");
+        format!("pass both ways with node{} {names}", if link.reaches.len() == 1 { "" } else { "s" })
+    } else if own.any(|one| one.name == link.interface && !one.up) {
+        "the interface has no link".into()
+    } else if others.any(|node| node.up) {
+        "no node answers. Check that the link passes EtherType 0x88B5, and that all nodes send beacons".into()
+    } else {
+        "no node answers".into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use standin_core::cluster::AddressStatus;
+
+    use super::*;
+
+    #[test]
+    fn only_a_protected_pair_has_no_warning() {
+        let mut status = Status::default();
+        for protected in [None, Some(false), Some(true)] {
+            status.protected = protected;
+            let warns = [true, false].map(|both| pair_rule(&status, both).contains("split brain"));
+            assert_eq!(warns, [protected != Some(true); 2]);
+        }
+    }
+
+    #[test]
+    fn each_interface_says_whether_beacons_pass_or_why_not() {
+        let mut status = Status::default();
+        status.protected = Some(false);
+        status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
+        status.nodes.extend((0..2).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
+        assert_eq!(lines(&status), ["Beacons: off (`beacons = false`)."]);
+        status.beacons = vec![BeaconStatus::default(); 3];
+        status.beacons[0].reaches.push(1);
+        status.beacons[1].problem = Some("no Ethernet".into());
+        let states: Vec<_> = status.beacons.iter().map(|link| state(&status, link)).collect();
+        assert_eq!(states, ["pass both ways with node 1", "cannot be sent: no Ethernet", "no node answers"]);
+    }
+}

@@ -1,0 +1,148 @@
+//! `--instance NAME`: which of a host's daemons this process is or talks to, and where that one keeps its files.
+//!
+//! A named instance is always a witness. The packet fence and Standin's routes exist once in a network namespace, and
+//! belong to the default instance.
+
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+/// The default instance's configuration file.
+pub(crate) const CONFIG: &str = "/etc/standin/standin.toml";
+/// Its usual key file.
+pub(crate) const KEY: &str = "/etc/standin/key";
+/// Its run directory.
+pub(crate) const RUN: &str = "/run/standin";
+const STATE: &str = "/var/lib/standin";
+const INSTANCES: &str = "/etc/standin/instances";
+/// The paths of its sockets must fit into 107 bytes.
+const NAME_BYTES_MAX: usize = 32;
+
+static SELECTED: OnceLock<Instance> = OnceLock::new();
+
+/// A named instance.
+#[derive(Clone, Debug)]
+pub(crate) struct Instance {
+    name: String,
+    config: PathBuf,
+    key: PathBuf,
+    run: PathBuf,
+    state: PathBuf,
+}
+
+impl Instance {
+    /// Validates a name, which becomes part of paths and of a unit's name.
+    pub(crate) fn parse(name: &str) -> Result<Self, String> {
+        let is_valid = name.len() <= NAME_BYTES_MAX
+            && name.starts_with(|first: char| first.is_ascii_alphanumeric())
+            && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        if !is_valid {
+            return Err(format!(
+                "expected 1 to {NAME_BYTES_MAX} ASCII letters, digits, `-` and `_`, beginning with a letter or a digit"
+            ));
+        }
+        Ok(Self {
+            name: name.into(),
+            config: format!("{INSTANCES}/{name}/standin.toml").into(),
+            key: format!("{INSTANCES}/{name}/key").into(),
+            // Not below `RUN`, which systemd removes when the default instance stops.
+            run: format!("{RUN}@{name}").into(),
+            state: format!("{STATE}/instances/{name}").into(),
+        })
+    }
+
+    /// Makes it this process's instance. To be called once, before any path is used.
+    pub(crate) fn select(&self) {
+        SELECTED.get_or_init(|| self.clone());
+    }
+
+    fn in_commands(&self, text: &str) -> String {
+        let is_local = |rest: &str| {
+            let after = rest.split_once('`').map_or("", |(_, after)| after);
+            !rest.starts_with("--instance") && !after.starts_with(" there") && !after.starts_with(" on ")
+        };
+        let text = replace_if(text, "`standin ", &format!("`standin --instance {} ", self.name), is_local);
+        text.replace("`systemctl status standin`", &format!("`systemctl status standin@{}`", self.name))
+    }
+
+    fn in_message(&self, text: &str) -> String {
+        let state = self.state.to_string_lossy();
+        self.in_commands(&replace_if(text, STATE, &state, |rest| !rest.starts_with("/instances/")))
+    }
+}
+
+/// The selected instance's name; none for the default instance.
+pub(crate) fn name() -> Option<&'static str> {
+    SELECTED.get().map(|instance| instance.name.as_str())
+}
+
+/// Its configuration file, unless the command line names another.
+pub(crate) fn config_file() -> &'static Path {
+    SELECTED.get().map_or(Path::new(CONFIG), |instance| &instance.config)
+}
+
+/// What [`KEY`] stands for, so that a witness can use its cluster's file unchanged.
+pub(crate) fn key_file() -> &'static Path {
+    SELECTED.get().map_or(Path::new(KEY), |instance| &instance.key)
+}
+
+/// Where its sockets, its pid file and its recording are.
+pub(crate) fn run_directory() -> &'static Path {
+    SELECTED.get().map_or(Path::new(RUN), |instance| &instance.run)
+}
+
+/// Where it keeps what outlives a reboot.
+pub(crate) fn state_directory() -> &'static Path {
+    SELECTED.get().map_or(Path::new(STATE), |instance| &instance.state)
+}
+
+/// The names of the instances that are configured on this host, in order.
+pub(crate) fn configured() -> Vec<String> {
+    let entries = std::fs::read_dir(INSTANCES).into_iter().flatten().flatten();
+    let mut names: Vec<_> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+    names.retain(|name| Instance::parse(name).is_ok_and(|instance| instance.config.exists()));
+    names.sort();
+    names
+}
+
+/// Adds the instance to the commands that a text advises, except those that are to run "there" or "on" other hosts.
+/// Many texts come from the machine, which knows no instances.
+pub(crate) fn in_commands(text: String) -> String {
+    SELECTED.get().map(|instance| instance.in_commands(&text)).unwrap_or(text)
+}
+
+/// The same for a message about this host, in which the state directory is the instance's too.
+pub(crate) fn in_message(text: String) -> String {
+    SELECTED.get().map(|instance| instance.in_message(&text)).unwrap_or(text)
+}
+
+/// Replaces each `from` for which `applies` accepts the text that follows.
+fn replace_if(text: &str, from: &str, to: &str, applies: impl Fn(&str) -> bool) -> String {
+    let mut parts = text.split(from);
+    let first = parts.next().into_iter();
+    first.chain(parts.flat_map(|rest| [if applies(rest) { to } else { from }, rest])).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_cannot_leave_its_directory() {
+        for name in ["", "..", "a/b", "-a", "a b", "a@b", "é", &"a".repeat(33)] {
+            assert!(Instance::parse(name).is_err(), "{name}");
+        }
+        assert!(!Instance::parse("db-2_a").unwrap().run.starts_with(RUN));
+    }
+
+    #[test]
+    fn remedies_for_this_host_name_the_instance_once() {
+        let web = Instance::parse("web").unwrap();
+        let once =
+            web.in_message("remove /var/lib/standin/nodes; `standin reload` here, `standin check` there");
+        assert_eq!(
+            once,
+            "remove /var/lib/standin/instances/web/nodes; `standin --instance web reload` here, `standin check` there"
+        );
+        assert_eq!(web.in_message(&once), once);
+    }
+}

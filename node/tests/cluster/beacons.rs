@@ -1,0 +1,102 @@
+//! Beacons on real interfaces: a pair without heartbeats, a flood, a second cluster and dead switch ports.
+
+use std::os::fd::AsRawFd as _;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use nix::ifaddrs::getifaddrs;
+use nix::sys::socket::{MsgFlags, sendto};
+use socket2::{Domain, Socket, Type};
+use standin_testbed::{Client, Network, Observer, Testbed};
+
+use super::common::bed::{assert_unless_stalled, log, shows, status, wait};
+use super::{
+    ALL, LIMIT, LONG_LEASES, hosts, nodes_line, prefer, section, served_by, shell, wait_until_healthy, write,
+};
+
+/// Sends 20,000 malformed beacons a second from the client's port, each in the name of node 0.
+fn flood(bed: &Testbed, span: Duration) {
+    let send = || {
+        let socket = Socket::new(Domain::PACKET, Type::RAW, None).unwrap();
+        let mut addresses = getifaddrs().unwrap().filter(|one| one.interface_name == "eth1");
+        let link = addresses.find_map(|one| one.address?.as_link_addr().copied()).unwrap();
+        let start = Instant::now();
+        while start.elapsed() < span {
+            for last in 0..100 {
+                let head = b"\x88\xb5SBCN\x01\x09\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\x4d\0\x01";
+                let frame = [&[0xff; 6][..], &[2, 9, 9, 9, 9, last], head, &[0xff; 900]].concat();
+                sendto(socket.as_raw_fd(), &frame, &link, MsgFlags::empty()).unwrap();
+            }
+            sleep(Duration::from_millis(5));
+        }
+    };
+    bed.inside_client(send).unwrap();
+}
+
+#[test]
+fn a_pair_without_heartbeats_has_one_holder_through_a_flood_and_a_hang() {
+    let Some(bed) = hosts("beacon-pair", 2) else { return };
+    let address = bed.addresses()[0];
+    let six = "[[address]]\naddress = 'fd78::1/64'\ninterface = 'eth1'\n";
+    let sections = [section(&address), six.into()].map(|one| one + "group = 'web'\n" + &prefer(0));
+    write(&bed, &(nodes_line(&[0, 1]) + &sections.concat()));
+    let (client, observer) = (Client::asking(&bed, &[address]).unwrap(), Observer::start(&bed).unwrap());
+    bed.start_all().unwrap();
+    wait_until_healthy(&bed, &[0, 1]);
+    served_by(&client, &[0]);
+    let has_six = |node| shell(&bed, node, "ip -6 address").contains("fd78::1/");
+
+    bed.partition(Network::Private, &[&[0], &[1]]).unwrap();
+    flood(&bed, Duration::from_secs(3));
+    assert_unless_stalled(&bed, client.answers(address) == Some(0) && !has_six(1), &log(&bed, 1));
+
+    bed.pause(0, true).unwrap();
+    served_by(&client, &[1]);
+    bed.pause(0, false).unwrap();
+    wait(LIMIT, || has_six(1) && !has_six(0), || log(&bed, 0));
+    bed.heal(Network::Private).unwrap();
+    wait(LIMIT, || status(&bed, 0)["nodes"][1]["up"] == true, || status(&bed, 0).to_string());
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
+}
+
+#[test]
+fn a_second_cluster_waits_for_a_served_address_even_on_a_renamed_interface() {
+    let Some(bed) = hosts("beacon-two", 2) else { return };
+    let address = bed.addresses()[0];
+    let (client, observer) = (Client::asking(&bed, &[address]).unwrap(), Observer::start(&bed).unwrap());
+    for node in [0, 1] {
+        write(&bed, &(nodes_line(&[node]) + LONG_LEASES + &section(&address)));
+        bed.start(node).unwrap();
+        served_by(&client, &[0]);
+    }
+    shows(|| log(&bed, 1), "other-cluster");
+    shell(&bed, 1, "ip link set eth1 down && ip link set eth1 name away");
+    shows(|| log(&bed, 1), "eth1");
+    shell(&bed, 1, "ip link set away name eth1 && ip link set eth1 up");
+    // Longer than an answer counts.
+    sleep(Duration::from_secs(6));
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
+    bed.stop(0).unwrap();
+    served_by(&client, &[1]);
+}
+
+#[test]
+fn a_holder_fails_over_from_a_dead_port_but_not_while_it_reaches_the_gateway() {
+    let Some(bed) = hosts("beacon-port", 3) else { return };
+    let address = bed.addresses()[0];
+    write(&bed, &(nodes_line(&ALL) + LONG_LEASES + &section(&address) + &prefer(0)));
+    shell(&bed, 0, "ip route add default via 10.78.255.1 table 7");
+    let (client, observer) = (Client::asking(&bed, &[address]).unwrap(), Observer::start(&bed).unwrap());
+    bed.start_all().unwrap();
+    wait_until_healthy(&bed, &ALL);
+    served_by(&client, &[0]);
+
+    bed.partition(Network::Public, &[&[0], &[1, 2]]).unwrap();
+    wait(LIMIT, || status(&bed, 0)["well"] == false, || status(&bed, 0).to_string());
+    sleep(Duration::from_secs(3));
+    assert_eq!(bed.addresses_on(0).unwrap(), [address], "{}", log(&bed, 0));
+
+    bed.partition(Network::Public, &[&[1, 2], &[0]]).unwrap();
+    wait(LIMIT, || matches!(client.answers(address), Some(1 | 2)), || log(&bed, 0));
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
+}
