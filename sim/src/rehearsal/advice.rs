@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use standin_core::time::Duration;
 
 use super::report::{Report, Row, in_cell};
-use super::troubles::{CABLE, HANG, LOOSE_CABLE, POWER, SERVICE, SPLIT};
+use super::troubles::{BOTH_PATHS, CABLE, DEAD_PORT, HANG, LOOSE_CABLE, NO_CONTACT, POWER, SERVICE, SPLIT};
 use super::{Cluster, Outage, Profile};
 pub use crate::compat::rehearsal::former::changes;
 
@@ -72,10 +72,10 @@ pub(super) fn list(
         let settings = vec![(witnesses, numbers.join(","))];
         all.push(Suggestion {
             settings,
-            ..more("a witness: one more node, elsewhere, that only votes", &[SPLIT])
+            ..more("a witness: one more node, elsewhere, that only votes", &[SPLIT, NO_CONTACT, BOTH_PATHS])
         });
     }
-    all.push(more("one more node that serves addresses", &[SPLIT, POWER]));
+    all.push(more("one more node that serves addresses", &[SPLIT, POWER, DEAD_PORT]));
     all.extend(profile.suggestions.iter().cloned());
     let change = |Suggestion { what, place, against, adds_host, settings }| {
         let mut cluster = cluster.clone();
@@ -146,7 +146,17 @@ pub fn gain(now: &Report, then: &Report, against: &[&str]) -> Option<Gain> {
         };
         Some(Gain { weight: (weight, Reverse(new.worst.out)), when: old.kind.name, how })
     });
-    gains.max()
+    let mut best = gains.max()?;
+    // Heartbeats on a cable of their own no longer notice that fault.
+    if let Some((old, new)) = both().find(|(old, _)| old.kind.name == DEAD_PORT)
+        && new.worst.out > old.worst.out.delayed_by(Duration::from_millis(250))
+    {
+        if lasts(new) {
+            return None;
+        }
+        best.how += &format!("; but {} after a dead switch port", in_cell(new.worst.out));
+    }
+    Some(best)
 }
 
 impl Cluster {

@@ -42,6 +42,9 @@ impl Rehearsable for ClusterKit {
             suggestions.push(Suggestion::new(what, &[LOOSE_CABLE], &[("return-home-after", "40s")]));
         }
         suggestions.extend(rehearsed_checks::suggestions(config));
+        if !layout.one_cable && monitor.is_none() {
+            suggestions.extend(rehearsed_checks::missing_gateway(config));
+        }
         let settles = if config.fence == Some(Fence::Kernel) { 15_000 } else { 6_000 };
         // A long timing also lengthens the silence of a node that starts, and each election.
         let settles = settles + 4 * millis(timing.lease).saturating_sub(millis(Timing::NORMAL.lease));
@@ -69,6 +72,8 @@ impl Rehearsable for ClusterKit {
             claims,
             settings: ("node-addresses", "witnesses"),
             has_second_path,
+            beacons: Some(config.beacons),
+            gateway: rehearsed_checks::gateway(config),
             suggestions,
         }
     }

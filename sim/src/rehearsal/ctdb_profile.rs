@@ -45,6 +45,8 @@ impl Rehearsable for CtdbKit {
             claims: None,
             settings: ("addresses", "publicless"),
             has_second_path: false,
+            beacons: None,
+            gateway: None,
             suggestions,
         }
     }

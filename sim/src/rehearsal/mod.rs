@@ -123,6 +123,10 @@ pub struct Profile {
     pub(crate) settings: (&'static str, &'static str),
     /// Whether heartbeats use the clients' network too.
     pub(crate) has_second_path: bool,
+    /// Whether nodes send beacons; none if the kit knows neither those nor dead switch ports.
+    pub(crate) beacons: Option<bool>,
+    /// The check that fails when a host is cut off from the clients' network.
+    pub(crate) gateway: Option<Service>,
     /// Changes that may help, beside more hosts.
     pub(crate) suggestions: Vec<Suggestion>,
 }

@@ -6,7 +6,7 @@ use standin_sim_cluster::compat::leases_only;
 use standin_sim_cluster::options::{awaits_an_answer, is_for_addresses, names};
 
 use crate::rehearsal::advice::{FASTER_CHECKS, SOON, Suggestion};
-use crate::rehearsal::troubles::{HANG, Kind, SERVICE, Service, millis};
+use crate::rehearsal::troubles::{DEAD_PORT, HANG, Kind, SERVICE, Service, millis};
 
 /// The most services that fail in each way.
 const SERVICES_MAX: usize = 4;
@@ -39,6 +39,25 @@ pub(super) fn services(config: &Config) -> Vec<Service> {
         .map(|check| service(SERVICE, check, Duration::ZERO))
         .chain(hung.filter(|(_, time)| *time <= HANG_MAX).map(|(check, time)| service(HANG, check, time)))
         .collect()
+}
+
+/// The check that watches the clients' network. Only its name can tell.
+pub(super) fn gateway(config: &Config) -> Option<Service> {
+    let check = config.checks.iter().find(|check| check.name.contains("gateway"))?;
+    Some(Service {
+        kind: Kind { name: DEAD_PORT, single: true },
+        check: Some(check.name.clone()),
+        every: millis(check.every),
+        takes: millis(check.every.times(check.down_after.max(check.up_after).into())),
+    })
+}
+
+/// Such a check, if there is none.
+pub(super) fn missing_gateway(config: &Config) -> Option<Suggestion> {
+    let mut checks: Vec<_> = config.checks.iter().map(CheckConfig::scenario_words).collect();
+    checks.push("gateway if-down=serve-last".into());
+    let what = "a `[[check]]` named `gateway` that pings the gateway";
+    gateway(config).is_none().then(|| Suggestion::new(what, &[DEAD_PORT], &[("checks", &checks.join(", "))]))
 }
 
 /// For each address, the check with the longest `time` among those that count for it; the slowest first.

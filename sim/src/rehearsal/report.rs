@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use standin_core::time::Duration;
 
-use super::troubles::{HANG, Kind, SERVICE, Trouble};
+use super::troubles::{HANG, Kind, NO_CONTACT, SERVICE, Trouble};
 use super::{Cluster, Outage, Rehearsed, Seen, stretches};
 use crate::outcome::{Outcome, Verdict};
 use crate::world::time::Moment;
@@ -245,17 +245,22 @@ impl Report {
         all.max_by_key(|row| row.split_brain())
     }
 
-    /// A sentence for each failure of a service that the [summary](Self::summary) leaves out, after its verdict.
+    /// A sentence for each failure of a service, or of beacons, that the [summary](Self::summary) leaves out, after its verdict.
     pub fn exceptions(&self) -> impl Iterator<Item = (Rating, String)> {
-        self.rows.iter().filter(|row| !row.kind.single && matches!(row.kind.name, SERVICE | HANG)).map(
-            |row| {
-                let text = format!(
-                    "Not included: if {}, an address is down {}.",
-                    row.kind.name,
-                    in_words(row.worst.out)
-                );
-                (self.figures(row).rating, text)
-            },
+        let services =
+            self.rows.iter().filter(|row| !row.kind.single && matches!(row.kind.name, SERVICE | HANG)).map(
+                |row| {
+                    let text = format!(
+                        "Not included: if {}, an address is down {}.",
+                        row.kind.name,
+                        in_words(row.worst.out)
+                    );
+                    (self.figures(row).rating, text)
+                },
+            );
+        let splits = self.rows.iter().filter(|row| row.kind.name == NO_CONTACT && row.twice_until_mended);
+        services.chain(
+            splits.map(|_| (Rating::SplitBrain, format!("Not included: if {NO_CONTACT}, both hosts serve."))),
         )
     }
 

@@ -62,6 +62,8 @@ fn step_in_words(cluster: &Cluster, step: &str) -> (String, String) {
         ["service-start", host, check] => (format!("{} works again", service(check)), host),
         ["script-fail", host, "monitor", ..] => ("service fails".into(), host),
         ["script-fine", host, "monitor"] => ("service works again".into(), host),
+        ["port-dead", host] => ("switch port dies".into(), host),
+        ["port-fine", host] => ("switch port works again".into(), host),
         ["provider-throttle", host] => ("provider's API down".into(), host),
         ["provider-refuse", host] => ("provider refuses calls".into(), host),
         ["provider-fine", host] => ("provider works again".into(), host),
@@ -70,7 +72,7 @@ fn step_in_words(cluster: &Cluster, step: &str) -> (String, String) {
         ["drain" | "disable", host, ..] => ("drained".into(), host),
         ["start-as", host, "drained" | "disabled"] => ("stays drained after a restart".into(), host),
         [verb @ ("cut" | "mend"), net, ref sides @ ..] => {
-            let path = if net == "private" { "heartbeats" } else { "heartbeats on the second path" };
+            let path = if net == "private" { "heartbeats" } else { "messages on the clients' link" };
             let sides = cluster.name_hosts(&sides.join(" "));
             let hosts = match sides.split_once(" -> ") {
                 Some((from, to)) => format!("from {from} to {to}"),

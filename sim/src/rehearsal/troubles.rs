@@ -49,6 +49,10 @@ pub(crate) const POWER: &str = "a host loses power";
 pub(crate) const CABLE: &str = "a cable to the clients is pulled";
 pub(crate) const LOOSE_CABLE: &str = "a cable to the clients is loose";
 pub(crate) const SPLIT: &str = "the nodes' network splits";
+/// A kind of trouble that heartbeats on a network of their own do not find.
+pub const DEAD_PORT: &str = "a switch port dies but keeps its carrier";
+pub(crate) const BOTH_PATHS: &str = "both heartbeat paths fail";
+pub(crate) const NO_CONTACT: &str = "heartbeats and beacons both fail";
 const KILLED: &str = "a daemon is killed";
 const NETWORK: &str = "a host loses its network";
 
@@ -137,6 +141,16 @@ fn faults_of_one(profile: &Profile, times: Times, monitor: bool) -> Vec<OfOne> {
             "addresses-accept n#",
         ),
     ]);
+    if profile.beacons.is_some() {
+        let mut fault = of_servers(DEAD_PORT, "port-dead n#", "port-fine n#");
+        if let Some(Service { check: Some(check), every, takes, .. }) = &profile.gateway {
+            fault.does += &format!(";service-stop n# {check}");
+            fault.undo += &format!(";service-start n# {check}");
+            fault.times =
+                Times { at: times.at.next_multiple_of(*every), settles: times.settles + takes, ..times };
+        }
+        all.push(fault);
+    }
     all
 }
 
@@ -226,7 +240,8 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<
     for one in &of_one {
         for (place, host) in hosts.iter().filter(|host| one.meets(cluster, **host)).enumerate() {
             let name = one.kind.name;
-            let by_silence = matches!(name, POWER | NETWORK | KILLED) || name == CABLE && profile.one_cable;
+            let by_silence = matches!(name, POWER | NETWORK | KILLED)
+                || matches!(name, CABLE | DEAD_PORT) && profile.one_cable;
             let is_scheduled = matches!(name, SERVICE | HANG) && times.monitor_every.is_some();
             let phase = if is_scheduled { 0 } else { place as u64 };
             let phases = if by_silence && few { 0..PHASES } else { phase..phase + 1 };
@@ -241,9 +256,15 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<
     let several = [one_way(times, &hosts), partitions(times, &hosts, few), pairs(times, cluster, &of_one)];
     let sampled = several.iter().any(|some| !few && some.len() > SAMPLED);
     all.extend(several.into_iter().flat_map(|some| if few { some } else { sample(&some) }));
-    if profile.has_second_path && hosts.len() > 1 {
+    if (profile.has_second_path || profile.beacons == Some(true) && cluster.setup.nodes == 2)
+        && hosts.len() > 1
+    {
+        let name = if profile.has_second_path { BOTH_PATHS } else { NO_CONTACT };
         all.extend(
-            hosts.iter().take(SAMPLED).map(|host| all_paths(times.shifted((*host).into()), &hosts, *host)),
+            hosts
+                .iter()
+                .take(SAMPLED)
+                .map(|host| all_paths(name, times.shifted((*host).into()), &hosts, *host)),
         );
     }
     all.extend(profile.claims.iter().flat_map(|claims| provider_faults(times, cluster, claims)));
@@ -310,13 +331,13 @@ fn partitions(times: Times, hosts: &[u32], few: bool) -> Vec<Trouble> {
 }
 
 /// One host reaches no other on either network, while clients still reach all.
-fn all_paths(times: Times, hosts: &[u32], host: u32) -> Trouble {
+fn all_paths(name: &'static str, times: Times, hosts: &[u32], host: u32) -> Trouble {
     let others: String =
         hosts.iter().filter(|other| **other != host).map(|other| format!(" n{other}")).collect();
     let [does, undo] =
         ["cut", "mend"].map(|verb| format!("{verb} private n# |{others};{verb} public n# |{others}"));
-    let kind = Kind { name: "both heartbeat paths fail", single: false };
-    times.lasting(kind, format!("n{host} cut off on both paths"), &[(&does, &undo, host)])
+    let kind = Kind { name, single: false };
+    times.lasting(kind, format!("n{host} cut off from the other nodes"), &[(&does, &undo, host)])
 }
 
 /// The provider's API fails, alone or while an address has to move.

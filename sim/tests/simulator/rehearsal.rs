@@ -11,6 +11,7 @@ use standin_sim::rehearsal::{Outage, Rehearsal, advice};
 const PAIR: &str =
     "protocol cluster\nnodes 2\nset node-addresses 192.0.2.1,192.0.2.2\nset vips 1\nset prefer 10.1.0.10@0\n";
 const CABLE: &str = "a cable to the clients is pulled";
+const DEAD_PORT: &str = "a switch port dies but keeps its carrier";
 const HANG: &str = "a service hangs";
 
 fn pair(settings: &str) -> Rehearsal<ClusterKit> {
@@ -47,11 +48,31 @@ fn downtimes_follow_the_cabling_and_the_kind_of_check() {
         ("set checks web", SERVICE, millis(1_990..2_030)),
         ("set checks web", HANG, millis(6_990..7_030)),
         ("set checks web tcp", HANG, lasting()),
+        ("set cables 1", DEAD_PORT, millis(350..520)),
+        ("set cables 2", DEAD_PORT, lasting()),
         ("", SERVICE, lasting()),
     ] {
         let downtime = report_on(&pair(settings), &[kind]).rows[0].worst.out;
         assert!(expected.contains(&downtime), "{settings}: {kind}: {downtime:?}");
     }
+}
+
+#[test]
+fn a_pair_has_split_brain_only_without_beacons() {
+    let report = report_on(&pair(""), &["the nodes' network splits", "heartbeats and beacons both fail"]);
+    assert_eq!([0, 1].map(|row| report.rows[row].twice > Duration::ZERO), [false, true]);
+}
+
+#[test]
+fn a_heartbeat_cable_is_not_advised_where_it_hides_a_dead_port() {
+    let rehearsal = pair("set cables 1");
+    let (_, change) =
+        rehearsal.changes(None).into_iter().find(|(what, _)| what.contains("separate cable")).unwrap();
+    let changed = Rehearsal::of(change.cluster).unwrap();
+    let gain = |kinds: &[&str]| {
+        advice::gain(&report_on(&rehearsal, kinds), &report_on(&changed, kinds), change.against)
+    };
+    assert!(gain(&[CABLE]).is_some() && gain(&[CABLE, DEAD_PORT]).is_none());
 }
 
 #[test]
@@ -77,6 +98,7 @@ fn a_claimed_address_waits_for_its_provider() {
 fn changes_to_checks_are_advised_with_their_gain() {
     for (checks, change, gain) in [
         ("none", "a `[[check]]` of the service", "s instead of until repaired"),
+        ("none", "a `[[check]]` named `gateway`", "s instead of until repaired"),
         ("web process", "a `[[check]]` that sends a request", "s instead of until repaired"),
         ("web process", "`down-after = 1` in check web", "0.01 s instead of 1.0"),
         ("web", "`every = \"250ms\"` in check web", "s instead of 2.0"),
@@ -103,8 +125,9 @@ fn text_of(html: &str) -> String {
 #[test]
 fn the_table_the_json_and_every_page_agree() {
     // One name is markup, and the other is what scenarios call the first host.
-    let rehearsal =
-        pair("set node-names <i>&,n0\nset cables 1\nset checks web process\n# Assumed: <b> is text.");
+    let rehearsal = pair(
+        "set node-names <i>&,n0\nset beacons false\nset cables 1\nset checks web process\n# Assumed: <b> is text.",
+    );
     let kinds = [
         "a host loses power",
         SERVICE,

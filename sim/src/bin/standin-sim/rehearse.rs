@@ -150,10 +150,12 @@ fn what_helps<K: Rehearsable>(rehearsal: &Rehearsal<K>, now: &Report, args: &Reh
     let tried = rehearsal.changes(args.service_noticed_after).into_iter().filter_map(|(what, change)| {
         let changed = Rehearsal::<K>::of(change.cluster).ok()?;
         let (mut all, _) = changed.troubles(change.noticed_after.is_some());
-        let is_local = advice::is_about_checks(change.against);
+        let is_local = advice::is_about_checks(change.against) || change.against == [troubles::DEAD_PORT];
         all.retain(|one| {
             change.against.contains(&one.kind.name)
-                || !is_local && one.kind.single && (few || one.kind == worst)
+                || !is_local
+                    && one.kind.single
+                    && (few || one.kind == worst || one.kind.name == troubles::DEAD_PORT)
         });
         let mut then = played(&changed, &all, change.noticed_after);
         let gain = advice::gain(now, &then, change.against).filter(|_| then.bugs.is_empty())?;
