@@ -188,6 +188,11 @@ impl Digest {
             Job::Tickle { connections, .. } => {
                 connections.iter().fold(self.add(7), |sum, one| sum.socket(one.client))
             }
+            Job::SendBeacon(beacon) => self
+                .add(8)
+                .bytes(beacon.interface.as_bytes())
+                .bytes(&beacon.mac.unwrap_or_default())
+                .bytes(&beacon.payload),
             other => self.bytes(&serde_json::to_vec(other).unwrap_or_default()),
         }
     }
