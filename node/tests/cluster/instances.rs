@@ -27,7 +27,7 @@ fn put(bed: &Testbed, node: usize, path: &str, text: &str) {
 
 #[test]
 fn one_host_is_the_witness_of_two_clusters_beside_its_own() {
-    let Some(bed) = hosts("toml-instances", 5) else { return };
+    let Some(mut bed) = hosts("toml-instances", 5) else { return };
     let addresses = &bed.addresses()[..3];
     let _observer = Observer::start(&bed).unwrap();
     (0..5).for_each(|node| drop(shell(&bed, node, PRIVATE_ETC)));

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use standin_core::time::Duration;
 
-use super::troubles::{HANG, Kind, NO_CONTACT, SERVICE, Trouble};
+use super::troubles::{DEAD_PORT, HANG, Kind, NO_CONTACT, SERVICE, Trouble};
 use super::{Cluster, Outage, Rehearsed, Seen, stretches};
 use crate::outcome::{Outcome, Verdict};
 use crate::world::time::Moment;
@@ -224,9 +224,10 @@ impl Report {
         text += &match self.worst_split_brain() {
             None => ", with no split brain.\n".to_owned(),
             Some(row) => format!(
-                ".\nSplit brain: if {}, two hosts answer for the same address {}.\n",
+                ".\nSplit brain: if {}, two hosts answer for the same address {}{}.\n",
                 row.kind.name,
-                row.twice_in_words()
+                row.twice_in_words(),
+                if row.kind.name == DEAD_PORT && !row.twice_until_mended { " after its repair" } else { "" }
             ),
         };
         if let Some(limit) = self.limit.filter(|limit| worst.worst.out > Outage::For(*limit)) {

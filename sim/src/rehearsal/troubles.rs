@@ -256,7 +256,8 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<
     let several = [one_way(times, &hosts), partitions(times, &hosts, few), pairs(times, cluster, &of_one)];
     let sampled = several.iter().any(|some| !few && some.len() > SAMPLED);
     all.extend(several.into_iter().flat_map(|some| if few { some } else { sample(&some) }));
-    if (profile.has_second_path || profile.beacons == Some(true) && cluster.setup.nodes == 2)
+    // Three nodes too, to show what a witness does for a pair.
+    if (profile.has_second_path || profile.beacons == Some(true) && cluster.setup.nodes <= 3)
         && hosts.len() > 1
     {
         let name = if profile.has_second_path { BOTH_PATHS } else { NO_CONTACT };

@@ -61,6 +61,9 @@ fn downtimes_follow_the_cabling_and_the_kind_of_check() {
 fn a_pair_has_split_brain_only_without_beacons() {
     let report = report_on(&pair(""), &["the nodes' network splits", "heartbeats and beacons both fail"]);
     assert_eq!([0, 1].map(|row| report.rows[row].twice > Duration::ZERO), [false, true]);
+    let (_, witness) = pair("").changes(None).into_iter().find(|(what, _)| what.contains("witness")).unwrap();
+    let then = report_on(&Rehearsal::of(witness.cluster).unwrap(), witness.against);
+    assert!(advice::gain(&report, &then, witness.against).unwrap().how.starts_with("no split brain"));
 }
 
 #[test]
