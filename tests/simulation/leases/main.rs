@@ -11,6 +11,7 @@ mod broken_ways;
 mod calm;
 mod every_order;
 mod nodes_change;
+mod pair_rule;
 #[path = "../parallel.rs"]
 mod parallel;
 mod states;
