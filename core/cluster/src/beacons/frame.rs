@@ -23,6 +23,8 @@ bitflags::bitflags! {
         const REPLY = 2;
         /// The sender is in a pair, and receives its partner's beacons on this link.
         const HEARS_PARTNER = 4;
+        /// [`Sender::is_paired`].
+        const PAIRED = 8;
     }
 }
 
@@ -64,6 +66,8 @@ pub(super) struct Sender {
     pub(super) founded: u64,
     /// The term in which the list was made, and its number in that term.
     pub(super) version: (u64, u32),
+    /// It follows the rule of a pair.
+    pub(super) is_paired: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,11 +106,13 @@ pub(super) fn pack(mut all: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Instan
 }
 
 pub(super) fn encode(now: Instant, header: &Header, sections: &[(Mark<Instant>, Addresses)]) -> Vec<u8> {
-    let Sender { address, list_name, founded, version } = header.sender;
+    let Sender { address, list_name, founded, version, is_paired } = header.sender;
+    let mut flags = header.flags;
+    flags.set(Flags::PAIRED, is_paired);
     let mut bytes = Vec::with_capacity(128);
     let mut out = Writer::new(&mut bytes);
     out.bytes(&BEACON_MAGIC);
-    out.bytes(&[header.flags.bits(), sections.len() as u8]);
+    out.bytes(&[flags.bits(), sections.len() as u8]);
     out.bytes(&match address {
         IpAddr::V4(four) => four.to_ipv6_mapped().octets(),
         IpAddr::V6(six) => six.octets(),
@@ -135,7 +141,8 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
     let address = Ipv6Addr::from(*from.array::<16>().ok()?).to_canonical();
     let grant = Duration(from.u32_le().ok()?.into());
     let (list_name, founded) = (from.u64_le().ok()?, from.u64_le().ok()?);
-    let sender = Sender { address, list_name, founded, version: (from.u64_le().ok()?, from.u32_le().ok()?) };
+    let (version, flags) = ((from.u64_le().ok()?, from.u32_le().ok()?), Flags::from_bits_truncate(flags));
+    let sender = Sender { address, list_name, founded, version, is_paired: flags.contains(Flags::PAIRED) };
     let (mut sections, mut count_left) = (Vec::new(), ADDRESSES_MAX);
     for _ in 0..count {
         let (kind, millis, addresses) =
@@ -150,7 +157,7 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
         };
         sections.push((mark, addresses));
     }
-    Some((Header { sender, grant, flags: Flags::from_bits_truncate(flags) }, sections))
+    Some((Header { sender, grant, flags: flags - Flags::PAIRED }, sections))
 }
 
 #[cfg(test)]
@@ -165,7 +172,13 @@ mod tests {
 
     const NOW: Instant = Instant(9_000_000);
     const HEADER: Header = Header {
-        sender: Sender { address: four(0x0a00_0001), list_name: 0x11, founded: 0x22, version: (3, 4) },
+        sender: Sender {
+            address: four(0x0a00_0001),
+            list_name: 0x11,
+            founded: 0x22,
+            version: (3, 4),
+            is_paired: false,
+        },
         grant: Duration(0x0006_9b68),
         flags: Flags::PING,
     };

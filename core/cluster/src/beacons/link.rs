@@ -19,6 +19,7 @@ const BROADCAST_EVERY: Duration = Duration::from_secs(1);
 const FRAME_SPACING: Duration = Duration::from_millis(2);
 /// The most replies to one node between two regular broadcasts: enough for a burst from several interfaces.
 const REPLIES_MAX: u8 = 100;
+const REPLY_TO_ALL_EVERY: Duration = Duration::from_millis(50);
 
 /// Another node, as seen on one link.
 #[derive(Clone, Debug, Default)]
@@ -59,6 +60,7 @@ pub(super) struct Link {
     /// The frames of one round.
     frames: Vec<Sections<Instant>>,
     sent: Instant,
+    reply_to_all_at: Instant,
     /// When the last regular broadcast was sent, which is also a ping.
     pub(super) pinged: Option<Instant>,
     /// A round is to be broadcast as soon as the spacing allows.
@@ -157,6 +159,10 @@ impl Link {
             own.flags = Flags::REPLY;
             own.flags.set(Flags::PING, !contact.is_two_way(cx.now));
             self.send(cx, mac, &own, &[]);
+        } else if from.flags.contains(Flags::PING) && cx.now >= self.reply_to_all_at {
+            // The pings that have used up the replies may be forged, and the real node must not go without one.
+            (self.reply_to_all_at, own.flags) = (cx.now + REPLY_TO_ALL_EVERY, Flags::REPLY);
+            self.send(cx, None, &own, &[]);
         }
     }
 

@@ -12,13 +12,14 @@ mod rivals;
 mod status;
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
 use standin_leases::Plant;
-use standin_leases::lists::Lists;
+use standin_leases::lists::{Lists, digest};
 use standin_leases::message::Report;
 use standin_leases::timing::with_drift;
 
@@ -27,7 +28,7 @@ use self::frame::{Flags, Header, Mark, Sender};
 use self::link::{Link, Occasion};
 use self::pair_rule::{Heard, PairRule, Steps, Times};
 use self::partner::{Partner, situation};
-use self::rivals::{Rivals, is_same_cluster, votes_with};
+use self::rivals::{Rivals, is_rival, is_same_cluster};
 use crate::addresses::local::LocalAddresses;
 use crate::api::beacon_types::Beacon;
 use crate::api::config::Fence;
@@ -54,6 +55,8 @@ pub(crate) struct Parts<'a> {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Followed {
     config: Option<u64>,
+    /// A digest of the addresses and their interfaces.
+    places: Option<u64>,
     links: Option<u64>,
     /// The interfaces that had a carrier, each with whether it also had no problem.
     working: BTreeMap<String, bool>,
@@ -95,7 +98,7 @@ impl Beacons {
         let partner = leases.partner().and_then(|it| quorum.membership().list().get(it)).map(|it| it.address);
         if partner != self.partner_address() {
             self.partner = partner.map(|it| Partner::new(own.address, it, parts.settings.plants));
-            self.followed.config = None;
+            (self.followed.config, self.followed.places) = (None, None);
         }
         if differs(&mut self.followed.config, Some(parts.local.guarded_revision())) {
             self.configure(cx, parts);
@@ -128,7 +131,7 @@ impl Beacons {
         if differs(&mut self.followed.offers, leases.offers_changed()) {
             self.rivals.invalidate();
         }
-        let is_rival = |it: &Sender| Some(it.address) != partner && !votes_with(&own, it, parts.peers);
+        let is_rival = |it: &Sender| is_rival(&own, it, partner, parts.peers);
         let changed = self.rivals.poll(cx, is_rival, !self.links.is_empty(), parts.peers, quorum);
         self.frames_outdated |= changed;
         Changed::OFFERS.and(Changed::STATUS).when(changed)
@@ -148,7 +151,7 @@ impl Beacons {
             self.links.retain(|name, _| self.requested.contains(name));
             self.failures.retain(|name, _| self.requested.contains(name));
         }
-        self.rivals.configure(cx.now, &config.addresses_of(own).iter().map(|one| one.address).collect());
+        self.rivals.configure(cx.now, config.addresses_of(own));
         if let Some(partner) = &mut self.partner {
             let mut groups: BTreeMap<Result<&String, IpAddr>, Vec<IpAddr>> = BTreeMap::new();
             for address in local.guarded() {
@@ -157,7 +160,12 @@ impl Beacons {
             }
             partner.rule.configure(groups.into_values().collect());
         }
-        self.listen(cx.now, parts, |_| true);
+        let places: Vec<_> = config.addresses.iter().map(|one| (one.address, &one.interfaces)).collect();
+        if self.partner.is_some()
+            && differs(&mut self.followed.places, Some(digest(format!("{places:?}").as_bytes())))
+        {
+            self.listen(cx.now, parts, |_| true);
+        }
         self.followed.lists = None;
     }
 
@@ -216,7 +224,8 @@ impl Beacons {
         let Some(link) = self.links.get_mut(&beacon.interface) else { return };
         let Some((from, sections)) = frame::decode(&beacon.payload) else { return };
         let mut partner = self.partner.as_mut().filter(|it| it.address == from.sender.address);
-        let is_rival = partner.is_none() && !votes_with(&own.sender, &from.sender, parts.peers);
+        let is_rival =
+            is_rival(&own.sender, &from.sender, partner.as_ref().map(|it| it.address), parts.peers);
         if from.sender.address == own.sender.address
             && (!is_rival || is_same_cluster(&own.sender, &from.sender))
         {
@@ -234,7 +243,10 @@ impl Beacons {
             let is_here = |address: &IpAddr| {
                 parts.local.configured(*address).is_some_and(|one| one.interfaces.contains(&beacon.interface))
             };
-            let mut here = addresses.into_iter().filter(is_here);
+            let mut here = addresses.iter().copied().filter(is_here);
+            if obeys && matches!(mark, Mark::Held(_)) {
+                here.clone().for_each(|one| self.rivals.hear(now, one, from.sender, grant));
+            }
             match (&mut partner, mark) {
                 (_, Mark::Asked) | (None, Mark::Wanted) => {
                     link.is_urgent |= here.any(|one| leases.serves(one));
@@ -242,9 +254,7 @@ impl Beacons {
                 (Some(partner), _) => {
                     here.for_each(|one| link.is_urgent |= partner.rule.hear(now, (one, mark), heard, &it));
                 }
-                (None, Mark::Held(_)) if obeys => {
-                    here.for_each(|one| self.rivals.hear(now, one, from.sender, grant));
-                }
+
                 (None, Mark::Held(_) | Mark::Standby) => {}
             }
         }
@@ -387,6 +397,7 @@ fn header(parts: &Parts<'_>, quorum: &Quorum) -> Header {
         list_name: quorum.list_name(),
         founded: list.founded().unwrap_or(0),
         version: (list.made.term.number, list.made.number),
+        is_paired: quorum.leases().partner().is_some(),
     };
     Header { sender, grant: parts.pace.timing().grant(), flags: Flags::empty() }
 }

@@ -275,8 +275,18 @@ impl PairRule {
         it: &Situation,
     ) -> bool {
         let Some(&(group, place)) = self.index.get(&address) else { return false };
+        let is_alone = self.groups[group].len() == 1;
         let (slot, grant) = (&mut self.groups[group][place].1, heard.grant.max(it.times.grant));
-        self.due = Instant::START;
+        // What only extends a time can wait for the timer: a poll visits every address.
+        let is_routine = match mark {
+            Mark::Held(_) => {
+                slot.partner_serves && matches!(slot.mark, None | Some(Mark::Standby)) && !slot.is_free
+            }
+            Mark::Wanted => is_alone && !slot.partner_serves && slot.held_since().is_some(),
+            Mark::Standby => now < slot.partner_stands_by_until || !heard.is_mutual,
+            Mark::Asked => true,
+        };
+        self.due = if is_routine { self.due } else { Instant::START };
         match mark {
             Mark::Standby if heard.is_mutual => slot.partner_stands_by_until = now + grant,
             Mark::Standby | Mark::Asked => {}
@@ -369,7 +379,7 @@ impl PairRule {
         let blocked_until = slots().map(|slot| slot.blocked_until).fold(claimed_until, Instant::max);
         let defers_until = slots().map(|slot| slot.defers_until).fold(claimed_until, Instant::max);
         let stands_by_until =
-            slots().map(|slot| slot.partner_stands_by_until).fold(Instant::START, Instant::max);
+            slots().map(|slot| slot.partner_stands_by_until).fold(Instant::NEVER, Instant::min);
         let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
         let (is_apart, works) = (now >= it.apart_at, slots().all(|slot| slot.offer == Offer::Working));
         let is_lost = slots().any(|slot| slot.conflict.is_some_and(|conflict| conflict.is_lost));

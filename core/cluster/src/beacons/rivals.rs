@@ -12,6 +12,7 @@ use standin_leases::node_list::GENERATION_SHIFT;
 
 use super::frame::Sender;
 use super::pair_rule::NOTICE;
+use crate::api::config::AddressConfig;
 use crate::api::notice::Notice;
 use crate::context::Context;
 use crate::quorum::Quorum;
@@ -23,6 +24,10 @@ const ANSWER_LASTS: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(800);
 /// A node that joins hears the holders before it gets their list, so an answer is logged only once it has lasted.
 const LOG_AFTER: Duration = Duration::from_secs(1);
+const LOG_EVERY: Duration = Duration::from_secs(10);
+/// For so long after its last beacon another cluster may be waiting for the addresses.
+const REMEMBERED: Duration = Duration::from_secs(3_600);
+const STALL: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -42,7 +47,11 @@ pub(super) struct Rivals {
     sweep_at: Instant,
     /// Until when open addresses wait for first answers.
     asks_until: Instant,
-    has_heard: bool,
+    /// That wait is repeated once if this node stalls at its end, since answers may be unread.
+    may_repeat: bool,
+    /// When a run of another cluster's beacons began, and when the last arrived.
+    heard: Option<(Instant, Instant)>,
+    log_at: Instant,
     withheld: Addresses,
     /// When an answer next expires.
     expiry: Option<Instant>,
@@ -54,15 +63,28 @@ pub(super) const fn is_same_cluster(one: &Sender, other: &Sender) -> bool {
     one.founded == other.founded && one.version.0 >> GENERATION_SHIFT == other.version.0 >> GENERATION_SHIFT
 }
 
-/// Whether the leases keep a sender from holding this node's addresses. A later list may have left this node's behind.
-pub(super) fn votes_with(own: &Sender, sender: &Sender, peers: &Peers) -> bool {
+/// Whether neither the leases nor the rule of a pair keep a sender from holding this node's addresses.
+pub(super) fn is_rival(own: &Sender, sender: &Sender, partner: Option<IpAddr>, peers: &Peers) -> bool {
+    !(sender.is_paired && Some(sender.address) == partner || votes_with(own, sender, peers))
+}
+
+/// A later list may have left this node's behind.
+fn votes_with(own: &Sender, sender: &Sender, peers: &Peers) -> bool {
     sender.list_name == own.list_name
         || is_same_cluster(own, sender)
             && peers.get(sender.address).is_some_and(|peer| peer.up || sender.version <= own.version)
 }
 
 impl Rivals {
-    pub(super) fn configure(&mut self, now: Instant, addresses: &BTreeSet<IpAddr>) {
+    pub(super) fn configure(&mut self, now: Instant, all: &[AddressConfig]) {
+        // A group would leave a holder that withholds its new member.
+        let grouped = || all.iter().filter_map(|one| Some((one.group.as_ref()?, one.address)));
+        let served: BTreeSet<_> =
+            grouped().filter(|(_, address)| self.settled.contains(address)).map(|(group, _)| group).collect();
+        let joining =
+            grouped().filter(|(group, address)| served.contains(group) && !self.open.contains_key(address));
+        self.settled.extend(joining.map(|(_, address)| address));
+        let addresses: BTreeSet<IpAddr> = all.iter().map(|one| one.address).collect();
         self.settled.retain(|address| addresses.contains(address));
         self.open.retain(|address, _| addresses.contains(address));
         addresses.difference(&self.settled).for_each(|address| _ = self.open.entry(*address).or_default());
@@ -71,7 +93,7 @@ impl Rivals {
 
     /// Open addresses wait for answers, since this node may have missed some.
     pub(super) fn ask(&mut self, now: Instant) {
-        (self.asks_until, self.due) = (now + NOTICE, now);
+        (self.asks_until, self.may_repeat, self.due) = (now + NOTICE, true, now);
     }
 
     /// This node is in another cluster now, or its quorum was forced.
@@ -81,7 +103,7 @@ impl Rivals {
     }
 
     pub(super) fn lease_ended(&mut self, now: Instant) {
-        if self.has_heard { self.reopen(now) } else { self.ask(now) }
+        if self.has_heard(now) { self.reopen(now) } else { self.ask(now) }
     }
 
     fn reopen(&mut self, now: Instant) {
@@ -96,9 +118,11 @@ impl Rivals {
 
     /// A node that does not vote with this one serves one of its addresses.
     pub(super) fn hear(&mut self, now: Instant, address: IpAddr, holder: Sender, grant: Duration) {
-        let Some(known) = self.open.get_mut(&address) else { return self.has_heard = true };
+        let run = self.heard.filter(|(_, last)| now.since(*last) < REMEMBERED);
+        self.heard = Some((run.map_or(now, |(first, _)| first), now));
+        let Some(known) = self.open.get_mut(&address) else { return };
         if known.is_none() {
-            self.due = self.due.min(self.asks_until);
+            self.due = self.due.min(if now < self.asks_until { self.asks_until } else { now });
         }
         let log_at = known.map_or(now + LOG_AFTER, |known| known.log_at);
         *known = Some(Answer { holder, until: now + grant + ANSWER_LASTS, log_at });
@@ -114,7 +138,7 @@ impl Rivals {
         quorum: &Quorum,
     ) -> bool {
         let (now, leases, count) = (cx.now, quorum.leases(), self.open.len());
-        let sweeps = self.has_heard && now >= self.sweep_at;
+        let sweeps = self.has_heard(now) && now >= self.sweep_at;
         if now < self.due && !sweeps {
             return false;
         }
@@ -136,14 +160,24 @@ impl Rivals {
         let mut is_news = false;
         for known in self.open.values_mut() {
             *known = known.filter(|answer| now < answer.until && is_rival(&answer.holder));
-            if let Some(answer) = known.as_mut().filter(|answer| has_lease && now >= answer.log_at) {
-                (answer.log_at, is_news, self.has_heard) = (Instant::NEVER, true, true);
+            if let Some(answer) =
+                known.as_mut().filter(|answer| has_lease && now >= answer.log_at.max(self.log_at))
+            {
+                (answer.log_at, is_news) = (Instant::NEVER, true);
             }
         }
         if is_news {
+            self.log_at = now + LOG_EVERY;
             self.served()
                 .into_iter()
                 .for_each(|(at, addresses)| cx.notice(Notice::OtherCluster { addresses, at }));
+        }
+        if now >= self.asks_until
+            && core::mem::take(&mut self.may_repeat)
+            && !self.withheld.is_empty()
+            && now.since(self.asks_until) > STALL
+        {
+            self.asks_until = now + NOTICE;
         }
         let asks = can_ask && self.is_asking(now);
         self.expiry = self.open.values().flatten().map(|answer| answer.until).min();
@@ -152,11 +186,18 @@ impl Rivals {
         } else {
             self.expiry.map_or(Instant::NEVER, |at| at.min(now + NOTICE))
         };
-        let withheld =
-            self.open.iter().filter(|(_, answer)| asks || answer.is_some()).map(|(address, _)| *address);
+        let withheld = self
+            .open
+            .iter()
+            .filter(|(address, answer)| asks && !leases.keeps(**address) || answer.is_some())
+            .map(|(address, _)| *address);
         core::mem::replace(&mut self.withheld, withheld.collect()) != self.withheld
             || count != self.open.len()
             || is_news
+    }
+
+    fn has_heard(&self, now: Instant) -> bool {
+        self.heard.is_some_and(|(first, last)| last.since(first) >= LOG_AFTER && now.since(last) < REMEMBERED)
     }
 
     fn is_asking(&self, now: Instant) -> bool {
