@@ -334,13 +334,26 @@ fn a_pair_without_heartbeats_comes_to_serve() {
 #[test]
 #[ignore = "slow: searches for a minute"]
 fn slow_each_part_of_the_rule_is_needed() {
-    for plant in [
-        Plant::WantsBlockNothing,
-        Plant::PairDoesNotListen,
-        Plant::LateBeaconRenews,
-        Plant::ConsentNeverExpires,
-    ] {
+    for plant in [Plant::WantsBlockNothing, Plant::PairDoesNotListen, Plant::LateBeaconRenews] {
         let found = (1..=2).find_map(|faults| search(faults, Plants::with(plant)));
         assert!(found.is_some(), "{} is not found", plant.name());
     }
+}
+
+/// This takes longer than the search follows.
+#[test]
+fn a_late_death_notice_is_no_consent() {
+    let holders = |plants| {
+        let is_meant = |state: &State| {
+            state.hosts[0].daemon.in_kernel && state.hosts.iter().all(|host| host.path == Path::Stuck)
+        };
+        let mut state = Search { faults: 0, plants }.init_states().into_iter().find(is_meant).unwrap();
+        for (fault, ticks) in [(Fault::Restart { with_notice: true }, 25), (Fault::Heartbeats(Path::Cut), 1)]
+        {
+            state.inject(0, fault, plants).unwrap();
+            (0..ticks).for_each(|_| state.tick());
+        }
+        state.holders()
+    };
+    assert_eq!([Plants::default(), Plants::with(Plant::ConsentNeverExpires)].map(holders), [1, 2]);
 }
