@@ -56,7 +56,7 @@ pub(crate) fn start_job(
         Job::FlushBeacons => world.finish_after(host, job, FLUSH, Done::Finished),
         Job::ProbeGateway { .. } => {
             let answers = reaches_gateway(layout, world, host);
-            let takes = if answers { GATEWAY_ANSWERS } else { GATEWAY_TIMEOUT };
+            let takes = if answers || layout.lacks_gateway { GATEWAY_ANSWERS } else { GATEWAY_TIMEOUT };
             world.finish_after(host, job, takes, Done::Gateway(answers));
         }
         other => return Some(other),

@@ -162,7 +162,7 @@ impl Kit for ClusterKit {
         (Plant::CandidateCountsAsLeader.name(), 2_000),
         (Plant::PlacementOutlivesRestart.name(), 2_000),
         (Plant::EarlyQueryWaits.name(), 2_000),
-        (Plant::PairYieldsToStaleHeartbeat.name(), 2_000),
+        (Plant::ConsentBindsNobody.name(), 2_000),
         (Plant::JoiningNodeFounds.name(), 2_000),
         (Plant::UnrelatedClusterSilences.name(), 2_000),
         (Plant::HolderYieldsToDeafPartner.name(), 2_000),
@@ -180,6 +180,7 @@ impl Kit for ClusterKit {
         Plant::AbandonedListIsKept.name(),
         Plant::RemovedNodeKeepsItsList.name(),
         Plant::UnnamedVotersAreIgnored.name(),
+        Plant::PairYieldsToStaleHeartbeat.name(),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

@@ -120,6 +120,9 @@ impl Beacons {
         if differs(&mut self.followed.incarnation, leases.incarnation()) {
             self.listen(now, parts, |_| true);
             self.rivals.lease_ended(now);
+        } else if leases.lease_end().is_some_and(|end| end <= now) {
+            // After a stall, answers may be waiting unread, and a single voter gets its next lease within this input.
+            self.rivals.lease_ended(now);
         }
         if differs(&mut self.followed.lists, Some(leases.lists_revision())) {
             self.partner

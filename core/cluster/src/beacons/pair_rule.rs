@@ -298,7 +298,10 @@ impl PairRule {
             }
             Mark::Held(age) => {
                 slot.block(now + heard.grant, now + grant);
-                slot.partner_held = (now, now + heard.grant);
+                // The first beacon leaves before the kernel has the address, so it shows no move yet.
+                if age >= it.times.repeat || slot.held_since().is_some() {
+                    slot.partner_held = (now, now + heard.grant);
+                }
                 let Some(since) = slot.held_since().filter(|_| now >= it.apart_at) else { return false };
                 let own = now.since(since);
                 let is_junior = if age.0.abs_diff(own.0) > grant.0 { own < age } else { !self.is_lower };

@@ -68,11 +68,10 @@ pub(super) fn is_rival(own: &Sender, sender: &Sender, partner: Option<IpAddr>, p
     !(sender.is_paired && Some(sender.address) == partner || votes_with(own, sender, peers))
 }
 
-/// A later list may have left this node's behind.
+/// Versions do not tell: a restored list may have been changed again, and then looks like the later one.
 fn votes_with(own: &Sender, sender: &Sender, peers: &Peers) -> bool {
     sender.list_name == own.list_name
-        || is_same_cluster(own, sender)
-            && peers.get(sender.address).is_some_and(|peer| peer.up || sender.version <= own.version)
+        || is_same_cluster(own, sender) && peers.get(sender.address).is_some_and(|peer| peer.up)
 }
 
 impl Rivals {

@@ -21,7 +21,7 @@ use super::stability::partner;
 use super::timeline::before;
 use super::{Rule, TICK, Verdict};
 use crate::beacons::reaches_client;
-use crate::daemon::Simulated;
+use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
 
 /// A dead port costs at most 4 s. This is two ticks less: one to see it fail, and one to see the result.
@@ -41,6 +41,24 @@ pub(super) struct Beacons {
     intact: Option<Moment>,
     status_due: Moment,
     looked: u64,
+}
+
+/// The partner of a host, if it has served an address for a while, and its heartbeats have told the host so.
+fn heard_holder(
+    seen: &Observer,
+    world: &World<impl Simulated>,
+    host: HostId,
+    address: IpAddr,
+) -> Option<HostId> {
+    let (other, from) = (partner(seen, host)?, seen.horizon(world.now())?);
+    let is_steady = |it: HostId| seen.hosts.steady(from).contains(it) && seen.lists.get(it).since <= from;
+    let applies = seen.hosts.hears(host, other, from)
+        && is_steady(host)
+        && is_steady(other)
+        && seen.lists.of(host)?.list == seen.lists.of(other)?.list
+        && !world.is_added_by_hand(other, address)
+        && seen.addresses(world).any(|(one, it)| one == address && it.was(Holders::One(other), from));
+    applies.then_some(other)
 }
 
 impl Beacons {
@@ -85,8 +103,13 @@ impl Beacons {
                 .is_some_and(|(holder, since)| *holder == host && it.daemon.was(Daemon::Running, *since))
                 && !world.is_added_by_hand(host, *one)
         };
+        // A move may still be agreed during the first grant, but then the partner waits for the release.
+        let is_contested =
+            world.host(other).cluster().is_some_and(|it| it.assigned_addresses().any(|one| one == address));
+        let apart_for =
+            Duration(seen.hosts.longest_grant([host, other]).0 / if is_contested { 2 } else { 1 });
         Some(
-            seen.hosts.are_apart(host, other, before(world.now(), seen.hosts.longest_grant([host, other]))?)
+            seen.hosts.are_apart(host, other, before(world.now(), apart_for)?)
                 && seen.membership.is_one_cluster(from)
                 && it.stopping.is_none()
                 && Rc::ptr_eq(&it.file, &seen.hosts.get(other).file)
@@ -183,6 +206,11 @@ impl Rule for Beacons {
         {
             let what = format!("{host} acquires {address}, which {holder} serves for another cluster");
             return Err(Violation::safety("second-cluster-waits", what));
+        } else if let Notice::Acquiring { address, .. } = notice
+            && let Some(holder) = heard_holder(seen, world, host, *address)
+        {
+            let what = format!("{host} acquires {address}, although the heartbeats of {holder} name it");
+            return Err(Violation::safety("heard-holder-is-respected", what));
         } else if let Notice::Releasing { address } | Notice::AddressFenced { address } = notice {
             self.looked += 1;
             if self.must_keep(seen, world, host, *address) == Some(true) {

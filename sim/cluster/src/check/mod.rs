@@ -99,6 +99,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("holder-can-announce", "announcements", "docs/development/fencing.md, Dropped announcements"),
     ("holder-is-reachable", "reachability", "docs/guides/addresses.md, When clients cannot reach a host"),
     ("holder-stays-while-apart", "beacons", "docs/development/beacons.md, A pair"),
+    ("heard-holder-is-respected", "beacons", "docs/development/beacons.md, A pair"),
     ("protected-is-true", "beacons", "docs/development/beacons.md, A pair"),
     ("second-cluster-waits", "beacons", "docs/development/beacons.md, Other clusters"),
     ("dead-port-fails-over", "beacons", "docs/development/beacons.md, Dead ports"),

@@ -132,6 +132,14 @@ impl Hosts {
         self.links[high].get(low).is_some_and(|(_, paths)| paths.are_broken(from))
     }
 
+    /// Whether `host` has received all heartbeats of `other` since `from`, whatever happens in the other direction.
+    pub(super) fn hears(&self, host: HostId, other: HostId, from: Moment) -> bool {
+        let (low, high) = (host.index().min(other.index()), host.index().max(other.index()));
+        self.links[high]
+            .get(low)
+            .is_some_and(|(_, paths)| paths.is_clear[usize::from(other < host)].was(true, from))
+    }
+
     pub(super) fn longest_grant(&self, [one, other]: [HostId; 2]) -> Duration {
         self.get(one).longest_grant.max(self.get(other).longest_grant)
     }

@@ -35,6 +35,8 @@ pub(super) struct Paths {
     each: [Since<Link>; 2],
     /// In each direction, whether no path carries anything.
     is_silent: [Since<bool>; 2],
+    /// In each direction, whether the first path carries everything.
+    pub(super) is_clear: [Since<bool>; 2],
 }
 
 impl Paths {
@@ -68,9 +70,12 @@ impl Paths {
             };
             self.each[index].set(world.now(), way.max(here[index]).max(there[index]).max(limits[index]));
         }
-        for (is_silent, (from, to)) in self.is_silent.iter_mut().zip([(one, other), (other, one)]) {
+        for (way, (from, to)) in [(one, other), (other, one)].into_iter().enumerate() {
+            let is_calm =
+                here[0].max(there[0]) == Link::Clear && network.weather(NETS[0], from, to) == Weather::CALM;
+            self.is_clear[way].set(world.now(), is_calm && network.open(NETS[0], from, to));
             let mut paths = NETS.into_iter().zip(self.each);
-            is_silent.set(
+            self.is_silent[way].set(
                 world.now(),
                 paths.all(|(net, path)| path.value == Link::Severed || !network.open(net, from, to)),
             );

@@ -60,7 +60,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("placement-outlives-restart", "drain/leader_misses_a_drain_and_a_restart", "drain-survives-restart"),
         ("candidate-counts-as-leader", "deaths/heartbeat_overtakes_a_vote", "death-ends-lease"),
         ("early-query-waits", "deaths/query_overtakes_the_death_notice", "death-ends-lease"),
-        ("pair-yields-to-stale-heartbeat", "pairs/stream_delivers_stale_heartbeats", "address-stays"),
+        ("consent-binds-nobody", "beacons/deaf_holder_without_beacons", "heard-holder-is-respected"),
         (
             "outdated-report-is-a-move",
             "history/delayed_first_heartbeat_records_no_move",
