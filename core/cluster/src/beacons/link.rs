@@ -29,6 +29,8 @@ pub(super) struct Contact {
     /// When its last beacon arrived, and its last reply.
     pub(super) heard: Option<Instant>,
     pub(super) replied: Option<Instant>,
+    /// The grant in its last beacon.
+    grant: Duration,
     replies: u8,
     /// How often a heartbeat path to it was found working on this link.
     pub(super) path_checks: u8,
@@ -37,6 +39,14 @@ pub(super) struct Contact {
 }
 
 impl Contact {
+    /// Whether a partner's beacons go on although its heartbeats have ended.
+    pub(super) fn outlasts(&self, now: Instant, last_heartbeat: Option<Instant>) -> bool {
+        self.heard.is_some_and(|at| {
+            now.since(at) < self.grant
+                && last_heartbeat.is_none_or(|last| at.since(last) > Duration(self.grant.0 / 4))
+        })
+    }
+
     /// Whether beacons have lately passed in both directions.
     pub(super) fn is_two_way(&self, now: Instant) -> bool {
         self.replied.is_some_and(|at| now.since(at) < BROADCAST_EVERY.times(3))
@@ -103,7 +113,10 @@ impl Link {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, mut header: Header, why: Occasion) -> Instant {
         let now = cx.now;
         let is_regular = self.pinged.is_none_or(|at| now.since(at) >= BROADCAST_EVERY);
-        if is_regular || why.is_required && !self.frames.is_empty() || now >= self.due(why) {
+        if is_regular
+            || why.is_required && !(self.frames.is_empty() && why.is_together)
+            || now >= self.due(why)
+        {
             let partner = why.partner.and_then(|partner| self.contacts.get(&partner));
             let hears = partner.and_then(|it| it.heard).is_some_and(|at| now.since(at) < header.grant);
             let is_private = why.is_together && why.every.is_none() && !is_regular && !self.is_urgent;
@@ -149,7 +162,7 @@ impl Link {
         mut own: Header,
     ) {
         let contact = self.contacts.entry(from.sender.address).or_default();
-        (contact.mac, contact.heard) = (mac, Some(cx.now));
+        (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), from.grant);
         if from.flags.contains(Flags::REPLY) {
             (contact.replied, contact.misses) = (Some(cx.now), 0);
         }

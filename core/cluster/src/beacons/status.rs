@@ -39,7 +39,12 @@ impl Beacons {
         let reaches = |name: &String, at: IpAddr| {
             let contact =
                 self.links.get(name).filter(|link| link.is_up).and_then(|link| link.contacts.get(&at));
-            contact.is_some_and(|contact| contact.is_two_way(now) && !contact.is_lost())
+            let unheard = peers.get(at).filter(|peer| !peer.up && Some(at) == self.partner_address());
+            contact.is_some_and(|contact| {
+                contact.is_two_way(now)
+                    && !contact.is_lost()
+                    && unheard.is_none_or(|peer| contact.outlasts(now, peer.heard))
+            })
         };
         let of_interface = |name: &String| BeaconStatus {
             interface: name.clone(),

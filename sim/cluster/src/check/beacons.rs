@@ -169,7 +169,9 @@ impl Beacons {
             let is_closed = seen.client_link.passage(host, other).was(Passage::Closed, from)
                 || seen.hosts.get(other).daemon.was(Daemon::Down, from);
             let is_open = steady.contains(other)
-                && pair(other) == pair(host)
+                && seen.lists.of(other).map(|it| &it.list) == seen.lists.of(host).map(|it| &it.list)
+                && seen.lists.active(from).any(|(it, _)| it == other)
+                && seen.hosts.link(host, other).since <= from
                 && seen.client_link.connects(host, other, from)
                 && seen.hosts.get(host).file.witnesses.is_empty();
             if (is_closed || is_open)

@@ -102,7 +102,8 @@ const STAGES: [&[Row]; 5] = [
             let is_free = it.layout.files[0].timing == TimingProfile::Normal;
             is_free.then(|| pick(rng, &["200ms", "350ms", "500ms", "600ms", "1s"]).to_owned())
         }),
-        ("beacons", 20, |rng, it| (it.nodes.len() == 2 || rng.chance(500_000)).then(|| "false".to_owned())),
+        // Beacons would hide many bugs of the leases and of node lists.
+        ("beacons", 25, |_, _| word("false")),
         ("gateway", 30, |_, _| word("0")),
     ],
 ];
