@@ -19,6 +19,7 @@ const BROADCAST_EVERY: Duration = Duration::from_secs(1);
 const FRAME_SPACING: Duration = Duration::from_millis(2);
 /// The most replies to one node between two regular broadcasts: enough for a burst from several interfaces.
 const REPLIES_MAX: u8 = 100;
+const REPLY_TO_ALL_EVERY: Duration = Duration::from_millis(50);
 
 /// Another node, as seen on one link.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +29,8 @@ pub(super) struct Contact {
     /// When its last beacon arrived, and its last reply.
     pub(super) heard: Option<Instant>,
     pub(super) replied: Option<Instant>,
+    /// The grant in its last beacon.
+    grant: Duration,
     replies: u8,
     /// How often a heartbeat path to it was found working on this link.
     pub(super) path_checks: u8,
@@ -36,6 +39,14 @@ pub(super) struct Contact {
 }
 
 impl Contact {
+    /// Whether a partner's beacons go on although its heartbeats have ended.
+    pub(super) fn outlasts(&self, now: Instant, last_heartbeat: Option<Instant>) -> bool {
+        self.heard.is_some_and(|at| {
+            now.since(at) < self.grant
+                && last_heartbeat.is_none_or(|last| at.since(last) > Duration(self.grant.0 / 4))
+        })
+    }
+
     /// Whether beacons have lately passed in both directions.
     pub(super) fn is_two_way(&self, now: Instant) -> bool {
         self.replied.is_some_and(|at| now.since(at) < BROADCAST_EVERY.times(3))
@@ -59,6 +70,7 @@ pub(super) struct Link {
     /// The frames of one round.
     frames: Vec<Sections<Instant>>,
     sent: Instant,
+    reply_to_all_at: Instant,
     /// When the last regular broadcast was sent, which is also a ping.
     pub(super) pinged: Option<Instant>,
     /// A round is to be broadcast as soon as the spacing allows.
@@ -101,7 +113,10 @@ impl Link {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, mut header: Header, why: Occasion) -> Instant {
         let now = cx.now;
         let is_regular = self.pinged.is_none_or(|at| now.since(at) >= BROADCAST_EVERY);
-        if is_regular || why.is_required && !self.frames.is_empty() || now >= self.due(why) {
+        if is_regular
+            || why.is_required && !(self.frames.is_empty() && why.is_together)
+            || now >= self.due(why)
+        {
             let partner = why.partner.and_then(|partner| self.contacts.get(&partner));
             let hears = partner.and_then(|it| it.heard).is_some_and(|at| now.since(at) < header.grant);
             let is_private = why.is_together && why.every.is_none() && !is_regular && !self.is_urgent;
@@ -147,7 +162,7 @@ impl Link {
         mut own: Header,
     ) {
         let contact = self.contacts.entry(from.sender.address).or_default();
-        (contact.mac, contact.heard) = (mac, Some(cx.now));
+        (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), from.grant);
         if from.flags.contains(Flags::REPLY) {
             (contact.replied, contact.misses) = (Some(cx.now), 0);
         }
@@ -157,6 +172,10 @@ impl Link {
             own.flags = Flags::REPLY;
             own.flags.set(Flags::PING, !contact.is_two_way(cx.now));
             self.send(cx, mac, &own, &[]);
+        } else if from.flags.contains(Flags::PING) && cx.now >= self.reply_to_all_at {
+            // The pings that have used up the replies may be forged, and the real node must not go without one.
+            (self.reply_to_all_at, own.flags) = (cx.now + REPLY_TO_ALL_EVERY, Flags::REPLY);
+            self.send(cx, None, &own, &[]);
         }
     }
 
