@@ -350,6 +350,13 @@ impl Beacons {
             // Only the nodes of a pair compare ages.
             None => lists.holds.iter().map(|address| (Mark::Held(Instant::NEVER), *address)).collect(),
         };
+        // An address that is not served yet blocks like any other, but has no age, and so counts as no move.
+        for (mark, _) in marks
+            .iter_mut()
+            .filter(|(mark, address)| matches!(mark, Mark::Held(_)) && lists.coming.contains(address))
+        {
+            *mark = Mark::Held(Instant::NEVER);
+        }
         marks.extend(self.rivals.open().map(|address| (Mark::Asked, address)));
         let mut by_link: BTreeMap<&String, Vec<_>> = BTreeMap::new();
         for (mark, address) in marks {

@@ -298,8 +298,8 @@ impl PairRule {
             }
             Mark::Held(age) => {
                 slot.block(now + heard.grant, now + grant);
-                // The first beacon leaves before the kernel has the address, so it shows no move yet.
-                if age >= it.times.repeat || slot.held_since().is_some() {
+                // An address has no age until the partner serves it.
+                if age > Duration::ZERO || slot.held_since().is_some() {
                     slot.partner_held = (now, now + heard.grant);
                 }
                 let Some(since) = slot.held_since().filter(|_| now >= it.apart_at) else { return false };

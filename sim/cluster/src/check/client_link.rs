@@ -96,8 +96,8 @@ impl ClientLink {
     }
 
     /// Whether a host may count itself as cut off: it reaches no gateway, and has lost a host that may still reach a third.
-    /// If it `was_cut_off`, that lasts until it reaches another host.
-    pub(super) fn may_be_cut_off(&self, host: HostId, was_cut_off: bool) -> bool {
+    /// With `may_judge_alone` it is enough that it reaches nobody.
+    pub(super) fn may_be_cut_off(&self, host: HostId, may_judge_alone: bool) -> bool {
         let port = |host: HostId| self.ports[host.index()].value;
         let others =
             || (0..self.ports.len() as u32).map(HostId).filter(|it| *it != host && port(*it).is_present);
@@ -106,7 +106,7 @@ impl ClientLink {
             |other: HostId| others().any(|third| self.passage(other, third).value < Passage::Closed);
         !port(host).reaches_gateway
             && (others().any(|other| is_lost(other) && has_company(other))
-                || was_cut_off && others().all(is_lost))
+                || may_judge_alone && others().all(is_lost))
     }
 }
 

@@ -316,7 +316,10 @@ impl Observer {
         if self.client_link.refresh(&self.layout, &self.hosts, world) {
             for (host, it) in world.members().zip(&mut self.hosts.all) {
                 let known = &mut it.eligibility.reach.may_be_cut_off;
-                known.set(world.now(), self.client_link.may_be_cut_off(host, known.value));
+                // It stays cut off until it reaches a host, and compares an interface with one that has a heartbeat path.
+                let may_judge_alone = known.value
+                    || self.layout.interfaces.len() > 1 && !it.file.additional_addresses.is_empty();
+                known.set(world.now(), self.client_link.may_be_cut_off(host, may_judge_alone));
             }
         }
         let mut assumptions = std::mem::take(&mut self.assumptions);
