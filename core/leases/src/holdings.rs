@@ -117,6 +117,25 @@ impl Leases {
         }
     }
 
+    /// The host has removed an address. Thousands may follow one by one, so the others are visited only if they may be due.
+    pub(super) fn on_released(&mut self, now: Instant, address: IpAddr, out: &mut Vec<Effect>) {
+        let (in_pair, has_lease) = (self.partner().is_some(), self.lease.is_held() && self.has_lease(now));
+        let holdings = &mut self.holdings;
+        let was_complete = !holdings.incomplete && holdings.awaits_admission == in_pair;
+        if !holdings.released(address) {
+            return;
+        }
+        if !(was_complete && has_lease && holdings.any(State::Releasing)) {
+            return self.acquire_assigned(now, out);
+        }
+        holdings.incomplete = false;
+        if holdings.admitted.remove(&address) || !in_pair {
+            holdings.hosted.set(address, State::Acquiring);
+            holdings.changes += 1;
+            out.push(Effect::PutOn(address));
+        }
+    }
+
     /// Releases every address, unless an external mechanism places them.
     pub(super) fn release_all(&mut self, out: &mut Vec<Effect>) {
         if !self.external.is_active() {

@@ -238,9 +238,7 @@ impl Leases {
                 }
             }
             Input::TakenOff(address) => {
-                if self.holdings.released(address) {
-                    self.acquire_assigned(now, out);
-                }
+                self.on_released(now, address, out);
                 // The next holder is waiting for this report.
                 if !self.is_releasing() {
                     self.heartbeats.send_at(now);
