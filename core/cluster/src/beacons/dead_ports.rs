@@ -146,6 +146,21 @@ impl Link {
     }
 }
 
+/// A node that has just returned on one interface gets another burst on the others, which may only be slower to notice.
+fn doubt_old_losses(links: &mut [&mut Link]) {
+    let contacts = links.iter_mut().flat_map(|link| link.contacts.iter_mut());
+    let returned: Vec<IpAddr> = contacts
+        .filter_map(|(at, contact)| core::mem::take(&mut contact.has_returned).then_some(*at))
+        .collect();
+    for at in returned {
+        for contact in
+            links.iter_mut().filter(|link| !link.is_cut_off).filter_map(|link| link.contacts.get_mut(&at))
+        {
+            contact.misses = contact.misses.min(1);
+        }
+    }
+}
+
 impl Beacons {
     /// Returns the interfaces that are cut off, after each check.
     pub(crate) fn poll_ports(
@@ -162,6 +177,7 @@ impl Beacons {
         let (ping, serves) =
             (Header { flags: Flags::PING, ..header(parts, quorum) }, parts.local.configured_count() > 0);
         let mut links: Vec<&mut Link> = self.links.values_mut().filter(|link| link.is_up && serves).collect();
+        doubt_old_losses(&mut links);
         let sides: Vec<u16> =
             links.iter_mut().map(|link| ports.ping_overdue(cx, link, &ping, parts)).collect();
         let is_up = |at: &IpAddr| parts.peers.get(*at).is_some_and(|peer| peer.up);

@@ -36,6 +36,8 @@ pub(super) struct Contact {
     pub(super) path_checks: u8,
     /// Unanswered pings in a row.
     pub(super) misses: u8,
+    /// A reply has ended such a row since the last check.
+    pub(super) has_returned: bool,
 }
 
 impl Contact {
@@ -164,6 +166,7 @@ impl Link {
         let contact = self.contacts.entry(from.sender.address).or_default();
         (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), from.grant);
         if from.flags.contains(Flags::REPLY) {
+            contact.has_returned |= contact.misses > 0;
             (contact.replied, contact.misses) = (Some(cx.now), 0);
         }
         if from.flags.contains(Flags::PING) && contact.replies < REPLIES_MAX {
