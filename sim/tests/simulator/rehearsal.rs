@@ -42,13 +42,13 @@ fn downtimes_follow_the_cabling_and_the_kind_of_check() {
     let lasting = || Outage::UntilMended..=Outage::UntilMended;
     for (settings, kind, expected) in [
         ("set cables 2", CABLE, millis(0..30)),
-        // Real hosts take 0.39 to 0.47 s, and 1.01 s.
-        ("set cables 1", CABLE, millis(350..520)),
+        // One grant after the last heartbeat, which may be 100 ms old.
+        ("set cables 1", CABLE, millis(320..520)),
         ("set checks web process", SERVICE, millis(990..1_020)),
         ("set checks web", SERVICE, millis(1_990..2_030)),
         ("set checks web", HANG, millis(6_990..7_030)),
         ("set checks web tcp", HANG, lasting()),
-        ("set cables 1", DEAD_PORT, millis(350..520)),
+        ("set cables 1", DEAD_PORT, millis(320..520)),
         ("set cables 2", DEAD_PORT, lasting()),
         ("", SERVICE, lasting()),
     ] {
