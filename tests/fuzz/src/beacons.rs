@@ -1,6 +1,6 @@
 //! A pair, or three nodes, with arbitrary frames beside their own beacons.
 //!
-//! No machine panics, spins or breaks an invariant, and no address is on two hosts. While heartbeats pass, no frame makes a
+//! No machine panics, spins or breaks an invariant, and no two hosts serve an address. While heartbeats pass, no frame makes a
 //! node release an address.
 
 use std::collections::BTreeSet;
@@ -127,7 +127,13 @@ impl Run {
         }
     }
 
+    /// The addresses that pass each host's packet fence.
     fn served(&self) -> Vec<Vec<IpAddr>> {
-        self.cluster.hosts.iter().map(|host| host.served().collect()).collect()
+        let unfenced = |(host, machine): (&Host, &Option<WithCtdbTools>)| {
+            let node = machine.as_ref().expect("no frame ends a daemon").as_ref();
+            let is_open = node.lease_end().is_some_and(|end| self.cluster.now < end.0);
+            host.served().filter(|address| is_open && !node.blocked_addresses().contains(address)).collect()
+        };
+        self.cluster.hosts.iter().zip(&self.cluster.machines).map(unfenced).collect()
     }
 }
