@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn of_two_hosts_both_serve_what_a_third_would_forbid() {
-        let split = "the nodes' network splits";
+        let split = "heartbeats and beacons both fail";
         assert!(worst(&cluster(2, ""), split).twice_until_mended);
         assert_eq!(worst(&cluster(3, "set publicless 2\n"), split).twice, Duration::ZERO);
     }
