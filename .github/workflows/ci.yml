@@ -54,6 +54,7 @@ jobs:
           name: ci-logs
           path: |
             target/ci-*.log
+            target/chaos
             target/recordings
           if-no-files-found: ignore
           retention-days: 14

@@ -44,6 +44,30 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install -y gcc-arm-linux-gnueabihf
       - run: cargo check --locked --target armv7-unknown-linux-gnueabihf -p standin-node -p standin-sim
 
+  chaos:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        nodes: [2, 3, 5]
+    container:
+      image: rust:1-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install
+      - run: apt-get update && apt-get install -y iproute2 nftables procps
+      - run: cargo xtask chaos --seed "$(date -u +%Y%m%d)" --nodes ${{ matrix.nodes }} --seconds 1200
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: chaos-${{ matrix.nodes }}
+          path: target/chaos
+          retention-days: 14
+
   # `sim merge` accepts only shards of one executable and one range of seeds.
   simulator:
     runs-on: ubuntu-24.04

@@ -14,7 +14,7 @@ fn main() {
         (verb @ ("sim" | "allocate"), _) => simulator::pass(&root, verb, &line[1..]),
         ("scenario", _) => simulator::scenario(&root, &line[1..]),
         ("bench", name) if !DAEMON_BENCHMARKS.contains(&name) => simulator::bench(&root, &line[1..]),
-        ("bench" | "cluster", _) | ("help", "cluster") => tool("standin-bench"),
+        ("bench" | "chaos" | "cluster", _) | ("help", "chaos" | "cluster") => tool("standin-bench"),
         _ => tool("xtask-tools"),
     })
 }

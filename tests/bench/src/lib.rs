@@ -1,5 +1,5 @@
-//! Real daemons in network namespaces: [`cluster`] runs them by hand, and [`mod@bench`] measures them, with a module
-//! for each benchmark.
+//! Real daemons in network namespaces: [`cluster`] runs them by hand, [`chaos`] injects random faults, and
+//! [`mod@bench`] measures them, with a module for each benchmark.
 
 use xtask::{USAGE, build, cargo, failure, shell_status};
 
@@ -8,6 +8,7 @@ mod bgp;
 mod bus;
 mod busy;
 mod calm;
+pub mod chaos;
 mod checks;
 pub mod cluster;
 mod failover;

@@ -1,9 +1,9 @@
-//! `cargo xtask cluster`, and those subcommands of `cargo xtask bench` that measure real daemons.
+//! `cargo xtask cluster`, `cargo xtask chaos`, and those subcommands of `cargo xtask bench` that measure real daemons.
 
 use std::ffi::OsString;
 use std::process::exit;
 
-use standin_bench::{bench, cluster, parse};
+use standin_bench::{bench, chaos, cluster, parse};
 use xtask::root;
 
 #[derive(clap::Parser)]
@@ -11,6 +11,8 @@ use xtask::root;
 enum Command {
     /// Create, break and watch a cluster of real daemons in network namespaces.
     Cluster(cluster::Args),
+    /// Inject random, overlapping faults into a cluster of real daemons.
+    Chaos(chaos::Args),
 }
 
 fn main() {
@@ -18,6 +20,8 @@ fn main() {
     if line.get(1).is_some_and(|command| command == "bench") {
         exit(bench::run(&root(), &line[2..]));
     }
-    let Command::Cluster(args) = parse(&line).unwrap_or_else(|status| exit(status));
-    exit(cluster::run(&root(), &args))
+    exit(match parse(&line).unwrap_or_else(|status| exit(status)) {
+        Command::Cluster(args) => cluster::run(&root(), &args),
+        Command::Chaos(args) => chaos::run(&root(), &args),
+    })
 }

@@ -10,7 +10,7 @@
 //! and the same in every testbed, which does no harm: none touches the machine's own network.
 //!
 //! Reading order: `options` and `testbed` (what there is), `node`, `program` and `daemon` (what runs),
-//! `faults`, `client`, `responder`, `observer`, `monitor`, `usage`; below them `switch`, `files`, `cleanup`,
+//! `faults`, `client`, `responder`, `observer`, `prober`, `monitor`, `usage`; below them `switch`, `files`, `cleanup`,
 //! `netns`, `shell`, `background`, `waiting`. [`samba`] adds clustered Samba, and [`bgp`] a router.
 //! [`test_network`] is for tests of one host, and [`verdict`] says which
 //! failures of a test may be retried.
@@ -33,6 +33,7 @@ mod netns;
 mod node;
 mod observer;
 mod options;
+mod prober;
 mod program;
 mod published;
 mod recordings;
@@ -52,6 +53,7 @@ pub use monitor::Monitor;
 pub use netns::{Namespace, enter_new};
 pub use observer::{Observer, Sighting};
 pub use options::Options;
+pub use prober::{Prober, Replies};
 pub use program::Program;
 pub use published::Published;
 pub use recordings::RECORDINGS;

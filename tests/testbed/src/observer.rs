@@ -131,7 +131,7 @@ impl Observer {
 }
 
 /// A packet socket on `eth1` of the namespace this thread is in, and its hardware address.
-fn open() -> nix::Result<(OwnedFd, [u8; 6])> {
+pub(crate) fn open() -> nix::Result<(OwnedFd, [u8; 6])> {
     let socket = socket(AddressFamily::Packet, SockType::Raw, SockFlag::SOCK_CLOEXEC, SockProtocol::EthAll)?;
     let link = |name: &str| -> nix::Result<Option<LinkAddr>> {
         let mut all = getifaddrs()?.filter(|found| found.interface_name == name);
@@ -192,7 +192,7 @@ fn look(
 /// Ethernet, IPv4, six and four bytes of address: how every ARP packet here begins.
 const ARP: [u8; 8] = [0x08, 0x06, 0, 1, 0x08, 0, 6, 4];
 
-fn question(mac: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
+pub(crate) fn question(mac: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
     let nobody = Ipv4Addr::UNSPECIFIED.octets();
     [&[0xff; 6][..], &mac, &ARP, &[0, 1], &mac, &nobody, &[0; 6], &address.octets()].concat()
 }

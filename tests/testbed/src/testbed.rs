@@ -335,8 +335,8 @@ impl Testbed {
         number.map_err(|_| Error::late(format!("node {asked} knows no leader: {}{}", said.out, said.err)))
     }
 
-    /// The name of a namespace of this bed: `switch`, `client`, `observer`.
-    pub(crate) fn space(&self, of: &str) -> String {
+    /// The name of a namespace of this bed: `switch`, `client`, `observer`, or `n0` and so on.
+    pub fn space(&self, of: &str) -> String {
         format!("standin-{}-{of}", self.name)
     }
 

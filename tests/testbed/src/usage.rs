@@ -4,11 +4,13 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use nix::libc;
+use nix::net::if_::if_nametoindex;
 use nix::time::ClockId;
 use nix::unistd::Pid;
 
 use crate::testbed::Testbed;
-use crate::{Error, Result};
+use crate::{Error, Network, Result};
 
 /// What Linux counts the time of ended processes in.
 const TICK: Duration = Duration::from_millis(10);
@@ -31,18 +33,49 @@ impl Testbed {
     ///
     /// No such node, or `/proc` cannot be read.
     pub fn usage(&self, node: usize) -> Result<Usage> {
-        let Some(pid1) = self.node(node)?.pid1 else { return Ok(Usage::default()) };
-        let space = |pid: u32| fs::read_link(PathBuf::from(format!("/proc/{pid}/ns/pid"))).ok();
-        let node_space = space(pid1);
-        let all = fs::read_dir("/proc").map_err(|why| Error::new(format!("/proc: {why}")))?;
-        let pids = all.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         let mut usage = Usage::default();
-        // The first process sleeps; one that has ended meanwhile is left out.
-        for found in pids.filter(|&pid| pid != pid1 && space(pid) == node_space).filter_map(of_process) {
+        // A process that has ended meanwhile is left out.
+        for found in self.processes(node)?.into_iter().filter_map(of_process) {
             usage.processor += found.processor;
             usage.resident_bytes += found.resident_bytes;
         }
         Ok(usage)
+    }
+
+    /// A node's processes as this process numbers them, except for the first, which only sleeps.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or `/proc` cannot be read.
+    pub fn processes(&self, node: usize) -> Result<Vec<u32>> {
+        let Some(pid1) = self.node(node)?.pid1 else { return Ok(Vec::new()) };
+        let space = |pid: u32| fs::read_link(PathBuf::from(format!("/proc/{pid}/ns/pid"))).ok();
+        let node_space = space(pid1);
+        let all = fs::read_dir("/proc").map_err(|why| Error::new(format!("/proc: {why}")))?;
+        let pids = all.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        Ok(pids.filter(|&pid| pid != pid1 && node_space.is_some() && space(pid) == node_space).collect())
+    }
+
+    /// How many programs tcx runs on a node's interface, inbound and outbound. `None` without the interface, or before
+    /// Linux 6.6.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or it has no power.
+    pub fn tcx_programs(&self, node: usize, network: Network) -> Result<Option<[usize; 2]>> {
+        const PROG_QUERY: u32 = 16;
+        const INGRESS: u32 = 46;
+        const EGRESS: u32 = 47;
+        const COUNT: usize = 6;
+        let count = |direction| {
+            let mut query = [0_u32; 32];
+            query[..2].copy_from_slice(&[if_nametoindex(network.interface()).ok()?, direction]);
+            // SAFETY: the query has the stated size, and contains no pointer.
+            let result =
+                unsafe { libc::syscall(libc::SYS_bpf, PROG_QUERY, query.as_mut_ptr(), size_of_val(&query)) };
+            (result == 0).then_some(query[COUNT] as usize)
+        };
+        self.inside(node, || Some([count(INGRESS)?, count(EGRESS)?]))
     }
 }
 

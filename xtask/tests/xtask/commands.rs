@@ -41,6 +41,7 @@ fn a_command_builds_only_the_program_that_it_runs_and_names_it() {
         ("sim --protocol ctdb --only cluster", "standin-sim"),
         ("sim --seed 42", "standin-sim"),
         ("bench failover --help", "standin-bench"),
+        ("chaos --list", "standin-bench"),
         ("help cluster up", "standin-bench"),
         ("ci --list", "xtask-tools"),
     ] {

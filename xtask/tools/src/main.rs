@@ -28,6 +28,8 @@ enum Command {
     Allocate(PassedOn),
     /// Create, break and watch a cluster of real daemons in network namespaces.
     Cluster(PassedOn),
+    /// Inject random, overlapping faults into a cluster of real daemons.
+    Chaos(PassedOn),
     /// Test the daemon's driver, links and timers in virtual time.
     Madsim(madsim::Args),
     /// Fuzz the parsers and decoders with libFuzzer.
@@ -60,7 +62,7 @@ struct PassedOn {
 const EXIT_STATUS: &str = "\
 Exit status:
   0   success
-  1   tidy, api or fuzz found a problem, or ci, madsim or cluster failed
+  1   tidy, api, fuzz or chaos found a problem, or ci, madsim or cluster failed
   64  invalid command line
   70  the simulator, the daemon or the fuzzer could not be built or started
 sim, scenario, bench and allocate otherwise exit with the simulator's status; cluster ctdb,
@@ -80,6 +82,7 @@ fn main() {
         | Command::Scenario(_)
         | Command::Bench(_)
         | Command::Allocate(_)
+        | Command::Chaos(_)
         | Command::Cluster(_) => Failure(USAGE, "run this command through `cargo xtask`".into()).print(),
         Command::Madsim(args) => madsim::run(&root, &args),
         Command::Fuzz(args) => fuzz::run(&root, &args),
