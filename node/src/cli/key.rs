@@ -32,7 +32,7 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
                 "{shown} has a new key. Copy it to {0} on the other nodes, readable only by root, and add `key-file = \
              \"{0}\"` to standin.toml on all.",
                 key_file::PATH
-            ))
+            ));
         }
         Existing::None | Existing::Replaced => table::say(format_args!(
             "{shown} has a new key. Copy this file to the other nodes, readable only by root, and add `key-file = \

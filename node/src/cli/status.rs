@@ -34,6 +34,7 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
             object["holders_unknown"] = true.into();
         }
         if status.config_file.is_some() {
+            object["trouble_kinds"] = status.warnings.iter().map(Warning::kind).collect();
             object["paused"] = pause::is_paused(status).into();
             object["pause"] = pause::to_json(status);
         }
@@ -175,6 +176,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     });
     if let Some(name) = node.host_name {
         object["name"] = json!(name);
+    }
+    if status.config_file.is_some() {
+        object["problem_kinds"] = node.problems.iter().map(Problem::kind).collect();
     }
     if node.drain_persists {
         object["drain_persists"] = true.into();

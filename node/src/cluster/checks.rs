@@ -3,8 +3,8 @@
 use standin_core::cluster::{CheckStatus, Cluster};
 
 use crate::os::instance;
-use crate::os::worker::RUN_FILES;
-use crate::runtime::private_files::{public_failure, write_both};
+use crate::os::run_files;
+use crate::runtime::private_files::{private_path, public_failure, write_both};
 
 pub use crate::compat::cluster_file::checks::*;
 
@@ -21,10 +21,11 @@ impl ChecksFile {
     pub(super) fn follow(&mut self, cluster: &Cluster) {
         if !self.written.as_ref().is_some_and(|written| written.iter().eq(cluster.checks())) {
             let checks = self.written.insert(cluster.checks().cloned().collect()).clone();
-            RUN_FILES.submit(STATES, move || {
+            let path = instance::run_directory().join(STATES);
+            run_files::keep(STATES, vec![private_path(&path), path.clone()], move || {
                 let mut public = checks.clone();
                 public.iter_mut().for_each(|check| check.failure = public_failure(&check.failure));
-                write_both(&instance::run_directory().join(STATES), &public, &checks);
+                write_both(&path, &public, &checks);
             });
         }
     }

@@ -14,7 +14,7 @@ use tokio::task::{JoinHandle, spawn_local};
 
 use crate::net::Net;
 use crate::net::connection_watch::{Changes, ConnectionWatch};
-use crate::net::tickle_thread::TickleThread;
+use crate::net::tickle_thread::{Interface, TickleThread};
 use crate::runtime::jobs::addresses;
 
 /// The most connections in one fact.
@@ -96,7 +96,10 @@ impl Connections {
 
     pub(super) fn tickle(&self, interface: String, connections: Vec<Connection>) {
         let (net, tickles) = (self.net.clone(), self.tickles.clone());
-        spawn_local(async move { tickles.send(connections, net.index_of(&interface).await) });
+        spawn_local(async move {
+            let on = Interface { index: net.index_of(&interface).await, vrf: net.vrf_of(&interface).await };
+            tickles.send(connections, on);
+        });
     }
 }
 

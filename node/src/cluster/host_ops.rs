@@ -32,6 +32,7 @@ use super::probes::Probes;
 use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::start::Extension;
+use super::upkeep::AddressUpkeep;
 use super::views::Views;
 use super::{commands, maintenance_files};
 use crate::clock::Clock;
@@ -91,6 +92,7 @@ pub(super) struct Work {
     log_lines_dropped: u64,
     claims: ClaimRunner,
     gateways: GatewayProbes,
+    upkeep: AddressUpkeep,
     log: Log,
     /// Limits the time spent on views.
     pace: Pace,
@@ -403,6 +405,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             self.views.metrics.fence_repairs = self.fencing.repairs();
             self.views.follow(cluster, &self.active.edits, self.clock.now());
             self.extension.poll(cluster, self.clock.now());
+            self.work.upkeep.poll(cluster, &self.kernel.net, self.clock);
             let dropped = os::log::dropped_lines();
             if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {
                 let _ = self.facts.send(Fact::LogLinesDropped(dropped));

@@ -14,7 +14,7 @@ pub use super::sources::IN_FORCE;
 use super::sources::Sources;
 use super::timing::fence_to_config;
 use crate::os::instance;
-use crate::os::worker::RUN_FILES;
+use crate::os::run_files;
 use crate::runtime::jobs::files::read_json;
 use crate::runtime::private_files::{WITHHELD, private_path, write_both};
 
@@ -62,9 +62,12 @@ impl LastReload {
         sources: Arc<Sources>,
         sections: BTreeMap<String, String>,
     ) {
-        RUN_FILES.submit(IN_FORCE, move || {
+        let path = instance::run_directory().join(IN_FORCE);
+        run_files::keep(IN_FORCE, vec![path.clone()], move || {
             if let Err(error) = sources.write_copy(instance::run_directory()) {
                 tracing::debug!("{IN_FORCE} cannot be written: {error}");
+                // A part could pass for the whole.
+                let _ = std::fs::remove_file(&path);
             }
         });
         (self.wrong, self.needs_restart, self.sections) = (Vec::new(), self.needs_restart(cluster), sections);
@@ -99,8 +102,10 @@ impl LastReload {
 
     pub(super) fn write(&self) {
         let copy = self.clone();
-        RUN_FILES
-            .submit(NAME, move || write_both(&instance::run_directory().join(NAME), &copy.public(), &copy));
+        let path = instance::run_directory().join(NAME);
+        run_files::keep(NAME, vec![private_path(&path), path.clone()], move || {
+            write_both(&path, &copy.public(), &copy);
+        });
     }
 
     /// What of this file would count from the next start only, a line each.

@@ -1,13 +1,20 @@
 //! At boot, a host's addresses and interfaces may come later than its services.
+//!
+//! That and other conditions of the host pass by themselves, so a service exits with a status after which it is restarted.
 
-use std::io::ErrorKind;
+use std::fs;
+use std::io::{ErrorKind, Read as _};
 use std::net::{IpAddr, UdpSocket};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
 use std::thread::sleep;
 use std::time::Instant;
 
-use super::ClusterFile;
+use nix::libc;
+
 use super::host::Host;
-use crate::net::has_tentative;
+use super::{ClusterFile, effective_port};
+use crate::net::{has_tentative, try_to_listen};
 use crate::os::startup_error::{StartupError, Status};
 use crate::os::systemd::{LOOK_EVERY, PATIENCE, Service};
 
@@ -38,15 +45,49 @@ pub(super) fn wait(cluster: &ClusterFile) {
     }
 }
 
-/// What keeps a service from starting may come later still: the status is one after which it is started again.
+/// With a valid file, only an invalid key and a wrong role are final. Ports, addresses, users and mounts may come later.
 pub(super) fn may_pass(cluster: &ClusterFile, error: StartupError) -> StartupError {
-    let late = Service::heard().is_heard() && missing_here(cluster).is_some();
-    StartupError { status: if late { Status::System } else { error.status }, ..error }
+    let has_invalid_key =
+        cluster.key_file.as_ref().is_some_and(|file| file.exists()) && cluster.keys().is_err();
+    let has_wrong_role = Host::read().is_ok_and(|host| cluster.role_of(&host).instance_refusal().is_some());
+    if has_invalid_key || has_wrong_role { error } else { retried(error) }
+}
+
+/// The error for a configuration that was not accepted, which may be the fault of its file system.
+pub(super) fn unusable_file(path: &Path, what: String) -> StartupError {
+    let read = fs::File::options()
+        .read(true)
+        .custom_flags(libc::O_NONBLOCK)
+        .open(path)
+        .and_then(|mut file| file.read(&mut [0]));
+    match read.err().and_then(|error| error.raw_os_error()) {
+        Some(libc::EIO | libc::ENOMEM | libc::ENFILE | libc::EMFILE | libc::ESTALE | libc::ENOTCONN) => {
+            retried(StartupError::config(what))
+        }
+        _ => StartupError::config(what),
+    }
+}
+
+/// Has systemd try again after this error.
+pub(super) fn retried(error: StartupError) -> StartupError {
+    let applies = error.status == Status::Config && Service::heard().is_heard();
+    StartupError { status: if applies { Status::System } else { error.status }, ..error }
+}
+
+fn busy_port(cluster: &ClusterFile, host: &Host) -> Option<String> {
+    let port = effective_port(cluster.port);
+    let is_busy = |own: &IpAddr| {
+        try_to_listen((*own, port).into()).is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
+    };
+    let own = cluster.addresses_of_node(cluster.role_of(host).node?).find(is_busy)?;
+    Some(format!("port {port} of {own} to be free"))
 }
 
 fn missing_here(cluster: &ClusterFile) -> Option<String> {
     let host = Host::read().ok()?;
-    missing(cluster, &host).or_else(|| unusable(cluster, &host).map(|node| format!("{node} to be usable")))
+    missing(cluster, &host)
+        .or_else(|| unusable(cluster, &host).map(|node| format!("{node} to be usable")))
+        .or_else(|| busy_port(cluster, &host))
 }
 
 /// This node, if none of its addresses can be bound yet. An IPv6 address is tested for duplicates first.

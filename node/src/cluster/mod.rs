@@ -13,6 +13,7 @@
 //! | `probes`, `commands`, `claims` | running checks, hooks and claims |
 //! | `edits` | noticing files that were changed and not reloaded |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
+//! | `upkeep` | restoring files and address options that other programs have changed |
 //! | `recorder` | the flight recorder |
 //! | `control` | the control protocol's server |
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
@@ -50,6 +51,7 @@ pub(crate) mod sources;
 pub mod start;
 mod status_access;
 mod timing;
+mod upkeep;
 mod views;
 
 use std::collections::BTreeMap;

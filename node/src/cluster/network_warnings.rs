@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use super::ClusterFile;
-use crate::net::{routes, uplinks};
+use crate::net::{conntrack, routes, socket_diagnostics_warning, uplinks};
 
 impl ClusterFile {
-    /// Problems with this host's bridges, routes and proxy ARP, a line each.
+    /// Problems with this host's bridges, routes, proxy ARP and means to reset clients, a line each.
     pub(crate) fn network_warnings(&self) -> Vec<String> {
         let names = self.addresses.iter().flat_map(|one| one.public.interfaces.iter().cloned()).collect();
         let mut warnings = uplinks::warnings(&names).unwrap_or_default();
@@ -18,6 +18,10 @@ impl ClusterFile {
                 "the route `{route}` of {address} conflicts with a route of this host, which will leave the address to \
                  other nodes (expected another `table` or `metric`)"
             ));
+        }
+        if self.reset_clients {
+            warnings.extend(socket_diagnostics_warning().map(String::from));
+            warnings.extend(conntrack::warning());
         }
         let ipv4 = self.addresses.iter().filter(|one| one.public.address.is_ipv4());
         for name in ipv4.flat_map(|one| &one.public.interfaces).collect::<BTreeSet<_>>() {

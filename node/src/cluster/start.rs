@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::sync::{Arc, Mutex, Weak};
 use std::{fs, io};
 
 use standin_core::cluster::{Cluster, Order, Startup};
@@ -25,7 +26,7 @@ use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::sources::Sources;
 use super::views::Views;
-use super::{ClusterFile, DRAINED, effective_port, late_network, maintenance_files};
+use super::{ClusterFile, DRAINED, effective_port, late_network, maintenance_files, upkeep};
 use crate::clock::Clock;
 use crate::net::guard::Guard;
 use crate::net::packet_fence::Owner;
@@ -68,11 +69,12 @@ pub(crate) trait Extension: 'static {
 
 /// Runs the daemon that the file at `path` describes, in the foreground, and returns its exit status.
 pub(crate) fn run(path: &Path, form: Form, extension: impl Extension) -> Result<u8, StartupError> {
-    let (file, sources) = read_with_sources(path).map_err(StartupError::config)?;
+    let (file, sources) = read_with_sources(path).map_err(|what| late_network::unusable_file(path, what))?;
     // From here on `standin` can tell that a daemon is starting.
-    let _pid_file = PidFile::take_at_start(&instance::run_directory().join("standind.pid"))?;
+    let pid_file = PidFile::take_at_start(&instance::run_directory().join("standind.pid"));
+    let pid_file = Arc::new(Mutex::new(pid_file.map_err(late_network::retried)?));
     late_network::wait(&file);
-    start(path, (file.clone(), sources), form, extension)
+    start(path, (file.clone(), sources), form, extension, Arc::downgrade(&pid_file))
         .map_err(|error| late_network::may_pass(&file, error))
 }
 
@@ -81,6 +83,7 @@ fn start(
     (file, sources): (ClusterFile, Sources),
     form: Form,
     mut extension: impl Extension,
+    pid_file: Weak<Mutex<PidFile>>,
 ) -> Result<u8, StartupError> {
     let (loaded, config) = Loaded::check(path, file, sources).map_err(StartupError::config)?;
     let port = effective_port(loaded.file.port);
@@ -100,7 +103,10 @@ fn start(
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);
     }
-    daemon::in_runtime(drive(path, loaded, startup, (guard, owner), extension))
+    daemon::in_runtime(async {
+        tokio::task::spawn_local(upkeep::keep_files(pid_file));
+        drive(path, loaded, startup, (guard, owner), extension).await
+    })
 }
 
 /// Starts the guard, and removes the fence and the routes that a killed daemon left. In a named instance, both would

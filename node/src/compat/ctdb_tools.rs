@@ -19,9 +19,9 @@ use crate::ctdb::log_level;
 use crate::os::daemon::remove_at_exit;
 use crate::os::instance;
 use crate::os::log::{self, Form, LevelControl};
+use crate::os::run_files;
 use crate::os::startup_error::StartupError;
 use crate::os::syscalls;
-use crate::os::worker::RUN_FILES;
 
 /// The socket for CTDB's tools that only answers questions, next to the daemon's.
 pub const STATUS_SOCKET: &str = "status.socket";
@@ -58,8 +58,11 @@ impl Extension for CtdbTools {
         let addresses: &[Address] = if is_witness { &[] } else { &file.addresses };
         let nodes: String = file.nodes.iter().map(|node| format!("{node}\n")).collect();
         let addresses: String = addresses.iter().map(|address| format!("{}\n", address.public)).collect();
-        RUN_FILES.submit("base", move || {
-            if let Err(error) = write_base(&new, &nodes, &addresses).and_then(|()| replace(&new, &base)) {
+        let mut has_warned = false;
+        run_files::keep("base", vec![base.join("nodes"), base.join("public_addresses")], move || {
+            if let Err(error) = write_base(&new, &nodes, &addresses).and_then(|()| replace(&new, &base))
+                && !std::mem::replace(&mut has_warned, true)
+            {
                 tracing::warn!(
                     "{}: {error}: CTDB's tools may see outdated nodes and addresses",
                     base.display()

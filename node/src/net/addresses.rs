@@ -71,9 +71,71 @@ pub(super) fn label(kernel: &mut Kernel, all: BTreeMap<IpAddr, String>) {
     let changed = |address: &IpAddr| before.get(address) != kernel.labels.get(address);
     let changed: BTreeSet<IpAddr> =
         before.keys().chain(kernel.labels.keys()).copied().filter(changed).collect();
-    if changed.is_empty() || kernel.refresh().is_err() {
+    if !changed.is_empty() && kernel.refresh().is_ok() {
+        relabel(kernel, &changed);
+    }
+}
+
+/// Undoes what other programs have changed about these addresses. A missing one is for the machine to add.
+pub(super) fn restore_options(kernel: &mut Kernel, all: &[Placed], still: &dyn Fn() -> bool) {
+    if kernel.refresh().is_err() {
         return;
     }
+    let indices: BTreeMap<_, _> = kernel.state.links.values().map(|link| (&link.name, link.index)).collect();
+    let here = all
+        .iter()
+        .filter_map(|placed| Some(kernel.state.at(*indices.get(&placed.interface)?, placed.address)));
+    let mut changes = Vec::new();
+    // Expiring addresses get their options with each renewal.
+    for (&(index, address, bits, _), there) in here.flatten().filter(|_| !kernel.expiring) {
+        let wanted = options(index, address, bits, false, &[]);
+        if !is_permanent_with(there, wanted) {
+            tracing::warn!(%address, "another program changed the lifetime or flags of an address; restoring them");
+            let mut message = there.clone();
+            set_options(&mut message, wanted);
+            changes.push(Change::renew(message));
+        }
+    }
+    let has_wrong_prefix = |placed: &&Placed| {
+        let Some(index) = indices.get(&placed.interface) else { return false };
+        let mut there = kernel.state.at(*index, placed.address).peekable();
+        there.peek().is_some() && there.all(|(key, _)| key.2 != placed.prefix)
+    };
+    let replaced: Vec<_> = all.iter().filter(has_wrong_prefix).collect();
+    let labelled: BTreeSet<_> = all
+        .iter()
+        .map(|placed| placed.address)
+        .filter(|address| kernel.labels.contains_key(address))
+        .collect();
+    // Without a lease this could bring back what the guard has just removed. What fails is tried again next time.
+    if !still() {
+        return;
+    }
+    // One kind of repair at a time: each outdates the state that the others have read.
+    if let Some(Placed { address, .. }) = replaced.first() {
+        tracing::warn!(%address, "another program changed the prefix length of an address; adding it anew");
+        drop(kernel, &replaced);
+        if still() {
+            add(kernel, &replaced);
+        }
+    } else if !changes.is_empty() {
+        kernel.netlink.change_all(&changes);
+    } else if !labelled.is_empty() {
+        relabel(kernel, &labelled);
+    }
+}
+
+fn is_permanent_with(there: &AddressMessage, options: AddressOptions) -> bool {
+    let wanted = (u32::MAX, if options.deprecated { 0 } else { u32::MAX });
+    let differs = |attribute: &AddressAttribute| matches!(attribute, AddressAttribute::CacheInfo(it) if (it.ifa_valid, it.ifa_preferred) != wanted);
+    // The kernel changes this flag only for IPv6.
+    let lacks_route =
+        local(there).is_some_and(|it| it.is_ipv6()) && flags(there).contains(AddressFlags::Noprefixroute);
+    !lacks_route && !there.attributes.iter().any(differs)
+}
+
+/// Adds those of these addresses anew that have the wrong label.
+fn relabel(kernel: &mut Kernel, changed: &BTreeSet<IpAddr>) {
     let anew = |(key, message): (&Key, &AddressMessage)| {
         let link = kernel.state.links.get(&key.0)?;
         let mut message = message.clone();

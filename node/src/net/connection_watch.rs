@@ -16,6 +16,7 @@ use nix::time::ClockId;
 use standin_core::cluster::Connection;
 use standin_core::host::Placed;
 
+use super::conntrack::{self, Translations};
 use super::tcp_sockets::{AWAITED, LocalEnd, TcpSockets};
 use crate::clock;
 
@@ -72,24 +73,33 @@ impl ConnectionWatch {
 }
 
 fn run(requests: &Receiver<(IpAddr, Option<Watched>)>, report: &dyn Fn(Changes)) {
-    let (mut all, mut listed_at, mut failure) = (BTreeMap::new(), None, None);
+    let (mut all, mut listed_at, mut failure) = (BTreeMap::new(), None::<Vec<u64>>, None);
     let (mut due, mut paid_until) = (Instant::now(), Instant::now());
     let snmp = File::open(SNMP).ok();
+    let (mut translations, mut translated_at, mut translations_due) = (Translations::new(), None, due);
     loop {
         let timeout =
             if all.is_empty() { Duration::MAX } else { due.saturating_duration_since(Instant::now()) };
         match requests.recv_timeout(timeout) {
             Ok((address, Some(watched))) => {
                 all.insert(address, watched);
-                listed_at = None;
+                (listed_at, translated_at) = (None, None);
             }
             Ok((address, None)) => drop(all.remove(&address)),
             Err(RecvTimeoutError::Disconnected) => return,
             Err(RecvTimeoutError::Timeout) => {
                 let (now, counters) = (Instant::now(), snmp.as_ref().and_then(counters));
+                // Paced separately: a router may track a million connections, and have few sockets.
+                if now >= translations_due && (counters.is_none() || counters != translated_at) {
+                    let before = processor_time();
+                    translations = conntrack::translations(&all.keys().copied().collect());
+                    translations_due = now + (processor_time() - before) * PAUSE_FACTOR;
+                    translated_at.clone_from(&counters);
+                    listed_at.take_if(|_| !translations.is_empty());
+                }
                 if counters.is_none() || counters != listed_at {
                     let before = processor_time();
-                    let error = list(&mut all, report).err();
+                    let error = list(&mut all, &translations, report).err();
                     if let Some(error) = error.filter(|error| failure != Some(*error)) {
                         tracing::warn!(%error, "cannot list TCP connections: clients are not reset at a failover");
                     }
@@ -104,11 +114,14 @@ fn run(requests: &Receiver<(IpAddr, Option<Watched>)>, report: &dyn Fn(Changes))
     }
 }
 
-fn list(all: &mut BTreeMap<IpAddr, Watched>, report: &dyn Fn(Changes)) -> Result<(), Errno> {
+fn list(
+    all: &mut BTreeMap<IpAddr, Watched>,
+    translations: &Translations,
+    report: &dyn Fn(Changes),
+) -> Result<(), Errno> {
     let ends: Vec<_> = all.values().map(|watched| watched.end).collect();
     let mut found = BTreeMap::<_, Vec<_>>::new();
-    for socket in TcpSockets::open()?.list(&ends, AWAITED)? {
-        let connection = socket.connection();
+    for (_, connection) in TcpSockets::open()?.serving(&ends, translations, AWAITED)? {
         // Both ends of a connection within this host go with it.
         if connection.server.ip() != connection.client.ip() {
             found.entry(connection.server.ip()).or_default().push(connection);
@@ -140,7 +153,8 @@ fn counters_in(snmp: &str) -> Option<Vec<u64>> {
     ["ActiveOpens", "PassiveOpens", "CurrEstab"].iter().map(value).collect()
 }
 
-fn processor_time() -> Duration {
+/// The processor time that this thread has used.
+pub(super) fn processor_time() -> Duration {
     Duration::from_micros(clock::read(ClockId::CLOCK_THREAD_CPUTIME_ID))
 }
 

@@ -30,6 +30,10 @@ pub(super) struct Layers {
     pub(super) master: Option<u32>,
     /// It is a bridge's port that forwards nothing, for instance because of spanning tree.
     pub(super) is_blocked: bool,
+    /// The VRF that it belongs to.
+    pub(super) vrf: Option<u32>,
+    /// It is a VRF itself.
+    pub(super) is_vrf: bool,
 }
 
 impl Layers {
@@ -56,6 +60,8 @@ impl Layers {
             kind,
             master: index(libc::IFLA_MASTER).filter(|_| is_port && kind != Kind::OpenVswitch),
             is_blocked: port.and_then(is_blocked) == Some(true),
+            vrf: index(libc::IFLA_MASTER).filter(|_| master == b"vrf\0"),
+            is_vrf: find(info, libc::IFLA_INFO_KIND).is_some_and(|kind| kind == b"vrf\0"),
         }
     }
 }
@@ -69,7 +75,8 @@ fn is_blocked(port: &[u8]) -> Option<bool> {
     Some(*find(port, IFLA_BRPORT_STATE)?.first()? != BR_STATE_FORWARDING)
 }
 
-fn find(attributes: &[u8], kind: u16) -> Option<&[u8]> {
+/// The value of the first attribute of a kind.
+pub(super) fn find(attributes: &[u8], kind: u16) -> Option<&[u8]> {
     let found =
         NlasIterator::new(attributes).map_while(Result::ok).find(|attribute| attribute.kind() == kind)?;
     let length = usize::from(found.length());

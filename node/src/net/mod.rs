@@ -3,11 +3,13 @@
 //! Reading order: `kernel_state` (what the kernel has), `netlink_monitor` (that as facts), `addresses` (put on, taken
 //! off), `netlink` (how the kernel is asked), `request_thread` (where that may take its time), `arp`, `ndp` and `tickle` (packets as bytes),
 //! `raw_sockets` (sent), `tcp_sockets` (connections listed), `tcp_kill` (ended), `connection_watch` (tracked),
-//! `tickle_thread` (their clients reset), `duplicate_address` (who else has an address of
+//! `tickle_thread` (their clients reset), `conntrack` (translated and firewalled ones),
+//! `duplicate_address` (who else has an address of
 //! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
 //! `beacon_socket` (beacons sent and received), `gateways` (whether they answer),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
-//! `guard` (the process that removes addresses when the daemon dies) and `guard_instructions`, `fence` (which of the two a host uses).
+//! `guard` (the process that removes addresses when the daemon dies), `guard_instructions` and `orphaned_guards`,
+//! `unix_sockets` (who is behind one), `fence` (which of the two a host uses).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -18,7 +20,6 @@ use std::time::Duration;
 use nix::errno::Errno;
 use socket2::{Domain, Socket, Type};
 use standin_core::address_options::is_link_local;
-use standin_core::cluster::Connection;
 use standin_core::host::{AddressError, Fact, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};
@@ -29,6 +30,7 @@ mod arp;
 pub(crate) mod beacon_socket;
 mod checksum;
 pub(crate) mod connection_watch;
+pub(crate) mod conntrack;
 #[cfg(test)]
 mod ctdbd_frames;
 mod duplicate_address;
@@ -46,6 +48,7 @@ pub(crate) mod link_scope;
 mod ndp;
 mod netlink;
 mod netlink_monitor;
+mod orphaned_guards;
 pub(crate) mod packet_fence;
 pub(crate) mod priority;
 mod raw_sockets;
@@ -55,9 +58,11 @@ mod tcp_kill;
 mod tcp_sockets;
 mod tickle;
 pub(crate) mod tickle_thread;
+mod unix_sockets;
 pub(crate) mod uplinks;
 
 pub(crate) use addresses::{drop_everywhere, has_tentative, local_addresses};
+pub(crate) use duplicate_address::LeaseTimes;
 pub use duplicate_address::{OtherHolder, sender as arp_sender};
 pub(crate) use kernel_state::Kernel;
 use kernel_state::KernelState;
@@ -65,6 +70,7 @@ pub use netlink_monitor::facts_of;
 use packet_fence::FencedInterfaces;
 use request_thread::{Request, RequestThread};
 pub use tcp_sockets::connections_in;
+pub(crate) use tcp_sockets::warning as socket_diagnostics_warning;
 
 /// How long [`Net::add`] waits for an IPv6 address. Another program may have removed it at once.
 const USABLE_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -173,6 +179,11 @@ impl Net {
     /// renewed once it is not `still` wanted.
     pub fn renew(&self, all: BTreeSet<IpAddr>, expire: bool, still: impl Fn() -> bool + Send + 'static) {
         self.shared.requests.send(Request::Renew(all, expire, Box::new(still)));
+    }
+
+    /// Restores the prefixes, lifetimes, flags and labels of these addresses where they differ, if that is `still` wanted then.
+    pub(crate) fn restore_options(&self, all: Arc<[Placed]>, still: impl Fn() -> bool + Send + 'static) {
+        self.shared.requests.send(Request::RestoreOptions(all, Box::new(still)));
     }
 
     /// From now on tools call these addresses so, those that are here too. An address that is put on an interface with whose
@@ -289,6 +300,19 @@ impl Net {
         self.look_up(|state| uplinks.problems(&state.links, names)).await
     }
 
+    /// The MAC addresses of those of these interfaces that have one.
+    pub(crate) async fn macs(&self, names: &BTreeSet<String>) -> Result<BTreeMap<String, [u8; 6]>, Errno> {
+        self.look_up(|state| {
+            names.iter().filter_map(|name| Some((name.clone(), state.link(name)?.mac?))).collect()
+        })
+        .await
+    }
+
+    /// From now on other hosts' claims are answered only as far as this lease allows.
+    pub(crate) fn set_lease(&self, lease: LeaseTimes) {
+        self.shared.held.lease.send_replace(Some(lease));
+    }
+
     /// Returns once an interface has changed since the last call. For one caller only.
     pub(crate) async fn links_changed(&self) {
         self.shared.links_changed.notified().await;
@@ -322,6 +346,9 @@ impl Net {
     async fn answer_rival(self, address: IpAddr, interface: String, after: Duration) {
         tokio::time::sleep(after).await;
         let (held, shared) = (Arc::clone(&self.shared.held), Arc::downgrade(&self.shared));
+        if !held.lease_is_confirmed().await || held.interfaces(address).is_none() {
+            return;
+        }
         // An address is held from before the kernel has it until after it has gone.
         if held.provisional(address).is_none() && self.has_address(&interface, address).await {
             let _ = self.announce(&interface, address).await;
@@ -374,11 +401,12 @@ impl Net {
     /// [`io::ErrorKind::Unsupported`] if the kernel cannot (before Linux 4.9, or built without),
     /// otherwise as it says.
     pub async fn kill_connections(&self, address: IpAddr) -> io::Result<usize> {
-        Ok(self.shared.connections.kill(tcp_sockets::LocalEnd::anywhere(address)).await?.len())
+        let killed = self.shared.connections.kill(tcp_sockets::LocalEnd::anywhere(address)).await;
+        killed.error.map_or(Ok(killed.connections.len()), |error| Err(error.into()))
     }
 
     /// The same, but returns the connections, and spares those of an equal link-local address on another interface.
-    pub(crate) async fn destroy_connections(&self, placed: &Placed) -> io::Result<Vec<Connection>> {
+    pub(crate) async fn destroy_connections(&self, placed: &Placed) -> tcp_kill::Killed {
         self.shared
             .connections
             .kill(tcp_sockets::LocalEnd::of(placed, self.index_of(&placed.interface).await))
@@ -388,6 +416,16 @@ impl Net {
     /// The kernel's number for an interface; 0 if there is none.
     pub(crate) async fn index_of(&self, interface: &str) -> u32 {
         self.link(interface).await.map_or(0, |link| link.index)
+    }
+
+    /// The name of the VRF that an interface is, or belongs to.
+    pub(crate) async fn vrf_of(&self, interface: &str) -> Option<String> {
+        let find = |state: &KernelState| {
+            let link = state.link(interface)?;
+            let vrf = if link.layers.is_vrf { link } else { state.links.get(&link.layers.vrf?)? };
+            Some(vrf.name.clone())
+        };
+        self.look_up(find).await.ok()?
     }
 
     async fn link(&self, interface: &str) -> io::Result<netlink::Link> {

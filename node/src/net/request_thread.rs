@@ -34,6 +34,8 @@ pub(super) enum Request {
     PutBehind(Arc<FencedInterfaces>),
     /// Gives addresses these labels from now on.
     Label(BTreeMap<IpAddr, String>),
+    /// Restores the options of these addresses, if the function says that this is still wanted then.
+    RestoreOptions(Arc<[Placed]>, Box<dyn Fn() -> bool + Send>),
 }
 
 /// An address to be put on or taken off.
@@ -63,6 +65,10 @@ impl RequestThread {
             let mut waiting = Vec::new();
             while let Ok(first) = asked.recv() {
                 take_in(&kernel, once(first).chain(asked.try_iter()), &mut waiting);
+                // Requests other than changes read the kernel's reports too.
+                if waiting.is_empty() && kernel.blocking_lock().state.has_news() {
+                    let _ = monitor.send(oneshot::channel().0);
+                }
                 while !waiting.is_empty() {
                     realtime::resume_realtime();
                     change_next(&mut kernel.blocking_lock(), &mut waiting);
@@ -98,6 +104,9 @@ fn take_in(kernel: &Mutex<Kernel>, requests: impl Iterator<Item = Request>, wait
             Request::Change(change) => waiting.push(change),
             Request::PutBehind(fence) => kernel.blocking_lock().fence = Some(fence),
             Request::Renew(all, expire, still) => renewal = Some((all, expire, still)),
+            Request::RestoreOptions(all, still) => {
+                addresses::restore_options(&mut kernel.blocking_lock(), &all, &still);
+            }
             Request::Label(all) => addresses::label(&mut kernel.blocking_lock(), all),
         }
     }

@@ -11,6 +11,7 @@ use standin_core::address_options::is_link_local;
 use standin_core::cluster::Connection;
 use standin_core::host::Placed;
 
+use super::conntrack::Translations;
 use super::netlink::{Message, Netlink, attribute, errno, messages};
 
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
@@ -98,6 +99,25 @@ impl TcpSockets {
         Netlink::open(NETLINK_SOCK_DIAG).map(Self).map_err(|error| errno(&error))
     }
 
+    /// The sockets in one of these states that serve these addresses, each with the connection that its client sees.
+    pub(super) fn serving(
+        &mut self,
+        ends: &[LocalEnd],
+        translations: &Translations,
+        states: u32,
+    ) -> Result<Vec<(Socket, Connection)>, Errno> {
+        let direct: BTreeSet<_> = ends.iter().copied().collect();
+        let mut all = direct.clone();
+        all.extend(translations.keys().map(|local| LocalEnd::anywhere(local.server.ip())));
+        let with_connection = |socket: Socket| {
+            let local = socket.connection();
+            let seen =
+                translations.get(&local).copied().or_else(|| socket.is_at(&direct).then_some(local))?;
+            Some((socket, seen))
+        };
+        Ok(self.list(&Vec::from_iter(all), states)?.into_iter().filter_map(with_connection).collect())
+    }
+
     /// The sockets with one of these local ends, and in one of these states.
     pub(super) fn list(&mut self, ends: &[LocalEnd], states: u32) -> Result<Vec<Socket>, Errno> {
         let (wanted, mut all) = (ends.iter().copied().collect(), Vec::new());
@@ -125,6 +145,23 @@ impl TcpSockets {
     pub(super) fn destroy(&mut self, socket: &Socket) -> Result<(), Errno> {
         self.0.ask(SOCK_DESTROY, 0, &request(socket.family, CONNECTED, &socket.id))
     }
+}
+
+/// A warning if this kernel cannot list or destroy sockets.
+pub(crate) fn warning() -> Option<&'static str> {
+    let ends = [LocalEnd::anywhere([0; 4].into())];
+    let Ok(mut kernel) = TcpSockets::open().and_then(|mut kernel| kernel.list(&ends, 0).map(|_| kernel))
+    else {
+        return Some(
+            "TCP connections cannot be listed: idle clients are not reset when an address leaves this host (expected \
+             the kernel modules inet_diag and tcp_diag)",
+        );
+    };
+    // No socket has port 0.
+    (kernel.destroy(&Socket { family: IPV4, id: [0; ID_BYTES] }) == Err(Errno::EOPNOTSUPP)).then_some(
+        "this kernel cannot destroy sockets: servers keep the connections of an address that has left, and \
+         ctdb-node-lost fails (expected CONFIG_INET_DIAG_DESTROY, as in RHEL 8.10 and 9.3)",
+    )
 }
 
 fn request(family: u8, states: u32, id: &[u8; ID_BYTES]) -> Vec<u8> {

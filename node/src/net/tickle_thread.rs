@@ -11,7 +11,7 @@ use nix::libc;
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::cluster::Connection;
 
-use super::tickle;
+use super::{conntrack, tickle};
 
 /// The sequence and acknowledgement numbers of a connection's tickles. Any does for a client, but Linux's connection
 /// tracking takes a packet for invalid unless both numbers lie in the past. That holds for exactly one of these.
@@ -22,8 +22,16 @@ const BATCH: usize = 1024;
 const WAITING_MAX: usize = 20_000;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Connections to one address, and the index of its interface.
-type Request = (Vec<Connection>, u32);
+/// The interface that an address is on.
+#[derive(Clone, Debug)]
+pub(crate) struct Interface {
+    pub(crate) index: u32,
+    /// The name of its VRF.
+    pub(crate) vrf: Option<String>,
+}
+
+/// Connections to one address.
+type Request = (Vec<Connection>, Interface);
 
 /// Ends its thread when it is dropped.
 #[derive(Clone, Debug)]
@@ -37,9 +45,9 @@ impl TickleThread {
         Ok(Self(requests))
     }
 
-    /// Tickles connections to one address, which is on the interface with this index.
-    pub(crate) fn send(&self, connections: Vec<Connection>, index: u32) {
-        let _ = self.0.send((connections, index));
+    /// Tickles connections to one address, which is on this interface.
+    pub(crate) fn send(&self, connections: Vec<Connection>, on: Interface) {
+        let _ = self.0.send((connections, on));
     }
 }
 
@@ -52,17 +60,18 @@ fn run(requests: &Receiver<Request>) {
         if waiting.is_empty() && first.is_none() {
             return;
         }
-        for (connections, index) in first.into_iter().chain(requests.try_iter()) {
+        for (connections, on) in first.into_iter().chain(requests.try_iter()) {
             for batch in connections.chunks(BATCH).map(Arc::<[Connection]>::from) {
                 count += 1;
-                waiting.extend((0..NUMBERS.len()).map(|kind| ((kind, count), (Arc::clone(&batch), index))));
+                waiting
+                    .extend((0..NUMBERS.len()).map(|kind| ((kind, count), (Arc::clone(&batch), on.clone()))));
             }
         }
         while waiting.len() > WAITING_MAX {
             waiting.pop_last();
         }
-        if let Some(((kind, _), (batch, index))) = waiting.pop_first()
-            && let Err(error) = send(&batch, index, NUMBERS[kind])
+        if let Some(((kind, _), (batch, on))) = waiting.pop_first()
+            && let Err(error) = send(&batch, &on, NUMBERS[kind])
             // The address has moved on, and its next holder takes over.
             && error.kind() != io::ErrorKind::AddrNotAvailable
             && logged.is_none_or(|at| at.elapsed() >= LOG_INTERVAL)
@@ -74,18 +83,22 @@ fn run(requests: &Receiver<Request>) {
 }
 
 /// Sends all tickles that it can, and returns the last error.
-fn send(connections: &[Connection], index: u32, numbers: [u32; 2]) -> io::Result<()> {
-    let source = endpoint(connections[0].server, index);
-    let (mut socket, mut result) = (open(source)?, Ok(()));
+fn send(connections: &[Connection], on: &Interface, numbers: [u32; 2]) -> io::Result<()> {
+    let source = endpoint(connections[0].server, on.index);
+    let (mut socket, mut result) = (open(source, on)?, Ok(()));
+    if conntrack::is_strict() {
+        result = conntrack::admit(connections)
+            .map_err(|error| io::Error::other(format!("connection tracking: {error}")));
+    }
     for connection in connections {
         let packet = tickle::numbered_packet(connection.server, connection.client, numbers)?;
-        let to = endpoint(connection.client, index).into();
+        let to = endpoint(connection.client, on.index).into();
         let mut sent = socket.send_to(&packet, &to);
         // Packets for clients that do not answer ARP fill the socket's buffer for seconds.
         if sent.as_ref().is_err_and(|error| {
             error.kind() == io::ErrorKind::WouldBlock || error.raw_os_error() == Some(libc::ENOBUFS)
         }) {
-            socket = open(source)?;
+            socket = open(source, on)?;
             sent = socket.send_to(&packet, &to);
         }
         result = sent.map(drop).and(result);
@@ -94,10 +107,13 @@ fn send(connections: &[Connection], index: u32, numbers: [u32; 2]) -> io::Result
 }
 
 /// A socket that is bound to the floating address, so that the routing rules of that address apply.
-fn open(source: SocketAddr) -> io::Result<Socket> {
+fn open(source: SocketAddr, on: &Interface) -> io::Result<Socket> {
     let socket =
         Socket::new(Domain::for_address(source), Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
     socket.set_nonblocking(true)?;
+    if let Some(vrf) = &on.vrf {
+        socket.bind_device(Some(vrf.as_bytes()))?;
+    }
     socket.bind(&source.into())?;
     Ok(socket)
 }

@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn a_vlan_on_a_bridge_on_a_bond_needs_one_cable() {
         let link = |(index, name, kind, master): (u32, &str, Kind, Option<u32>)| {
-            let layers = Layers { kind, master, is_blocked: false };
+            let layers = Layers { kind, master, ..Layers::default() };
             (index, Link { index, name: name.into(), up: true, loopback: false, mac: None, layers })
         };
         let all = [

@@ -1,9 +1,11 @@
 //! Into the background, with a pid file that one daemon at a time can hold; the runtime, and signals.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use nix::fcntl::Flock;
@@ -12,6 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::os::blocking;
 use crate::os::lockfile::{self, LockError};
+use crate::os::mutex::lock;
 use crate::os::startup_error::{StartupError, system};
 
 /// How long an exiting daemon waits for a file system.
@@ -72,6 +75,20 @@ impl PidFile {
         })
     }
 
+    /// Creates or writes it again if another program has removed or changed it. Blocks.
+    pub(crate) fn restore(&mut self) -> io::Result<()> {
+        if !lockfile::is(&self.held, &self.path) {
+            self.path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            self.held = Self::lock(&self.path)?;
+            self.held.set_permissions(fs::Permissions::from_mode(0o644))?;
+        }
+        if fs::read(&self.path)? == format!("{}\n", std::process::id()).as_bytes() {
+            Ok(())
+        } else {
+            self.renew()
+        }
+    }
+
     /// Writes this process's number, which a fork has changed.
     ///
     /// # Errors
@@ -100,9 +117,15 @@ impl Drop for PidFile {
     }
 }
 
+/// What [`remove_at_exit`] has removed. Whatever recreates a missing file holds this lock, and spares these.
+pub(crate) static REMOVED_AT_EXIT: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
 /// Removes files of a daemon that exits, unless their file system hangs.
 pub(crate) fn remove_at_exit<const N: usize>(paths: [PathBuf; N]) {
-    let _ = blocking::within(EXIT_TIMEOUT, || paths.map(fs::remove_file));
+    let _ = blocking::within(EXIT_TIMEOUT, || {
+        lock(&REMOVED_AT_EXIT).extend(paths.clone());
+        paths.map(fs::remove_file)
+    });
 }
 
 /// Goes to the background: the caller's parent goes on at once. Standard input and output are

@@ -75,7 +75,8 @@ pub(crate) fn has_writer(path: &Path) -> bool {
     !is_known || range.l_type != libc::F_UNLCK as libc::c_short
 }
 
-fn is(held: &File, path: &Path) -> bool {
+/// Whether an open file is the one that has this name.
+pub(super) fn is(held: &File, path: &Path) -> bool {
     match (held.metadata(), fs::metadata(path)) {
         (Ok(ours), Ok(there)) => (ours.dev(), ours.ino()) == (there.dev(), there.ino()),
         _ => false,

@@ -2,7 +2,7 @@
 
 pub(crate) mod blocking;
 pub mod daemon;
-mod descendants;
+pub(crate) mod descendants;
 pub(crate) mod instance;
 pub mod lockfile;
 pub mod log;
@@ -10,6 +10,7 @@ pub(crate) mod mutex;
 pub(crate) mod process;
 pub mod process_one;
 pub mod realtime;
+pub(crate) mod run_files;
 pub(crate) mod services;
 pub mod startup_error;
 pub(crate) mod supervisor;

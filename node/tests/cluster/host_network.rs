@@ -161,3 +161,44 @@ fn a_start_waits_for_a_tentative_address_and_installed_rules_are_left_alone() {
     server.write_all(b"!").unwrap();
     client.read_exact(&mut [0]).unwrap();
 }
+
+#[test]
+fn a_service_outlasts_a_busy_port_and_restores_what_other_programs_change() {
+    let Some(bed) = hosts("toml-upkeep", 1) else { return };
+    let addresses = "[[address]]\naddress = '192.0.2.9/24'\ninterface = 'eth1'\n\
+        routes = ['default via 192.0.2.1 table 100', 'default via 192.0.2.1 table 101']\n\
+        [[address]]\naddress = 'fd78::1/64'\ninterface = 'eth1'\n";
+    let service = format!("NOTIFY_SOCKET=/run/notify {} --config {FILE}", env!("CARGO_BIN_EXE_standind"));
+    write(&bed, &(nodes_line(&[0]) + "key-file = '/run/not-mounted/key'\n" + addresses));
+    assert_eq!(shell(&bed, 0, &format!("{service} 2>/dev/null; echo $?")).trim(), "71");
+
+    write(&bed, &(nodes_line(&[0]) + addresses));
+    let other = bed.inside(0, || TcpListener::bind("0.0.0.0:4379")).unwrap().unwrap();
+    shell(&bed, 0, &format!("setsid env {service} </dev/null >/run/service.log 2>&1 & sleep 0.5"));
+    drop(other);
+    let routes = "ip route show table all proto 83 | grep -c 'via 192.0.2.1 '";
+    shows(&bed, 0, routes, "2");
+    has(&bed, 0, "eth1", "fd78::1/64");
+
+    shell(
+        &bed,
+        0,
+        "set -e; ip route replace default via 192.0.2.2 table 100; ip route del default table 100
+         ip route replace default via 192.0.2.2 table 101 proto 83
+         ip address change 192.0.2.9/24 dev eth1 valid_lft 900 preferred_lft 900
+         ip address change fd78::1/64 dev eth1 preferred_lft forever
+         cd /run/standin; truncate -s 0 recording standind.pid in-force.toml; rm reload.json recorder.socket",
+    );
+    shows(&bed, 0, routes, "2");
+    shows(&bed, 0, "ip address show to 192.0.2.9", "valid_lft forever");
+    shows(&bed, 0, "ip address show to fd78::1", "deprecated");
+    let files = "test -s standind.pid -a -s in-force.toml -a -s reload.json -a -S recorder.socket";
+    shows(&bed, 0, &format!("cd /run/standin && {files} && echo restored"), "restored");
+    shows(&bed, 0, "cat /run/service.log", "recorder-stopped");
+    shell(&bed, 0, "ip address add 192.0.2.9/25 dev eth1 && ip address del 192.0.2.9/24 dev eth1");
+    has(&bed, 0, "eth1", "192.0.2.9/24");
+    shows(&bed, 0, routes, "2");
+    shows(&bed, 0, &standin("status"), "Cluster healthy");
+    shell(&bed, 0, "kill $(cat /run/standin/standind.pid)");
+    assert_eq!(shell(&bed, 0, "grep -c 'restoring them' /run/service.log").trim(), "2");
+}

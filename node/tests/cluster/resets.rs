@@ -113,3 +113,26 @@ fn a_split_pair_resets_no_client_of_the_host_that_still_serves() {
     wait(LIMIT, || !bed.addresses_on(1).unwrap().is_empty(), || "the partner does not take over".into());
     assert_eq!(connections[0].wait_for_resets(Duration::from_secs(4)), 20);
 }
+
+#[test]
+fn idle_clients_are_reset_behind_address_translation_and_strict_connection_tracking() {
+    let Some(mut bed) = cluster("resets-nat", 3) else { return };
+    let firewall =
+        "ip address add 192.0.2.7/32 dev lo && ip address add fd7b::7/128 dev lo && nft 'table inet t {
+        chain n { type nat hook prerouting priority -100;
+            ip daddr 10.78.1.1 meta l4proto tcp dnat ip to 192.0.2.7;
+            ip6 daddr fd78::1 meta l4proto tcp dnat ip6 to fd7b::7; };
+        chain i { type filter hook input priority 0; iifname eth1 meta l4proto tcp ct state invalid drop; };
+        chain o { type filter hook output priority 0; oifname eth1 meta l4proto tcp ct state invalid drop; };
+        }' && echo 0 >/proc/sys/net/netfilter/nf_conntrack_tcp_loose";
+    (0..3).for_each(|node| drop(shell(&bed, node, firewall)));
+    let connections = connect(&bed, 0);
+    has_metric(&bed, 1, "standin_connections_standby 60");
+    bed.power_off(0).unwrap();
+    all_are_reset(&connections, "a power loss");
+
+    let connections = connect(&bed, 1);
+    shell(&bed, 1, &format!("{STANDIN} drain 1"));
+    all_are_reset(&connections, "a drain");
+    assert_eq!(shell(&bed, 1, "ss -Htn state established src 192.0.2.7"), "");
+}

@@ -19,6 +19,7 @@ use standin_recording::record::Header;
 use standin_recording::ring::{self, Content, Field, HEAD};
 
 use super::archive::{CRASHED_RING, RING};
+use super::truncation;
 
 /// What the ring leaves free for the daemon's other files in the run directory.
 const RESERVE: u64 = 1 << 20;
@@ -67,7 +68,16 @@ impl Mapping {
             (ProtFlags::PROT_READ | ProtFlags::PROT_WRITE, MapFlags::MAP_SHARED | MapFlags::MAP_POPULATE);
         // SAFETY: the kernel chooses the address, so no other memory is affected.
         let base = unsafe { mmap(None, length, access, flags, &file, 0)? };
-        Ok((Self { file: Arc::new(file), base, capacity, written: 0 }, crashed))
+        let mapping = Self { file: Arc::new(file), base, capacity, written: 0 };
+        truncation::watch(base.addr().get(), length.get())?;
+        Ok((mapping, crashed))
+    }
+
+    /// Whether another program has truncated or overwritten the file.
+    pub(super) fn is_damaged(&self) -> bool {
+        // SAFETY: the head is mapped, and any bytes are valid.
+        let magic = unsafe { self.base.cast::<[u8; ring::MAGIC.len()]>().read_volatile() };
+        magic != *ring::MAGIC || truncation::has_happened()
     }
 
     pub(super) const fn file(&self) -> &Arc<File> {
@@ -114,6 +124,7 @@ impl Mapping {
 
 impl Drop for Mapping {
     fn drop(&mut self) {
+        truncation::unwatch();
         // SAFETY: this is what was mapped, and nothing refers to it any more.
         let _ = unsafe { munmap(self.base, HEAD + self.capacity) };
     }

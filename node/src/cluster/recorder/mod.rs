@@ -6,6 +6,7 @@
 //! | module | job |
 //! |---|---|
 //! | `mapping` | the ring file, and writing records into it |
+//! | `truncation` | surviving the truncation of that file |
 //! | `shadow` | a thread that runs a second machine on the redacted inputs, and takes the snapshots of that one |
 //! | `triggers` | which decisions make an incident |
 //! | `saver` | a thread that writes incidents to disk, within limits |
@@ -22,6 +23,7 @@ pub(crate) mod relay;
 mod saver;
 mod shadow;
 mod triggers;
+mod truncation;
 
 use std::cell::Cell;
 use std::fs::{self, File};
@@ -202,7 +204,11 @@ impl Recorder {
             }
         }
         self.counts.bytes.store(running.mapping.written(), Ordering::Relaxed);
-        if let Err(why) = running.shadow.feed(now) {
+        if running.mapping.is_damaged() {
+            stopped(&"another program has truncated or overwritten the ring file");
+            self.stop();
+            RUN_FILES.submit(RING, || _ = fs::remove_file(instance::run_directory().join(RING)));
+        } else if let Err(why) = running.shadow.feed(now) {
             stopped(&why);
             self.stop();
         }

@@ -18,13 +18,14 @@ use nix::unistd::geteuid;
 use standin_core::cluster::Order;
 use standin_recording::collection::{CHUNK, Message, Query};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{UnixListener, UnixStream};
+use tokio::net::UnixStream;
 use tokio::sync::mpsc::{Sender, channel};
 use tokio::task::{spawn_blocking, spawn_local};
 use tokio::time::{sleep, timeout};
 
 use super::archive::Archive;
 use crate::os::daemon::remove_at_exit;
+use crate::runtime::streams::socket_file::SocketFile;
 
 /// The socket's name in the run directory.
 pub(crate) const SOCKET: &str = "recorder.socket";
@@ -64,7 +65,7 @@ impl Relay {
         let _ = fs::remove_file(&relay.socket);
         let private =
             |listener| fs::set_permissions(&relay.socket, Permissions::from_mode(0o600)).map(|()| listener);
-        match UnixListener::bind(&relay.socket).and_then(private) {
+        match SocketFile::open(&relay.socket).and_then(private) {
             Ok(listener) => drop(spawn_local(Rc::clone(&relay).listen(listener))),
             Err(error) => tracing::warn!(
                 "{}: {error}: `standin incident` cannot ask other nodes",
@@ -144,9 +145,9 @@ impl Relay {
         discard(self.answers.borrow_mut().remove(&key));
     }
 
-    async fn listen(self: Rc<Self>, listener: UnixListener) {
+    async fn listen(self: Rc<Self>, mut listener: SocketFile) {
         loop {
-            let Ok((stream, _)) = listener.accept().await else {
+            let Ok(stream) = listener.accept().await else {
                 sleep(Duration::from_secs(1)).await;
                 continue;
             };

@@ -6,7 +6,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use netlink_packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_ECHO, NLM_F_EXCL, Parseable as _};
 use netlink_packet_route::AddressFamily;
-use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteNextHop};
+use netlink_packet_route::route::{
+    RouteAddress, RouteAttribute, RouteFlags, RouteHeader, RouteMessage, RouteNextHop,
+};
 use netlink_packet_route::rule::{RuleAttribute, RuleFlags, RuleHeader, RuleMessage};
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
@@ -22,7 +24,7 @@ const FAMILIES: [AddressFamily; 2] = [AddressFamily::Inet, AddressFamily::Inet6]
 const CREATE: u16 = NLM_F_CREATE | NLM_F_EXCL;
 
 /// By what the kernel tells routes apart: where to, of which service, in which table, at which cost.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct RouteKey {
     to: (IpAddr, u8),
     tos: u8,
@@ -55,6 +57,26 @@ impl RouteKey {
     }
 }
 
+/// Routes as the kernel reports them, without what changes with time or with an interface's link.
+type Forms = BTreeMap<RouteKey, Vec<RouteMessage>>;
+
+fn forms_of(routes: Vec<RouteMessage>) -> Forms {
+    let mut forms = Forms::new();
+    for mut route in routes {
+        route.header.flags = Default::default();
+        route
+            .attributes
+            .retain(|it| !matches!(it, RouteAttribute::CacheInfo(_) | RouteAttribute::Expires(_)));
+        for attribute in &mut route.attributes {
+            if let RouteAttribute::MultiPath(hops) = attribute {
+                hops.iter_mut().for_each(|hop| hop.flags = Default::default());
+            }
+        }
+        forms.entry(RouteKey::of(&route)).or_default().push(route);
+    }
+    forms
+}
+
 /// A rule as the kernel reports it, without the flags that change with interfaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct RuleKey(RuleHeader, Vec<RuleAttribute>);
@@ -79,15 +101,17 @@ pub(super) struct OwnRoutes {
     /// Each with the interface that its address is on.
     routes: Vec<(Route, String)>,
     /// Wanted routes for which the kernel has an equivalent one already.
-    shared: Vec<RouteKey>,
+    shared: Vec<RouteMessage>,
+    /// The kernel's form of our routes after the last change.
+    forms: Forms,
     /// Each with the kernel's form of it, which omits zeros and adds defaults.
     rules: Vec<(Rule, RuleKey)>,
 }
 
 impl OwnRoutes {
     pub(super) fn open() -> io::Result<Self> {
-        let (routes, shared, rules) = Default::default();
-        Ok(Self { netlink: Netlink::open(NETLINK_ROUTE)?, routes, shared, rules })
+        let (routes, shared, forms, rules) = Default::default();
+        Ok(Self { netlink: Netlink::open(NETLINK_ROUTE)?, routes, shared, forms, rules })
     }
 
     /// Removes what is there and not wanted, and adds what is wanted and not there. Each route comes with the interface
@@ -105,6 +129,7 @@ impl OwnRoutes {
                 problems.insert(Wanted::Route(at), format!("route {}: {why}", route.0.text));
             }
         }
+        self.forms = forms_of(own_routes(&mut self.netlink)?);
         self.remove_other_rules(rules)?;
         for (at, rule) in rules.iter().enumerate() {
             if let Err(errno) = self.add_rule(rule) {
@@ -114,11 +139,25 @@ impl OwnRoutes {
         Ok(problems)
     }
 
+    /// Whether the kernel still has exactly what was installed.
+    pub(super) fn is_intact(&mut self) -> Result<bool, Errno> {
+        for wanted in &self.shared {
+            if !with_same_key(&mut self.netlink, wanted)?.iter().any(|there| serves_as(there, wanted)) {
+                return Ok(false);
+            }
+        }
+        let rules: Vec<_> = own_rules(&mut self.netlink)?.iter().map(RuleKey::of).collect();
+        Ok(rules.len() == self.rules.len()
+            && self.rules.iter().all(|(_, key)| rules.contains(key))
+            && self.routes.iter().all(|(route, _)| self.forms.contains_key(&RouteKey::of(&route.message)))
+            && forms_of(own_routes(&mut self.netlink)?) == self.forms)
+    }
+
     /// Whether a message is about another program's route that stands in for a wanted one.
     pub(super) fn relies_on(&self, message: &Message<'_>) -> bool {
         !self.shared.is_empty()
             && RouteMessage::parse(message.body)
-                .is_ok_and(|route| self.shared.contains(&RouteKey::of(&route)))
+                .is_ok_and(|route| self.shared.iter().any(|it| RouteKey::of(it) == RouteKey::of(&route)))
     }
 
     fn remove_other_routes(&mut self, wanted: &[(Route, String)]) -> Result<(), Errno> {
@@ -126,13 +165,11 @@ impl OwnRoutes {
         let before = std::mem::take(&mut self.routes).into_iter().filter(|route| wanted.contains(route));
         let mut before: Vec<_> = before.map(|route| (RouteKey::of(&route.0.message), route)).collect();
         self.shared.clear();
-        for message in there {
-            let key = RouteKey::of(&message);
+        // Old kernels list each next hop of an IPv6 route by itself.
+        for (key, form) in forms_of(there) {
             match before.iter().position(|(known, _)| *known == key) {
-                Some(at) => self.routes.push(before.swap_remove(at).1),
-                // Old kernels list each next hop of an IPv6 route by itself.
-                None if self.routes.iter().any(|route| RouteKey::of(&route.0.message) == key) => {}
-                None => remove_route(&mut self.netlink, &message)?,
+                Some(at) if self.forms.get(&key) == Some(&form) => self.routes.push(before.swap_remove(at).1),
+                _ => form.iter().try_for_each(|message| remove_route(&mut self.netlink, message))?,
             }
         }
         Ok(())
@@ -152,7 +189,7 @@ impl OwnRoutes {
                     .iter()
                     .any(|there| serves_as(there, &message)) =>
             {
-                self.shared.push(RouteKey::of(&message));
+                self.shared.push(message);
             }
             Err(errno) => return Err(errno),
         }
@@ -268,7 +305,10 @@ fn own_routes(netlink: &mut Netlink) -> Result<Vec<RouteMessage>, Errno> {
         let is_own = |message: &Message<'_>| message.body.get(5) == Some(&OWN_NUMBER);
         let read = |message: &Message<'_>| {
             let route = RouteMessage::parse(message.body).ok().filter(|_| is_own(message));
-            route.filter(|route| route.header.address_family == family)
+            // Those kernels also list the copies that they make for path MTUs and redirects.
+            route.filter(|route| {
+                route.header.address_family == family && !route.header.flags.contains(RouteFlags::Cloned)
+            })
         };
         all.extend(unless_disabled(netlink.list_those(
             libc::RTM_GETROUTE,

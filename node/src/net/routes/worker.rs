@@ -1,10 +1,11 @@
-//! A thread that installs routes and rules on request, and reports when something may have removed one.
+//! A thread that installs routes and rules on request, and reports when something may have removed or changed one.
 
 use std::io::{self, PipeReader, PipeWriter, Read as _, Write as _};
 use std::net::IpAddr;
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use netlink_sys::Socket;
 use nix::errno::Errno;
@@ -14,9 +15,16 @@ use nix::sys::socket::{MsgFlags, recv};
 use standin_core::cluster::RouteFailure;
 use tokio::sync::oneshot;
 
+use super::super::connection_watch::processor_time;
 use super::super::netlink::{ANSWER_BYTES, Message, messages, subscribe};
 use super::in_kernel::{OwnRoutes, Wanted};
 use super::{OWN_NUMBER, Route, Rule};
+
+/// The shortest and the longest time between two comparisons with the kernel, which do not depend on its reports.
+const INTERVAL_MIN: Duration = Duration::from_secs(2);
+const INTERVAL_MAX: Duration = Duration::from_secs(60);
+/// The pause after a comparison, in multiples of its processor time: the kernel may search a million routes.
+const PAUSE_FACTOR: u32 = 200;
 
 /// The routes and rules of one address that this host has.
 #[derive(Clone, Debug)]
@@ -72,18 +80,32 @@ fn work(
     changed: impl Fn(),
 ) {
     let (mut armed, mut datagram) = (false, vec![0; ANSWER_BYTES]);
+    let mut due = None::<Instant>;
     loop {
         let mut both = [woken.as_fd(), monitor.as_fd()].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
-        let _ = poll(&mut both, PollTimeout::NONE);
+        // Rounded up to whole milliseconds.
+        let left = due.map(|due| due.saturating_duration_since(Instant::now()) + Duration::from_millis(1));
+        let _ = poll(
+            &mut both,
+            left.and_then(|left| PollTimeout::try_from(left).ok()).unwrap_or(PollTimeout::NONE),
+        );
         if both[0].any() == Some(true) && woken.read(&mut [0; 64]).unwrap_or(0) == 0 {
             return;
         }
-        if has_news(monitor, &routes, &mut datagram) && std::mem::take(&mut armed) {
+        let mut may_differ = has_news(monitor, &routes, &mut datagram);
+        if due.is_some_and(|due| Instant::now() >= due) {
+            let before = processor_time();
+            may_differ |= routes.is_intact() == Ok(false);
+            let pause = (processor_time() - before) * PAUSE_FACTOR;
+            due = Some(Instant::now() + pause.clamp(INTERVAL_MIN, INTERVAL_MAX));
+        }
+        if may_differ && std::mem::take(&mut armed) {
             changed();
         }
         for (wanted, answer) in queue.try_iter() {
             let _ = answer.send(bring_to(&mut routes, &wanted));
             armed = true;
+            due = (!wanted.is_empty()).then(|| Instant::now() + INTERVAL_MIN);
         }
     }
 }

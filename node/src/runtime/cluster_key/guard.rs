@@ -9,7 +9,7 @@ use standin_core::machine::{Datagram, Machine};
 use super::peers::Peers;
 use super::sealed_datagrams::SealedDatagrams;
 use super::{ClusterKey, Keys};
-use crate::os::worker::RUN_FILES;
+use crate::os::run_files;
 use crate::runtime::streams::Handshake;
 use crate::runtime::streams::noise::End;
 
@@ -104,7 +104,7 @@ impl KeyGuard {
 
     fn publish(&mut self) {
         let (peers, run) = (self.peers.clone(), self.run.clone());
-        RUN_FILES.submit("keys", move || peers.write(&run));
+        run_files::keep("keys", vec![run.join(super::peers::NAME)], move || peers.write(&run));
         self.changed = true;
     }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::runtime::jobs::files::{read_json, write_json};
 
 /// The file's name.
-const NAME: &str = "keys.json";
+pub(super) const NAME: &str = "keys.json";
 
 /// What another node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

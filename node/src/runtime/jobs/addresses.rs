@@ -20,10 +20,11 @@ pub(crate) async fn remove(net: &Net, placed: &Placed) -> Result<Vec<Connection>
 
 /// Destroys the connections of an address, and returns them.
 pub(crate) async fn destroy_connections(net: &Net, placed: &Placed) -> Vec<Connection> {
-    net.destroy_connections(placed).await.unwrap_or_else(|error| {
+    let killed = net.destroy_connections(placed).await;
+    if let Some(error) = killed.error {
         tracing::warn!(address = %placed.address, %error, "cannot reset the TCP connections of a released address");
-        Vec::new()
-    })
+    }
+    killed.connections
 }
 
 /// Announces an address. Returns true if this host's own kernel has dropped the packets; the machine repeats those, so that

@@ -15,6 +15,9 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
 
+use crate::os::daemon::REMOVED_AT_EXIT;
+use crate::os::mutex::lock;
+
 /// How often it is looked whether the file is there.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
@@ -53,6 +56,7 @@ impl SocketFile {
     /// [`io::ErrorKind::AddrInUse`] if a program answers there; any other as the system says.
     pub fn open(path: &Path) -> io::Result<Self> {
         let (file, listener) = bind(path)?;
+        lock(&REMOVED_AT_EXIT).remove(path);
         Ok(Self { path: path.to_owned(), listener: UnixListener::from_std(listener)?, file, check: None })
     }
 
@@ -103,6 +107,10 @@ fn check(path: &Path, known: Identity) -> Checked {
         && file.device_and_inode == known.device_and_inode
     {
         return (file, None);
+    }
+    let removed = lock(&REMOVED_AT_EXIT);
+    if removed.contains(path) {
+        return (known, None);
     }
     let shown = path.display();
     match bind(path) {
