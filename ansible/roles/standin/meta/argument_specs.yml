@@ -26,7 +26,7 @@ argument_specs:
         type: int
         default: 60
       standin_accepted_problems:
-        description: Regular expressions for the start of those problems of a node in C(standin status) that do not stop the role.
+        description: Regular expressions for the start of the kind or text of those problems of a node in C(standin status) that do not stop the role.
         type: list
         elements: str
         default: [drained]

@@ -39,7 +39,7 @@
 
 - name: Report a pending installation or restart
   ansible.builtin.debug:
-    msg: "{{ 'The package would be installed, unless it has the installed version.' if standin_needs_package else 'The daemon would be restarted.' }}"
+    msg: "{{ 'The package would be installed, unless it is the installed one.' if standin_needs_package else 'The daemon would be restarted.' }}"
   changed_when: true
   when:
     - ansible_check_mode and not standin_is_leaving

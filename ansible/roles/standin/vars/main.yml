@@ -27,20 +27,38 @@ standin_using_key: "{{ standin_running | selectattr('status.key.file', 'defined'
 
 # The output of `standin status --json`, from the last task that has registered `standin_poll`, unless a task overrides it.
 standin_status: "{{ standin_poll.stdout | default('{}', true) | from_json }}"
-# Files differ while a change is on its way through the cluster.
-standin_accepted: "{{ (standin_accepted_problems + ['its file lacks addresses']) | join('|') }}"
+# 0.3.0 and earlier report no kinds, so their sentences are mapped to those that matter here.
+standin_old_sentences:
+  starting: ^still starting
+  fewer_addresses: ^its file lacks addresses
+  not_voting: has no vote yet
+  nodes_pending: are not active yet
+# The problems in `standin_status`. Files differ while a change is on its way through the cluster, so that is accepted.
+standin_problems: >-
+  {%- set all = [] -%}
+  {%- set cluster = {'number': none, 'problems': standin_status.troubles | default([]), 'problem_kinds': standin_status.trouble_kinds | default([])} -%}
+  {%- for node in standin_status.nodes | default([]) + [cluster] -%}
+    {%- for text in node.problems -%}
+      {%- set kinds = (node.problem_kinds | default([]))[loop.index0:loop.index] | list -%}
+      {%- for kind, pattern in standin_old_sentences.items() if text is search(pattern) -%}
+        {%- set _ = kinds.append(kind) -%}
+      {%- endfor -%}
+      {%- set kind = (kinds + ['other']) | first -%}
+      {%- set accepted = [kind, text] | select('match', (standin_accepted_problems + ['fewer_addresses']) | join('|')) | list -%}
+      {%- set _ = all.append({'node': node.number, 'kind': kind, 'blocks': kind == 'not_voting' or node.number is not none and accepted == []}) -%}
+    {%- endfor -%}
+  {%- endfor -%}
+  {{ all }}
 # Whether `standin_status` allows the restart of a node.
 standin_is_healthy: >-
   {{ standin_status.majority | default(false) is true
      and standin_status.unserved == []
      and standin_status.nodes | rejectattr('up') | list == []
-     and standin_status.nodes | map(attribute='problems') | flatten | reject('match', standin_accepted) | list == []
-     and standin_status.troubles | select('search', 'has no vote yet') | list == [] }}
+     and standin_problems | selectattr('blocks') | list == [] }}
 # Whether the node that reported `standin_status` has no problem itself.
 standin_node_is_healthy: >-
   {{ standin_status.nodes is defined
-     and standin_status.nodes | selectattr('number', 'eq', standin_status.this_node) | map(attribute='problems') | flatten
-         | reject('match', standin_accepted) | list == [] }}
+     and standin_problems | selectattr('node', 'eq', standin_status.this_node) | selectattr('blocks') | list == [] }}
 # Whether all that worked before a reload still does.
 standin_is_no_worse: >-
   {{ (standin_node_is_healthy or not standin_node_was_healthy)
@@ -50,8 +68,7 @@ standin_has_nodes: >-
   {{ standin_status.majority | default(false) is true
      and standin_status.nodes | length == standin_nodes | length
      and standin_status.nodes | selectattr('up') | list | length >= standin_staying | length
-     and standin_status.nodes | map(attribute='problems') | flatten | select('match', 'still starting') | list == []
-     and standin_status.troubles | select('search', 'are not active yet|has no vote yet') | list == [] }}
+     and standin_problems | selectattr('kind', 'in', ['starting', 'nodes_pending', 'not_voting']) | list == [] }}
 
 # A daemon that is older than the installed package may not understand the new file.
 standin_awaits_restart: "{{ standin_self.program_replaced and not standin_restarted and not standin_is_leaving }}"
