@@ -1,12 +1,14 @@
 //! Adds events to records that leave the ring. That takes a replay, so it runs at low priority and for a limited time.
 
-use std::thread;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{LazyLock, mpsc};
 use std::time::Duration;
 
 use standin_recording::SOURCES;
 use standin_recording::events::annotate;
 use standin_recording::file::parts;
 use standin_recording::record::{Record, frames};
+use tokio::runtime::{Builder, Runtime};
 
 use crate::os::realtime::run_in_background;
 
@@ -14,7 +16,10 @@ use crate::os::realtime::run_in_background;
 pub(super) const TIME_MAX: Duration = Duration::from_secs(10);
 
 /// A section with its events, if this build has recorded it. Blocks.
-pub(super) fn section_with_events(section: Vec<u8>, has_time: &(dyn Fn() -> bool + Sync)) -> Vec<u8> {
+pub(super) fn section_with_events(
+    section: Vec<u8>,
+    has_time: impl Fn() -> bool + Send + Sync + 'static,
+) -> Vec<u8> {
     let Some(part) = parts(&section).next().filter(|part| part.header.sources == SOURCES) else {
         return section;
     };
@@ -31,15 +36,17 @@ pub(super) fn section_with_events(section: Vec<u8>, has_time: &(dyn Fn() -> bool
 pub(super) fn frames_with_events(
     earlier: &[u8],
     new: &[u8],
-    has_time: &(dyn Fn() -> bool + Sync),
+    has_time: impl Fn() -> bool + Send + Sync + 'static,
 ) -> Vec<u8> {
-    let replay = || {
-        run_in_background();
-        annotate(&[earlier, new].concat(), earlier.len(), has_time)
-    };
-    // The state that has crashed a daemon may make this thread panic too. The recording must survive that.
-    thread::scope(|scope| {
-        thread::Builder::new().name("events".into()).spawn_scoped(scope, replay).ok()?.join().ok()
-    })
-    .unwrap_or_else(|| new.to_vec())
+    // The threads stay. Each new one would fill another of the allocator's arenas, which do not shrink in locked memory.
+    static POOL: LazyLock<Option<Runtime>> = LazyLock::new(|| {
+        let (mut pool, for_ever) = (Builder::new_current_thread(), Duration::from_secs(u32::MAX.into()));
+        pool.thread_name("events").on_thread_start(run_in_background).thread_keep_alive(for_ever).build().ok()
+    });
+    let Some(pool) = &*POOL else { return new.to_vec() };
+    let (all, start, (done, result)) = ([earlier, new].concat(), earlier.len(), mpsc::channel());
+    // The recording must survive both panics: that no thread can be started, and that of a state that has crashed a daemon.
+    let replay = move || drop(done.send(annotate(&all, start, &has_time)));
+    let started = catch_unwind(AssertUnwindSafe(|| drop(pool.spawn_blocking(replay))));
+    started.ok().and_then(|()| result.recv().ok()).unwrap_or_else(|| new.to_vec())
 }

@@ -106,8 +106,8 @@ impl Archive {
         let mut all: Vec<_> = best.into_values().collect();
         all.sort_by_key(|(first, ..)| *first);
         let deadline = Instant::now() + TIME_MAX;
-        let has_time = || Instant::now() < deadline;
-        all.into_iter().map(|(.., bytes)| section_with_events(bytes, &has_time)).collect::<Vec<_>>().concat()
+        let has_time = move || Instant::now() < deadline;
+        all.into_iter().map(|(.., bytes)| section_with_events(bytes, has_time)).collect::<Vec<_>>().concat()
     }
 
     /// Skips what cannot be read, and what follows damage.

@@ -62,6 +62,7 @@ impl Saver {
         disk_size: u64,
         counts: Arc<RecorderCounts>,
     ) -> io::Result<Self> {
+        unmap_large_buffers();
         let (tasks, received) = sync_channel(64);
         let store = Store::new(archive, disk_size, counts);
         let finishing = Arc::clone(&store.finishing);
@@ -83,6 +84,17 @@ impl Saver {
         let (done, wait) = sync_channel(0);
         let _ = self.tasks.try_send(Task::Finish(done));
         let _ = wait.recv_timeout(EXIT_TIMEOUT);
+    }
+}
+
+/// Each write copies the ring. After freeing such a buffer, glibc would put later ones on its heaps, and keep their memory.
+fn unmap_large_buffers() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: both calls only set a limit of the allocator, under its lock.
+    unsafe {
+        nix::libc::mallopt(nix::libc::M_MMAP_THRESHOLD, 512 << 10);
+        // This no longer adapts either, and its default would make the heartbeat thread shrink and grow its heap often.
+        nix::libc::mallopt(nix::libc::M_TRIM_THRESHOLD, 2 << 20);
     }
 }
 
@@ -170,7 +182,7 @@ impl Store {
     }
 
     /// Whether a write that begins now may go on adding events. A shutdown cuts that short, or the records would be lost.
-    fn annotation_limit(&self) -> impl Fn() -> bool + Sync + use<> {
+    fn annotation_limit(&self) -> impl Fn() -> bool + Send + Sync + use<> {
         let (began, finishing) = (time::Instant::now(), Arc::clone(&self.finishing));
         move || began.elapsed() < TIME_MAX && finishing.get().is_none_or(|at| at.elapsed() < EXIT_TIMEOUT / 2)
     }
@@ -183,7 +195,7 @@ impl Store {
             && let Ok(stored) = fs::metadata(&*path)
         {
             let earlier = content.leading_to(*position).unwrap_or_default();
-            let bytes = frames_with_events(&earlier, &bytes, &self.annotation_limit());
+            let bytes = frames_with_events(&earlier, &bytes, self.annotation_limit());
             // The incident itself is on disk, and matters more than its aftermath.
             if stored.len() + bytes.len() as u64 <= self.disk_size {
                 self.append(path, &bytes)?;
@@ -220,7 +232,7 @@ impl Store {
         if bytes.len() as u64 > self.disk_size / 2 {
             bytes = part.cut(at.saturating_sub(Duration::from_secs(5).0), u64::MAX);
         }
-        let annotated = section_with_events(bytes.clone(), &self.annotation_limit());
+        let annotated = section_with_events(bytes.clone(), self.annotation_limit());
         if annotated.len() as u64 <= self.disk_size {
             bytes = annotated;
         }
