@@ -25,8 +25,8 @@ const CALM: Duration = Duration::from_secs(1);
 /// Short, or a periodic announcement would make up for a missing one.
 const REACH_WITHIN: Duration = Duration::from_secs(5);
 
-/// What a sample counts, and by how much each may grow: pools of threads and memory fill slowly.
-const RESOURCES: [(&str, usize); 3] = [("descriptors", 0), ("threads", 2), ("kB of memory", 1024)];
+/// What a sample counts, and by how much each may grow: pools of threads and memory keep the size of their busiest moment.
+const RESOURCES: [(&str, usize); 3] = [("descriptors", 0), ("threads", 8), ("kB of memory", 1024)];
 
 /// Waits until the cluster is healthy and clean, and returns how long that took.
 pub(super) fn healed(cluster: &Cluster, faults: &[Fault]) -> Result<Duration> {
@@ -44,7 +44,7 @@ pub(super) fn healed(cluster: &Cluster, faults: &[Fault]) -> Result<Duration> {
         if began.elapsed() > LIMIT {
             let problem = format!("{LIMIT:?} after the last fault: {problem}");
             // An overloaded machine makes leases lapse again and again. It does not explain a lasting state.
-            return Err(if cluster.journal.holders().1 < 5 * CALM {
+            return Err(if cluster.journal.holders().1 < LIMIT / 3 {
                 Error::late(problem)
             } else {
                 error(problem)

@@ -9,6 +9,7 @@ mod hosts;
 mod journal;
 mod schedule;
 
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::thread::{self, sleep};
 use std::{env, fs, process};
@@ -17,7 +18,7 @@ use standin_testbed::verdict::LATE;
 use standin_testbed::{Error, Prober, Result};
 
 use self::hosts::{ADDRESSES, Cluster};
-use self::schedule::{Kind, ROUND};
+use self::schedule::{Fault, Kind, ROUND};
 use crate::failure::{Failure, at};
 use crate::{USAGE, build};
 
@@ -70,7 +71,10 @@ fn try_run(root: &Path, args: &Args) -> std::result::Result<(), Failure> {
     }
     if args.list {
         for (faults, round) in schedule::rounds(args).zip(1..) {
-            faults.iter().for_each(|fault| println!("round {round}, at {:.2?}: {fault}", fault.at));
+            let print = |fault: &Fault| writeln!(io::stdout(), "round {round}, at {:.2?}: {fault}", fault.at);
+            if faults.iter().try_for_each(print).is_err() {
+                break;
+            }
         }
         return Ok(());
     }

@@ -136,6 +136,9 @@ pub(super) fn rounds(args: &Args) -> impl Iterator<Item = Vec<Fault>> {
             while rng.bool() || (kind.ends_daemon() && node == survivor(args)) {
                 node = rng.u8(..args.nodes).into();
             }
+            // Truncation stops the recorder, which would hide a leak in it.
+            let is_spared = kind == Kind::Truncate && node == survivor(args);
+            let node = (node + usize::from(is_spared)) % usize::from(args.nodes);
             let span = Duration::from_secs_f64(kind.seconds_to_notice() + 0.05 * 100_f64.powf(rng.f64()));
             faults.push(Fault { at, kind, node, span, seed: rng.u64(..) });
             at += Duration::from_millis(if rng.bool() { rng.u64(..200) } else { rng.u64(..3800) });
