@@ -23,7 +23,9 @@ use crate::{Cluster, PEER_PORT};
 
 /// The exit status of a refused start (`EX_CONFIG`).
 const EXIT_CONFIG: u8 = 78;
-/// An IPv6 address cannot be bound during duplicate address detection: how often that is retried, and how soon.
+/// That of a start which may succeed later (`EX_OSERR`), so that the service manager tries again.
+const EXIT_SYSTEM: u8 = 71;
+/// How often listening is retried, and how soon. The address may be tentative or briefly missing, or the port in use.
 const LISTEN_RETRIES: u32 = 20;
 const LISTEN_RETRY: Duration = Duration::from_millis(250);
 /// A request for the status waits this long for the start to end: less than `standin` takes a daemon for hung.
@@ -120,16 +122,15 @@ impl Boot {
             Input::Port(_, Err(Why::NoAddress)) if self.has_several_addresses() => {
                 return self.join(cx, false);
             }
-            Input::Port(_, Err(Why::NoAddress))
-                if self.startup.address.is_ipv6()
-                    && self.listen_retries < LISTEN_RETRIES
+            Input::Port(_, Err(_))
+                if self.listen_retries < LISTEN_RETRIES
                     && !self.startup.plants.has(Plant::TentativeAddressIsFatal) =>
             {
                 self.listen_retries += 1;
                 self.listen_at = Some(cx.now + LISTEN_RETRY);
             }
             Input::Port(_, Err(why)) => {
-                self.refuse(cx, format!("cannot listen on {}: {why}", self.endpoint()));
+                self.refuse(cx, EXIT_SYSTEM, format!("cannot listen on {}: {why}", self.endpoint()));
             }
             Input::Port(_, Ok(_)) => return self.join(cx, true),
         }
@@ -184,15 +185,16 @@ impl Boot {
 
     /// A list that cannot be read is no reason to fall back on the file: a minority could be a majority of that.
     fn list_read(&mut self, cx: &mut Context<'_>, read: Result<Vec<u8>, FileError>) {
-        let problem = match read.map(|text| node_list_file::parse(&String::from_utf8_lossy(&text))) {
+        let (status, problem) = match read.map(|text| node_list_file::parse(&String::from_utf8_lossy(&text)))
+        {
             Ok(Ok(list)) => return (self.list_read, self.stored) = (true, Some(list)),
             Err(FileError::Missing) => return self.list_read = true,
-            Ok(Err(problem)) => format!("is damaged in line {}", problem.line),
-            Err(error) => format!("cannot be read: {error}"),
+            Ok(Err(problem)) => (EXIT_CONFIG, format!("is damaged in line {}", problem.line)),
+            Err(error) => (EXIT_SYSTEM, format!("cannot be read: {error}")),
         };
         let remedy =
             "copy it from another node, or remove it if the `nodes` of standin.toml are the cluster's";
-        self.refuse(cx, format!("the stored node list (/var/lib/standin/nodes) {problem}: {remedy}"));
+        self.refuse(cx, status, format!("the stored node list (/var/lib/standin/nodes) {problem}: {remedy}"));
     }
 
     fn join(&mut self, cx: &mut Context<'_>, is_listening: bool) -> Option<Node> {
@@ -201,7 +203,7 @@ impl Boot {
         let Some(mut node) =
             Node::start(cx, &self.startup, self.fence?, self.stored.take(), facts, listeners)
         else {
-            self.refuse(cx, format!("{} is not one of the nodes", self.startup.address));
+            self.refuse(cx, EXIT_CONFIG, format!("{} is not one of the nodes", self.startup.address));
             return None;
         };
         for order in self.orders.drain(..) {
@@ -218,9 +220,9 @@ impl Boot {
         SocketAddr::new(self.startup.address, self.startup.port)
     }
 
-    fn refuse(&mut self, cx: &mut Context<'_>, reason: String) {
+    fn refuse(&mut self, cx: &mut Context<'_>, status: u8, reason: String) {
         cx.notice(Notice::StartRefused(reason));
-        self.exit(cx, EXIT_CONFIG);
+        self.exit(cx, status);
     }
 
     fn exit(&mut self, cx: &mut Context<'_>, status: u8) {

@@ -43,6 +43,7 @@ impl HostFacts {
             | Fact::RoutesChanged
             | Fact::BeaconInterfaces(_)
             | Fact::Beacons(_)
+            | Fact::MacChanged(_)
             | Fact::Connections { .. }
             | Fact::ProvisionalClaimed => {}
         }

@@ -182,6 +182,16 @@ impl Cluster {
         self.node()?.lease_end()
     }
 
+    /// Another host's claim to an address may be contradicted only if it arrived before this time, when the heartbeat that
+    /// last renewed the lease was sent. A later one may be the successor's, if this host was paused together with its clock.
+    /// None without a lease; [`Instant::NEVER`] with fewer than three voters, whose leases prove nothing.
+    #[must_use]
+    pub fn lease_confirmed_at(&self) -> Option<Instant> {
+        let node = self.node()?;
+        let sent = Instant(node.lease_end()?.0.saturating_sub(node.timing().lease.0));
+        Some(if node.quorum().leases().voters().len() > 2 { sent } else { Instant::NEVER })
+    }
+
     /// Whether this node assigns the addresses.
     #[must_use]
     pub fn is_leader(&self) -> bool {

@@ -78,6 +78,9 @@ pub(crate) struct LocalAddresses {
     retired: BTreeSet<IpAddr>,
     /// The interfaces on which each link-local address is the floating one.
     scopes: BTreeMap<IpAddr, BTreeSet<String>>,
+    /// The indices of those whose name has gone while the address was here. A renamed interface still has the address.
+    #[cfg_attr(feature = "serde", serde(default))]
+    unnamed: BTreeMap<IpAddr, BTreeMap<String, u32>>,
     /// The interfaces that clients cannot reach, and why.
     problems: BTreeMap<String, String>,
     /// The sources of that: the host, and the beacons.

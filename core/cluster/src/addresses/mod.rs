@@ -252,6 +252,13 @@ impl Addresses {
     }
 
     #[inline]
+    /// The same for all addresses on an interface.
+    pub(crate) fn announce_all_on(&mut self, cx: &Context<'_>, interface: &str) {
+        let places = self.local.held().flat_map(|place| self.local.held_places(place.address));
+        let there: Vec<IpAddr> = places.filter(|at| at.interface == interface).map(|at| at.address).collect();
+        there.into_iter().for_each(|address| self.local.announce(cx, address));
+    }
+
     pub(crate) fn heartbeat_sent(&mut self, number: u64) {
         self.serials.heartbeat_sent(number);
     }

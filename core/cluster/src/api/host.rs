@@ -261,6 +261,8 @@ pub enum Fact {
     BeaconInterfaces(BTreeMap<String, Result<(), String>>),
     /// Frames have arrived. The host limits their rate.
     Beacons(Vec<Beacon>),
+    /// The interface of this name has another MAC address, so its neighbours' caches are wrong.
+    MacChanged(String),
 }
 
 /// What the operator asks for.

@@ -215,6 +215,13 @@ impl Beacons {
         Changed::STATUS
     }
 
+    /// Broadcasts at once: other nodes send their beacons to the MAC address that they have last heard from.
+    pub(crate) fn mac_changed(&mut self, interface: &str) {
+        if let Some(link) = self.links.get_mut(interface) {
+            link.pinged = None;
+        }
+    }
+
     /// Takes in a frame, which anybody on the link may have sent.
     pub(crate) fn receive(
         &mut self,

@@ -273,6 +273,14 @@ fn last_passed(entry: &Entry, reason: &Reason, overview: &Overview<'_>) -> Optio
     details.failed_checks.iter().filter_map(passed).min()
 }
 
+/// Whether this node's clock has missed some time around a `lapse`, which was then longer than it seems.
+fn has_clock_stopped(lapse: Instant, peers: &Peers) -> bool {
+    let mut up = peers.iter().map(|(_, peer)| peer).filter(|peer| peer.up).peekable();
+    up.peek().is_some()
+        && up
+            .all(|peer| peer.clock_lead.last_leap.is_some_and(|at| lapse.since(at) < PROMPT + peer.requested))
+}
+
 fn apply_sight(
     entry: &mut Entry,
     reason: &Reason,
@@ -313,6 +321,7 @@ fn apply_sight(
         Sight::Full | Sight::NoQuorum(_) | Sight::Lapsed(_) | Sight::CutOff(_) | Sight::Partial => {}
     }
     match sight {
+        Sight::Lapsed(since) if has_clock_stopped(since, peers) => entry.downtime = Downtime::Unknown,
         Sight::Lapsed(_) if entry.downtime == Downtime::Measured => entry.downtime = Downtime::AtMost,
         Sight::CutOff(_) | Sight::Partial => {
             entry.downtime = Downtime::Unknown;

@@ -172,6 +172,10 @@ impl Node {
                     self.beacons.receive(cx, beacon, &beacon_parts!(self), &self.quorum);
                 }
             }
+            Input::Fact(Fact::MacChanged(interface)) => {
+                self.addresses.announce_all_on(cx, &interface);
+                self.beacons.mac_changed(&interface);
+            }
             Input::Fact(Fact::ProvisionalClaimed) => self.addresses.partner_answered(cx),
             Input::Fact(Fact::RoutesChanged) => self.addresses.mark_routes(),
             Input::Fact(fact @ (Fact::Host(_) | Fact::InterfaceProblems(_) | Fact::LogLinesDropped(_))) => {

@@ -1,5 +1,6 @@
 //! How nodes reach each other: wire formats, heartbeat paths and TCP streams, and what is known of each peer.
 
+mod clock_lead;
 pub(crate) mod clones;
 pub(crate) mod datagram;
 pub(crate) mod heartbeat;

@@ -12,6 +12,7 @@ use standin_leases::clock_rate::ClockRate;
 use standin_leases::message::{Lists, Report};
 use standin_leases::node_list::NodeList;
 
+use super::clock_lead::ClockLead;
 use super::heartbeat::{Advertised, NodeState, Trailer};
 use super::round_trip::RoundTrip;
 use super::wire::Details;
@@ -85,6 +86,8 @@ pub(crate) struct Peer {
     /// Since when its heartbeats say that it does not hear this node.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) deaf_since: Option<Instant>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) clock_lead: ClockLead,
 }
 
 /// The incarnations of a peer that decide whether its loss is reported; 0 for none.
@@ -146,6 +149,11 @@ impl Peer {
             return None;
         }
         (self.sent, self.late_since) = (trailer.map_or(0, |trailer| trailer.clock), None);
+        if is_same_process && trailer.is_some() {
+            self.clock_lead.sample(now, self.sent);
+        } else {
+            self.clock_lead = ClockLead::default();
+        }
         let returned = !self.up || report.life != self.newest.0;
         // Heartbeats are numbered from the start of the process, whose clock the trailer has.
         let restarted = self.up && number < self.newest.1;

@@ -387,6 +387,12 @@ impl History {
                 Some(Obstacle::Unclaimed | Obstacle::KernelRefused),
                 later @ Some(Obstacle::ClaimRefused { .. }),
             ) => later,
+            (
+                Some(Obstacle::KernelRefused),
+                later @ Some(
+                    Obstacle::Unreachable { .. } | Obstacle::RoutesFailed | Obstacle::AnnouncementsDropped,
+                ),
+            ) => later,
             (earlier, _) => earlier.clone(),
         };
         let window = FAILBACK_WINDOW + evidence.failback_delay();

@@ -29,12 +29,14 @@ impl LocalAddresses {
     /// Each link-local address with the indices of its interfaces.
     pub(crate) fn link_scopes(&self) -> impl Iterator<Item = (IpAddr, Vec<u32>)> {
         self.scopes.iter().map(|(address, names)| {
-            (*address, names.iter().filter_map(|name| self.kernel.index_of(name)).collect())
+            let unnamed = self.unnamed.get(address).into_iter().flatten().map(|(_, index)| *index);
+            (*address, names.iter().filter_map(|name| self.kernel.index_of(name)).chain(unnamed).collect())
         })
     }
 
     /// Follows the reports that matter although the address is on another interface too.
     pub(super) fn follow_places(&mut self, fact: &Fact) {
+        self.follow_renames(fact);
         if let Fact::Appeared(place) | Fact::Vanished(place) = fact {
             let (address, has_several) = (place.address, self.has_several_links(place.address));
             self.held_revision += u64::from(has_several);
@@ -46,6 +48,26 @@ impl LocalAddresses {
                 self.config_revision += 1;
                 self.reconciler.mark(*address);
             }
+        }
+    }
+
+    /// A rename is reported as one interface that goes, and another with the same index that comes. The index stays in the
+    /// scope meanwhile, and the new name from then on until the address has left it.
+    fn follow_renames(&mut self, fact: &Fact) {
+        if let Fact::InterfaceGone { name } = fact
+            && let Some(index) = self.kernel.index_of(name)
+        {
+            for (address, _) in self.scopes.iter().filter(|(_, names)| names.contains(name)) {
+                if self.chosen.contains_key(address) || self.reconciler.is_changing(*address) {
+                    self.unnamed.entry(*address).or_default().insert(name.clone(), index);
+                }
+            }
+        } else if let Fact::Appeared(Placed { interface, address, .. }) = fact
+            && let Some(unnamed) = self.unnamed.get_mut(address)
+            && let Some(index) = self.kernel.index_of(interface)
+            && unnamed.extract_if(.., |_, known| *known == index).count() > 0
+        {
+            self.scopes.entry(*address).or_default().insert(interface.clone());
         }
     }
 
@@ -73,6 +95,7 @@ impl LocalAddresses {
             self.config_revision += scope.extract_if(.., is_left).count() as u64;
             if scope.is_empty() {
                 self.scopes.remove(&address);
+                self.unnamed.remove(&address);
             }
         } else if config.is_some() {
             let held = self.held.get(&address).map(|held| &held.place.interface);
