@@ -46,17 +46,25 @@ impl Kernel {
         self.forward();
     }
 
-    /// Reports [`Fact::InterfaceProblems`] for the interfaces that are sent to the result, until that is dropped.
+    /// Reports [`Fact::InterfaceProblems`] and [`Fact::MacChanged`] for the interfaces that are sent to the result, until that is dropped.
     pub(super) fn watch_uplinks(&self) -> watch::Sender<BTreeSet<String>> {
         let (Self { net, facts, .. }, (sender, mut names)) = (self.clone(), watch::channel(BTreeSet::new()));
         spawn_local(async move {
             let (mut uplinks, mut reported) = (Uplinks::default(), BTreeMap::new());
+            let mut macs = BTreeMap::new();
             loop {
                 tokio::select! {
                     () = net.links_changed() => {}
                     changed = names.changed() => if changed.is_err() { return },
                 }
                 let names = names.borrow_and_update().clone();
+                if let Ok(now) = net.macs(&names).await {
+                    for (name, before) in std::mem::replace(&mut macs, now) {
+                        if macs.get(&name).is_some_and(|mac| *mac != before) {
+                            let _ = facts.send(Fact::MacChanged(name));
+                        }
+                    }
+                }
                 // After an error the kernel's state is listed anew, which counts as a change.
                 if let Ok(problems) = net.interface_problems(&mut uplinks, &names).await
                     && problems != reported
@@ -81,7 +89,7 @@ impl Kernel {
 pub(super) struct DuplicateWatch {
     /// None once listening has failed.
     net: Option<Net>,
-    revision: Option<u64>,
+    revision: Option<(u64, u64)>,
     provisional: BTreeSet<IpAddr>,
     reported: Vec<net::OtherHolder>,
     last_claim: Option<std::time::Instant>,
@@ -112,7 +120,7 @@ impl DuplicateWatch {
 
     /// Watches the addresses that the node holds now. Returns a fact if other devices have appeared or gone.
     pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Fact> {
-        let (net, revision) = (self.net.as_ref()?, cluster.held_revision());
+        let (net, revision) = (self.net.as_ref()?, (cluster.held_revision(), cluster.blocked_revision()));
         if self.provisional != *cluster.provisional_addresses() {
             self.provisional.clone_from(cluster.provisional_addresses());
             net.set_provisional(&self.provisional);
@@ -130,11 +138,13 @@ impl DuplicateWatch {
     }
 }
 
-/// A cloud's router may answer ARP for any address, so an answer for a claimed one proves nothing.
+/// A cloud's router may answer ARP for any address, so an answer for a claimed one proves nothing. A blocked address may
+/// have its next holder already.
 fn watched_places(cluster: &Cluster) -> Vec<host::Placed> {
     let claimed = cluster.config().addresses.iter().filter(|one| one.claim.is_some());
-    let claimed: BTreeSet<IpAddr> = claimed.map(|one| one.address).collect();
-    cluster.held_places().filter(|place| !claimed.contains(&place.address)).collect()
+    let ignored: BTreeSet<&IpAddr> =
+        claimed.map(|one| &one.address).chain(cluster.blocked_addresses()).collect();
+    cluster.held_places().filter(|place| !ignored.contains(&place.address)).collect()
 }
 
 /// What is known of the nodes' keys.

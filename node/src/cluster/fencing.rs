@@ -11,12 +11,12 @@ use tokio::sync::watch;
 use tokio::task::spawn_local;
 
 use crate::clock::Clock;
-use crate::net::Net;
 use crate::net::fence::{self, Deadline, Lifetimes};
 use crate::net::guard::Guard;
 use crate::net::guard_supervisor::GuardSupervisor;
 use crate::net::link_scope::LinkScopes;
 use crate::net::packet_fence::{Owner, Started, Verdict};
+use crate::net::{LeaseTimes, Net};
 
 /// What keeps addresses off the network after the lease has ended.
 #[derive(Debug)]
@@ -40,6 +40,8 @@ pub(super) struct Fencing {
     blocked: Vec<IpAddr>,
     scopes: LinkScopes,
     lease_end: Option<Instant>,
+    /// The end and the confirmation of the lease that `net` knows.
+    lease_times: Option<[Instant; 2]>,
     /// What the guard knows: whether other nodes count on the packet fence, and how long addresses stay behind it.
     reliance: (bool, Duration),
     /// Last, so that it outlives the packet fence.
@@ -70,6 +72,7 @@ impl Fencing {
             blocked: Vec::new(),
             scopes,
             lease_end: None,
+            lease_times: None,
             reliance: (false, Duration::ZERO),
             owner,
         }
@@ -117,6 +120,14 @@ impl Fencing {
     /// To be called after each input, before its jobs run. If the lease was renewed, returns when it would have ended.
     pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Instant> {
         self.attach_deferred(cluster);
+        let times =
+            [cluster.lease_end(), cluster.lease_confirmed_at()].map(|at| at.unwrap_or(Instant::START));
+        if self.lease_times.replace(times) != Some(times) {
+            self.net.set_lease(LeaseTimes { clock: self.clock, end: times[0], confirmed: times[1] });
+        }
+        if self.packets.as_mut().is_some_and(|packets| packets.fence.audit().is_err()) {
+            self.revision = None;
+        }
         let revision = cluster.guarded_revision();
         if self.revision.replace(revision) != Some(revision) || self.completeness.borrow().is_err() {
             self.scopes = LinkScopes(cluster.link_scopes().collect());

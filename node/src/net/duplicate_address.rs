@@ -20,10 +20,13 @@ use nix::sys::socket::{LinkAddr, recvfrom};
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 use standin_core::host::Placed;
+use standin_core::time;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
+use tokio::sync::watch;
 
 use super::ndp;
+use crate::clock::Clock;
 
 /// Shortest time between two warnings about an address.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -62,6 +65,21 @@ pub struct OtherHolder {
     pub mac: String,
 }
 
+/// This node's lease. Without one, both times are the start of the clock.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LeaseTimes {
+    pub(crate) clock: Clock,
+    pub(crate) end: time::Instant,
+    /// See [`Cluster::lease_confirmed_at`](standin_core::cluster::Cluster::lease_confirmed_at).
+    pub(crate) confirmed: time::Instant,
+}
+
+impl LeaseTimes {
+    fn has_ended(self) -> bool {
+        self.clock.now() >= self.end
+    }
+}
+
 /// The addresses that are ours, with their interfaces.
 #[derive(Debug, Default)]
 pub(super) struct Held {
@@ -70,9 +88,19 @@ pub(super) struct Held {
     others: Mutex<BTreeMap<IpAddr, (Instant, [u8; 6])>>,
     /// The provisional ones, and when another host last claimed each.
     provisional: Mutex<BTreeMap<IpAddr, Option<Instant>>>,
+    /// None if the machine reports no leases.
+    pub(super) lease: watch::Sender<Option<LeaseTimes>>,
 }
 
 impl Held {
+    /// Waits until a heartbeat that is sent from now on has renewed the lease. False if the lease ends first.
+    pub(super) async fn lease_is_confirmed(&self) -> bool {
+        let mut lease = self.lease.subscribe();
+        let Some(now) = lease.borrow().map(|it| it.clock.now()) else { return true };
+        let decided = lease.wait_for(|it| it.is_some_and(|it| it.confirmed >= now || it.has_ended())).await;
+        decided.is_ok_and(|it| !it.is_some_and(LeaseTimes::has_ended))
+    }
+
     /// Replaces the provisional addresses.
     pub(super) fn set_provisional(&self, all: impl Iterator<Item = IpAddr>) {
         let mut known = self.provisional.lock().unwrap_or_else(PoisonError::into_inner);
@@ -247,7 +275,9 @@ impl Listener {
                         let Some(claim) = from.and_then(|from| claim(&packet[..length], &from)) else {
                             continue;
                         };
-                        let Some(interfaces) = held.interfaces(claim.address) else {
+                        // After the lease the claim may be the rightful holder's.
+                        let is_fenced = held.lease.borrow().is_some_and(LeaseTimes::has_ended);
+                        let Some(interfaces) = held.interfaces(claim.address).filter(|_| !is_fenced) else {
                             rivals.remove(&claim.address);
                             continue;
                         };
@@ -324,6 +354,23 @@ pub(super) fn shown(mac: [u8; 6]) -> String {
 mod tests {
     use super::*;
     use crate::net::arp;
+
+    #[test]
+    fn an_answer_waits_for_a_newer_renewal_and_is_dropped_with_the_lease() {
+        use std::task::{Context, Poll, Waker};
+
+        let (held, clock) = (Held::default(), Clock::start_steady());
+        let mut cx = Context::from_waker(Waker::noop());
+        let set = |end, confirmed| held.lease.send_replace(Some(LeaseTimes { clock, end, confirmed }));
+        std::thread::sleep(Duration::from_millis(2));
+        for (end, answers) in [(time::Instant::NEVER, true), (time::Instant::START, false)] {
+            set(time::Instant::NEVER, time::Instant::START);
+            let mut answer = std::pin::pin!(held.lease_is_confirmed());
+            assert_eq!(answer.as_mut().poll(&mut cx), Poll::Pending);
+            set(end, clock.now().min(end));
+            assert_eq!(answer.poll(&mut cx), Poll::Ready(answers));
+        }
+    }
 
     #[test]
     fn an_arp_packet_names_its_sender_and_a_probe_has_no_address() {

@@ -113,6 +113,9 @@ impl Deadline {
             _ => self.blocked.iter().copied().filter(|one| is_unwanted(*one)).collect(),
         };
         self.set(end, Some(blocked));
+        if let Err(errno) = self.fence.audit() {
+            tracing::error!("not all public addresses are behind the packet fence: {}", errno.desc());
+        }
     }
 
     /// Opens the fence until `end`, except for the addresses that are `blocked` (`None`: the same as before). If the kernel

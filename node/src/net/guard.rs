@@ -39,14 +39,15 @@ use nix::sys::socket::{
     sockopt,
 };
 use nix::sys::time::{TimeVal, time_t};
-use nix::unistd::{chdir, setsid};
+use nix::unistd::{chdir, getppid, setsid};
 use standin_core::host::Placed;
 
 use crate::clock::{a_tenth_early, steady_now};
 #[doc(hidden)]
 pub use crate::compat::guard::*;
 use crate::net::guard_instructions::Instructions;
-use crate::net::packet_fence::FenceView;
+use crate::net::orphaned_guards::NAME;
+use crate::net::packet_fence::{FenceView, owner_pid};
 use crate::net::tcp_kill::kill_connections;
 use crate::net::tcp_sockets::LocalEnd;
 use crate::net::{Kernel, drop_everywhere, routes};
@@ -55,15 +56,16 @@ use crate::os::{log, realtime};
 /// The argument that makes this program a guard.
 pub const ARGUMENT: &str = "--guard";
 
-const NAME: &str = "standind-guard";
-
 /// Most addresses in one message, and most bytes: an address takes 41.
 const ENTRIES_MAX: usize = 500;
 const MESSAGE_BYTES: usize = 32 * 1024;
 
 /// A script that the daemon left behind may still put its address on; it is looked for once more.
-/// The next daemon does not take an address as early as this.
+/// The next daemon waits for that.
 const SECOND_LOOK: Duration = Duration::from_millis(500);
+
+/// An owner of the addresses that stays for this long is a daemon, and not `standind --clear-fence`.
+const SUCCESSOR_STAYS: Duration = Duration::from_secs(1);
 
 /// Without a lease the guard looks this often whether an address is there again, in microseconds.
 const LEASELESS_LOOK: u64 = 50_000;
@@ -296,6 +298,7 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
     let _ = fs::write("/proc/self/oom_score_adj", "-1000");
     // Opened while all is well.
     let mut kernel = Kernel::open()?;
+    let (daemon, mut was_owner) = (getppid().as_raw(), None);
     send(socket.as_raw_fd(), READY, MsgFlags::MSG_NOSIGNAL)?;
 
     let mut held = BTreeSet::new();
@@ -347,30 +350,63 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
                     (next_reading, closed_since) = (0, None);
                 }
             }
-            changes => apply_changes(&mut held, &String::from_utf8_lossy(changes)),
+            changes => {
+                apply_changes(&mut held, &String::from_utf8_lossy(changes));
+                was_owner.get_or_insert_with(|| owner_pid() == Some(daemon));
+            }
         }
     };
-    let is_fenced = is_dead
-        && fence.is_some_and(|fence| fence.close() && fence.covers(&mut kernel, &held).unwrap_or(false));
+    let is_superseded = || was_owner == Some(true) && has_successor(daemon);
+    clean_up(&mut kernel, &held, (&instructions, fence), is_dead, is_superseded);
+    Ok(())
+}
+
+/// Whether another daemon has taken over. It has waited for this guard, unless it runs in another PID namespace.
+fn has_successor(daemon: i32) -> bool {
+    let is_other = || owner_pid().is_some_and(|owner| owner != daemon);
+    is_other() && {
+        sleep(SUCCESSOR_STAYS);
+        is_other()
+    }
+}
+
+/// Removes what the daemon has left, and announces its death if that is certain.
+fn clean_up(
+    kernel: &mut Kernel,
+    held: &BTreeSet<IpAddr>,
+    (instructions, fence): (&Instructions, Option<FenceView>),
+    is_dead: bool,
+    is_superseded: impl Fn() -> bool,
+) {
+    if is_superseded() {
+        return;
+    }
+    let is_fenced =
+        is_dead && fence.is_some_and(|fence| fence.close() && fence.covers(kernel, held).unwrap_or(false));
     if is_fenced {
         instructions.send_notice();
     }
-    let is_released = release(&mut kernel, &held);
+    let is_released = release(kernel, held);
     if is_dead && (is_fenced || is_released) {
         for _ in 0..NOTICE_REPEATS {
             instructions.send_notice();
             sleep(NOTICE_INTERVAL);
         }
     }
-    // On a thread, since many connections would delay the second look until a new daemon serves.
-    let ends = local_ends(&held);
+    // A daemon without addresses had no routes either: those in the kernel are another's.
+    if held.is_empty() || is_superseded() {
+        return;
+    }
+    // On a thread, since many connections would delay the second look.
+    let ends = local_ends(held);
     let closing = thread::Builder::new().spawn(move || ends.is_empty() || kill_connections(&ends).is_ok());
     // What came along with them: it does no harm for a moment.
-    let _ = routes::remove_all(&mut kernel);
+    let _ = routes::remove_all(kernel);
     sleep(SECOND_LOOK);
-    release(&mut kernel, &held);
-    let _ = closing.map(thread::JoinHandle::join);
-    Ok(())
+    if !is_superseded() {
+        release(kernel, held);
+        let _ = closing.map(thread::JoinHandle::join);
+    }
 }
 
 /// The guard knows no interfaces, so it spares link-local addresses: another interface may have the same one.

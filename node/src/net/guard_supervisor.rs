@@ -22,7 +22,9 @@ use crate::net::kernel_state::Kernel;
 use crate::os::blocking;
 
 /// Shortest time between two starts of a guard.
-const RESTART_INTERVAL: Duration = Duration::from_secs(10);
+const RESTART_INTERVAL: Duration = Duration::from_millis(250);
+/// How soon monitoring the guard is tried again after that has failed.
+const MONITOR_RETRY: Duration = Duration::from_secs(1);
 
 /// How long the heartbeat thread waits for a guard whose socket is full, which takes thousands of new addresses.
 const SEND_TIMEOUT: Duration = Duration::from_millis(25);
@@ -148,6 +150,7 @@ impl Current {
 
 /// Starts another guard when one exits or does not respond, for as long as the supervisor lives.
 async fn restart_on_exit(supervised: Weak<RefCell<Current>>) {
+    let mut is_failing = false;
     loop {
         let Some(now) = supervised.upgrade() else { return };
         let (was_running, exited) = (now.borrow().guard.is_some(), now.borrow().exited());
@@ -162,44 +165,46 @@ async fn restart_on_exit(supervised: Weak<RefCell<Current>>) {
             None => {}
             Some(Err(error)) => {
                 tracing::warn!(%error, "cannot monitor the guard process");
-                if timeout(RESTART_INTERVAL, failed.notified()).await.is_err() {
+                if timeout(MONITOR_RETRY, failed.notified()).await.is_err() {
                     continue;
                 }
             }
             Some(Ok(())) => {
                 let Some(pause) = supervised.upgrade().map(|now| now.borrow().pause()) else { return };
                 if was_running {
-                    tracing::warn!("guard process exited; restarting in {} s", pause.as_secs());
+                    tracing::warn!("guard process exited; restarting");
                 }
                 // A message for the guard ends the pause.
                 let _ = timeout(pause, failed.notified()).await;
             }
         }
-        restart(&supervised).await;
+        let restarted = restart(&supervised).await;
+        let was_failing = std::mem::replace(&mut is_failing, restarted.is_err());
+        if let (Err(error), false) = (restarted, was_failing) {
+            tracing::error!(%error, "no guard process: public addresses stay if this daemon is killed");
+        }
     }
 }
 
 /// Replaces the guard. Another thread starts it: loading the program can hang with its disk.
-async fn restart(supervised: &Weak<RefCell<Current>>) {
+async fn restart(supervised: &Weak<RefCell<Current>>) -> io::Result<()> {
     let Some(public) = supervised.upgrade().map(|now| {
         let mut now = now.borrow_mut();
         now.discard();
         now.restarted = Some(Instant::now());
         now.public.clone()
     }) else {
-        return;
+        return Ok(());
     };
     let start = move || {
         let mut guard = Guard::spawn()?;
         guard.hold_addresses(&public).map(|()| guard)
     };
-    match (blocking::spawning(start).await, supervised.upgrade()) {
-        (Ok(guard), Some(now)) => now.borrow_mut().adopt(guard),
-        (Ok(_), None) => {}
-        (Err(error), _) => {
-            tracing::error!(%error, "no guard process: public addresses stay if this daemon is killed");
-        }
+    let guard = blocking::spawning(start).await?;
+    if let Some(now) = supervised.upgrade() {
+        now.borrow_mut().adopt(guard);
     }
+    Ok(())
 }
 
 /// Waits until the other end is closed. A guard sends nothing once it is ready.

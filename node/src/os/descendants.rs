@@ -7,9 +7,9 @@ use nix::unistd::Pid;
 
 /// A process. Its id may be another's one day: the time of its start tells them apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Descendant {
-    id: i32,
-    parent: i32,
+pub(crate) struct Descendant {
+    pub(crate) id: i32,
+    pub(crate) parent: i32,
     group: i32,
     started: u64,
     is_zombie: bool,
@@ -32,8 +32,13 @@ impl Descendant {
         kill(Pid::from_raw(self.id), None).is_ok()
     }
 
+    /// Whether it has not exited.
+    pub(crate) fn is_alive(&self) -> bool {
+        Self::read(self.id).is_some_and(|now| now.started == self.started && !now.is_zombie)
+    }
+
     /// Sends it a signal, if it is still there.
-    pub(super) fn signal(&self, signal: Signal) {
+    pub(crate) fn signal(&self, signal: Signal) {
         if Self::read(self.id).is_some_and(|now| now.started == self.started) {
             let _ = kill(Pid::from_raw(self.id), signal);
         }
@@ -59,7 +64,8 @@ pub(super) fn any_alive(group: Pid, known: &[Descendant]) -> bool {
     all().any(|one| !one.is_zombie && (one.group == group.as_raw() || is_known(&one)))
 }
 
-fn all() -> impl Iterator<Item = Descendant> {
+/// Every process that this one can see.
+pub(crate) fn all() -> impl Iterator<Item = Descendant> {
     let ids = fs::read_dir("/proc").into_iter().flatten().flatten();
     ids.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).filter_map(Descendant::read)
 }

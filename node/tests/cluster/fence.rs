@@ -276,3 +276,61 @@ fn a_host_that_drops_its_own_announcements_gives_the_address_up() {
     cluster.served_by(&[1, 2]);
     assert_eq!(cluster.bed.addresses_on(0).unwrap(), [] as [std::net::Ipv4Addr; 0]);
 }
+
+#[test]
+fn without_tcx_new_uplinks_are_fenced_or_reported() {
+    let Some(cluster) = Cluster::new("fence-uplink", 1) else { return };
+    without_tcx(|| cluster.start(0, ""));
+    cluster.served_by(&[0]);
+    cluster.shell("echo 0 >/proc/sys/net/ipv4/ip_forward; for name in pod0 eth7 wan; do ip link add $name up type veth; done");
+    cluster.shell("ip address add 10.79.8.1/24 dev wan");
+    let is_fenced =
+        |name| cluster.shell(&format!("tc filter show dev {name} egress")).contains("standin-fence");
+    wait_until_safe("the uplinks are fenced", || ["eth0", "eth7", "wan"].into_iter().all(is_fenced));
+    assert!(!is_fenced("pod0"));
+    cluster.shell("ip link add eth8 type veth && tc qdisc add dev eth8 ingress && ip link set eth8 up");
+    cluster.has_metric("standin_fence{fence=\"guard\"} 1");
+}
+
+#[test]
+fn a_stalled_guard_is_gone_before_the_next_daemon_serves() {
+    let Some(cluster) = Cluster::new("fence-stall", 1) else { return };
+    cluster.start(0, "");
+    cluster.served_by(&[0]);
+    let guard = cluster.shell("pgrep -P $(cat /run/standin/standind.pid)");
+    let guard = guard.trim();
+    cluster.shell(&format!("kill -s STOP {guard}; kill -s KILL $(cat /run/standin/standind.pid)"));
+    cluster.start(0, "");
+    wait(LIMIT, || cluster.json(0, "status")["well"] == true, || cluster.shell("cat /run/log"));
+    assert_eq!(cluster.shell(&format!("cat /proc/{guard}/cmdline 2>/dev/null || true")), "");
+}
+
+#[test]
+fn the_fence_of_a_running_daemon_is_not_cleared_from_another_run_directory() {
+    let Some(cluster) = Cluster::new("fence-clear", 1) else { return };
+    cluster.shell("echo 1 >/proc/sys/net/core/somaxconn");
+    cluster.start(0, "");
+    cluster.served_by(&[0]);
+    let clear = format!("for run in 1 2 3; do {STANDIND} --clear-fence 2>/dev/null; echo $?; done");
+    assert_eq!(
+        cluster.shell(&format!("unshare -m sh -c 'mount -t tmpfs none /run; {clear}'")),
+        "78\n".repeat(3)
+    );
+}
+
+#[test]
+fn a_new_mac_address_is_announced() {
+    let Some(cluster) = Cluster::new("fence-mac", 1) else { return };
+    cluster.start(0, "");
+    cluster.served_by(&[0]);
+    // From now on, four regular rounds would take more than ten seconds.
+    sleep(Duration::from_millis(1_200));
+    let four_rounds = r#"
+import os, socket
+frames = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))
+os.system("ip link set eth1 address 02:00:00:00:00:77")
+for _ in range(4):
+    while frames.recv(22).hex() != "ffffffffffff" "020000000077" "0806" "000108000604" "0002":
+        pass"#;
+    cluster.shell(&format!("timeout 9 /usr/bin/python3 -c '{four_rounds}'"));
+}

@@ -34,8 +34,16 @@ impl Hook {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Failure {
     Kernel(Errno),
+    /// The kernel does not know the kind of qdisc or filter.
+    NoModule,
     /// What another program has done.
     Obstacle(String),
+}
+
+impl Failure {
+    fn of_filter(errno: Errno) -> Self {
+        if matches!(errno, Errno::ENOENT | Errno::EOPNOTSUPP) { Self::NoModule } else { Self::Kernel(errno) }
+    }
 }
 
 impl From<Errno> for Failure {
@@ -48,6 +56,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Kernel(errno) => write!(f, "the kernel refuses the program: {}", errno.desc()),
+            Self::NoModule => f.write_str("the kernel needs the modules `sch_ingress` and `cls_bpf`"),
             Self::Obstacle(what) => f.write_str(what),
         }
     }
@@ -86,8 +95,8 @@ impl Programs {
         Ok(Self { hook, copies: [open(ingress)?, open(egress)?] })
     }
 
-    /// The map with the deadline.
-    pub(super) fn state_map(&self) -> Result<Map<4, 16>, Errno> {
+    /// Their map with keys and values of these sizes.
+    pub(super) fn map<const K: usize, const V: usize>(&self) -> Result<Map<K, V>, Errno> {
         self.copies[0][0].maps()?.pop().ok_or(Errno::ENOENT)
     }
 
@@ -121,7 +130,8 @@ impl Programs {
         added_qdisc: &mut bool,
     ) -> Result<(), Failure> {
         self.check_room(netlink, interface)?;
-        *added_qdisc |= self.hook == Hook::ClsBpf && cls_bpf::add_qdisc(netlink, interface)?;
+        *added_qdisc |= self.hook == Hook::ClsBpf
+            && cls_bpf::add_qdisc(netlink, interface).map_err(Failure::of_filter)?;
         // Outgoing packets matter more.
         for direction in [Direction::Out, Direction::In] {
             let order = self.order(netlink, interface, direction)?;
@@ -136,7 +146,8 @@ impl Programs {
             match self.hook {
                 Hook::Tcx => program.attach_first(interface, direction)?,
                 Hook::ClsBpf => {
-                    cls_bpf::attach(netlink, (interface, direction), HANDLE + copy as u32, program)?;
+                    cls_bpf::attach(netlink, (interface, direction), HANDLE + copy as u32, program)
+                        .map_err(Failure::of_filter)?;
                 }
             }
             displaced

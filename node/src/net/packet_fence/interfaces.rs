@@ -1,8 +1,8 @@
 //! Which interfaces need the fence, and whether they have it.
 //!
 //! Linux answers for a local address on every interface, not only on the one that has it. With tcx, which disturbs no other
-//! program, all Ethernet interfaces that are up get the fence. A filter needs a qdisc that other programs may want for
-//! themselves, so beside the configured interfaces only those get one on which neighbours ask for a public address.
+//! program, all Ethernet interfaces that are up get the fence. A filter needs a qdisc that the runtimes of containers and
+//! virtual machines want for themselves, so without tcx the links to those are left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -12,9 +12,11 @@ use std::time::{Duration, Instant};
 use netlink_packet_core::NLM_F_DUMP;
 use nix::errno::Errno;
 use nix::libc;
+use standin_core::address_options::is_link_local;
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::super::netlink::{LINK_HEADER, Link, Message, Netlink, find_attribute};
+use super::super::link_layers::Kind;
+use super::super::netlink::{LINK_HEADER, Link, Message, Netlink, find_attribute, local};
 use super::Verdict;
 use super::attach::{Failure, Hook, Programs};
 use crate::os::mutex::lock;
@@ -30,6 +32,10 @@ pub(super) struct Interface {
     is_enabled: bool,
     /// The host does not answer through it, and other hosts' packets pass there: a bridge's port, or an `ifb` device.
     only_relays: bool,
+    /// By its kind it leads to a container or a virtual machine of this host, or nowhere.
+    is_guest_link: bool,
+    /// An address on it can only be reached by routing: a dummy or loopback interface.
+    is_stub: bool,
     /// The interface below a macvlan or ipvlan one, which is on the same network.
     lower: Option<u32>,
 }
@@ -54,7 +60,13 @@ impl Interface {
         let has_lower = matches!(&kind[..], b"macvlan\0" | b"ipvlan\0")
             && find_attribute(attributes, libc::IFLA_LINK_NETNSID).is_none();
         let lower = find_attribute(attributes, libc::IFLA_LINK).filter(|_| has_lower);
+        // Amazon's CNI plugin gives its veths names that look like those of physical interfaces.
+        let is_guest_link = link.layers.kind == Kind::Guest
+            || kind == b"macvtap\0"
+            || kind == b"veth\0" && link.name.starts_with("eni");
         Some(Self {
+            is_guest_link,
+            is_stub: link.loopback || kind == b"dummy\0",
             link,
             is_enabled: i32::from_ne_bytes(*header[8..].first_chunk()?) & libc::IFF_UP != 0,
             only_relays: kind == b"ifb\0" || matches!(&master[..], b"bridge\0" | b"openvswitch\0"),
@@ -70,6 +82,8 @@ pub(super) struct Scope {
     pub(super) configured: BTreeSet<String>,
     /// Others that are known to be on a network of theirs.
     pub(super) neighbouring: BTreeSet<u32>,
+    /// See [`virtual_uplinks`].
+    pub(super) uplinks: BTreeSet<u32>,
 }
 
 impl Scope {
@@ -82,9 +96,35 @@ impl Scope {
         let link = &interface.link;
         // One that is down is often about to be moved into a container, where a tcx program would stay on it.
         let may_answer = link.mac.is_some() && interface.may_answer() && !self.configured.is_empty();
+        // A bond has the filter for its ports.
+        let is_uplink =
+            !interface.is_guest_link && link.layers.master.is_none() || self.uplinks.contains(&link.index);
         self.configured.contains(&link.name) && !link.loopback
-            || may_answer && (hook == Hook::Tcx || self.neighbouring.contains(&link.index))
+            || may_answer && (hook == Hook::Tcx || is_uplink || self.neighbouring.contains(&link.index))
     }
+}
+
+/// The veth and tap interfaces that lead to clients. They have a subnet of their own, and either the host forwards nothing
+/// from there, as it would for a container, or the public addresses are routed ones.
+pub(super) fn virtual_uplinks(
+    netlink: &mut Netlink,
+    all: &BTreeMap<u32, Interface>,
+    configured: &BTreeSet<String>,
+) -> Result<BTreeSet<u32>, Errno> {
+    let is_candidate = |one: &&Interface| one.is_guest_link && !one.is_stub && one.may_answer();
+    if !all.values().any(|one| is_candidate(&one)) {
+        return Ok(BTreeSet::new());
+    }
+    let is_routed = all.values().any(|one| one.is_stub && configured.contains(&one.link.name));
+    let uplinks = netlink.addresses()?.into_iter().filter_map(|message| {
+        let Interface { link, .. } = all.get(&message.header.index).filter(is_candidate)?;
+        let address = local(&message).filter(|address| !is_link_local(*address))?;
+        let (family, bits) = if address.is_ipv4() { ("ipv4", 32) } else { ("ipv6", 128) };
+        let setting = format!("/proc/sys/net/{family}/conf/{}/forwarding", link.name);
+        let forwards = || std::fs::read(&setting).is_ok_and(|value| value != b"0\n");
+        (message.header.prefix_len < bits && (is_routed || !forwards())).then_some(link.index)
+    });
+    Ok(uplinks.collect())
 }
 
 /// Fails for tunnels and the like, whose packets have no Ethernet header: the programs would read the wrong bytes.

@@ -10,19 +10,21 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, mpsc};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, unshare};
+use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 use nix::time::ClockId;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use self::attach::{Hook, LOOPBACK, Leftovers, Programs};
 use self::bpf::Map;
 pub(crate) use self::interfaces::FencedInterfaces;
-use self::interfaces::{Interface, Scope, check_kind};
+use self::interfaces::{Interface, Scope, check_kind, virtual_uplinks};
 use self::monitor::Monitor;
-pub(crate) use self::owner::Owner;
+pub(crate) use self::owner::{Owner, owner_pid};
 pub(crate) use self::view::{FenceHandle, FenceView};
 use super::addresses::drop_everywhere;
 use super::kernel_state::Kernel;
@@ -48,6 +50,10 @@ const CAPABILITIES: u64 = 1 << 21;
 /// How often the kernel's clock is compared with this process's; the reading with the least delay counts.
 const CLOCK_READINGS: usize = 8;
 
+/// How often the maps are read back, and how many addresses each time: the thread that sends heartbeats does it.
+const AUDIT_EVERY: Duration = Duration::from_millis(250);
+const AUDIT_ADDRESSES: usize = 256;
+
 /// Whether the fence runs first on every interface that needs it, or why not.
 pub(crate) type Verdict = Result<(), String>;
 
@@ -70,6 +76,9 @@ pub(crate) struct PacketFence {
     deadline: u64,
     /// How far that clock is ahead of this process's boot time, in nanoseconds: a time namespace shifts only the latter.
     clock_offset: i64,
+    /// When the maps were last read back, and the address to continue with.
+    audited: (Instant, Option<IpAddr>),
+    map_repairs: u64,
     handle: Option<FenceHandle>,
     interfaces: Arc<FencedInterfaces>,
     reloads: mpsc::Sender<BTreeSet<String>>,
@@ -101,7 +110,18 @@ impl PacketFence {
         let interfaces = Arc::new(FencedInterfaces::new(programs, configured.clone(), reports));
         let (maps, known, marked) = (Arc::new(maps), BTreeSet::new(), BTreeSet::new());
         // Dropped, it leaves no interface with it.
-        let fence = Self { maps, known, marked, deadline: 0, clock_offset, handle, interfaces, reloads };
+        let fence = Self {
+            maps,
+            known,
+            marked,
+            deadline: 0,
+            clock_offset,
+            audited: (Instant::now(), None),
+            map_repairs: 0,
+            handle,
+            interfaces,
+            reloads,
+        };
         let monitor = Monitor::start(fence.interfaces(), Arc::clone(&fence.maps), reloaded)?;
         let verdict = std::iter::from_fn(|| verdicts.try_recv().ok()).last().unwrap_or(Ok(()));
         thread::Builder::new().name("packet-fence".into()).spawn(|| monitor.run())?;
@@ -139,10 +159,41 @@ impl PacketFence {
     }
 
     fn set_state(&self) -> Result<(), Errno> {
+        self.maps.state.set(&[0; 4], &self.state())
+    }
+
+    fn state(&self) -> [u8; 16] {
         let mut state = [0; 16];
         state[..8].copy_from_slice(&self.deadline.to_ne_bytes());
         state[8..].copy_from_slice(&(self.marked.len() as u64).to_ne_bytes());
-        self.maps.state.set(&[0; 4], &state)
+        state
+    }
+
+    /// Compares a part of the maps with what was written to them, if that is due, and repairs it. After an error an address
+    /// is missing, until [`hold`](Self::hold) succeeds.
+    pub(crate) fn audit(&mut self) -> Result<(), Errno> {
+        if self.audited.0.elapsed() < AUDIT_EVERY {
+            return Ok(());
+        }
+        let mut rest = self.known.range(self.audited.1.unwrap_or(IpAddr::from([0_u8; 4]))..).copied();
+        let some: Vec<IpAddr> = rest.by_ref().take(AUDIT_ADDRESSES).collect();
+        self.audited = (Instant::now(), rest.next());
+        let mut is_repaired = self.maps.state.get(&[0; 4]) != Ok(self.state()) && self.set_state().is_ok();
+        for address in some {
+            let mark = [u8::from(self.marked.contains(&address))];
+            if self.maps.addresses.get(&key(address)) != Ok(mark) {
+                self.maps
+                    .addresses
+                    .set(&key(address), &mark)
+                    .inspect_err(|_| _ = self.known.remove(&address))?;
+                is_repaired = true;
+            }
+        }
+        if is_repaired {
+            self.map_repairs += 1;
+            tracing::warn!("a map of the packet fence was changed by another program, and is repaired");
+        }
+        Ok(())
     }
 
     /// Says which addresses are public: all of them.
@@ -152,8 +203,10 @@ impl PacketFence {
             self.known.insert(new);
         }
         for old in &self.known - &all {
-            self.maps.addresses.remove(&key(old))?;
-            self.known.remove(&old);
+            match self.maps.addresses.remove(&key(old)) {
+                Ok(()) | Err(Errno::ENOENT) => self.known.remove(&old),
+                Err(errno) => return Err(errno),
+            };
         }
         Ok(())
     }
@@ -179,9 +232,9 @@ impl PacketFence {
         self.interfaces.rely(is_relied_on);
     }
 
-    /// How often it was found displaced or removed, and was attached again.
+    /// How often it was found displaced, removed or changed, and was repaired.
     pub(crate) fn repairs(&self) -> u64 {
-        self.interfaces.repairs()
+        self.interfaces.repairs() + self.map_repairs
     }
 
     fn remove(&mut self) -> io::Result<()> {
@@ -204,6 +257,9 @@ impl Drop for PacketFence {
 
 /// The maps, the programs, and the offset of their clock.
 fn load(hook: Hook) -> io::Result<(Maps, Programs, i64)> {
+    // Before Linux 5.11 maps and programs count as locked memory. If the limit stays too low, creating them fails.
+    let raise = |limit| setrlimit(Resource::RLIMIT_MEMLOCK, limit, limit);
+    let _ = raise(RLIM_INFINITY).or_else(|_| raise(getrlimit(Resource::RLIMIT_MEMLOCK)?.1));
     let maps =
         Maps { state: Map::single("standin_state")?, addresses: Map::hash(ADDRESSES_MAX, "standin_public")? };
     let programs = Programs::load(hook, &maps)?;
@@ -266,6 +322,7 @@ fn inspect_with(hook: Hook, configured: &BTreeSet<String>) -> Verdict {
     let all = Interface::all(&mut netlink).map_err(Errno::desc)?;
     let mut scope = Scope { configured: configured.clone(), ..Scope::default() };
     all.values().for_each(|interface| scope.learn(interface));
+    scope.uplinks = virtual_uplinks(&mut netlink, &all, configured).map_err(Errno::desc)?;
     for Interface { link, .. } in all.values().filter(|interface| scope.includes(interface, hook)) {
         check_kind(link)?;
         programs

@@ -18,7 +18,7 @@ use socket2::Socket;
 use super::super::duplicate_address::arp_socket;
 use super::super::netlink::{ANSWER_BYTES, Netlink, messages, subscribe};
 use super::attach::Hook;
-use super::interfaces::{FencedInterfaces, Interface};
+use super::interfaces::{FencedInterfaces, Interface, virtual_uplinks};
 use super::{Maps, key};
 
 /// How often the configured interfaces are checked, and how often all.
@@ -60,6 +60,7 @@ impl Monitor {
         let (due, buffer) = (interfaces.keys().copied().collect(), vec![0; ANSWER_BYTES]);
         let mut monitor = Self { fenced, maps, reloads, netlink, link_changes, arp, interfaces, due, buffer };
         monitor.check_configured();
+        monitor.find_uplinks();
         let begin = Instant::now();
         while !monitor.due.is_empty() && begin.elapsed() < START_MAX {
             monitor.check_next();
@@ -151,9 +152,19 @@ impl Monitor {
                 .for_each(|index| self.fenced.forget(index));
             self.interfaces = all;
         }
+        self.find_uplinks();
         // A round that takes longer than the interval is finished first.
         if self.due.is_empty() {
             self.due.extend(self.interfaces.keys());
+        }
+    }
+
+    fn find_uplinks(&mut self) {
+        if self.fenced.hook() == Hook::ClsBpf
+            && let Some(configured) = self.fenced.with_scope(|scope| scope.configured.clone())
+            && let Ok(uplinks) = virtual_uplinks(&mut self.netlink, &self.interfaces, &configured)
+        {
+            self.fenced.with_scope(|scope| scope.uplinks = uplinks);
         }
     }
 

@@ -3,17 +3,21 @@
 use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::net::Shutdown;
+use std::os::fd::AsFd as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::PathBuf;
-use std::thread::sleep;
+use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use nix::fcntl::Flock;
-use nix::sys::socket::{getsockopt, sockopt};
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::socket::{UnixCredentials, getsockopt, sockopt};
 use nix::unistd::geteuid;
 use socket2::{Domain, SockAddr, Socket, Type};
 
+use crate::net::{orphaned_guards, unix_sockets};
 use crate::os::lockfile::{self, LockError};
 
 /// An abstract socket name. Earlier releases know only this, and daemons in containers may share nothing else.
@@ -26,19 +30,22 @@ const DYING: Duration = Duration::from_millis(500);
 pub(crate) struct Owner {
     /// None if `/run` is not writable.
     lock: Option<(PathBuf, Flock<File>)>,
-    /// None if a program that is no daemon has the name.
-    name: Option<Socket>,
+    /// None if a program that is no daemon has the name. The thread empties the socket's backlog.
+    name: Option<(Socket, JoinHandle<()>)>,
 }
 
 impl Owner {
-    /// Takes it, and removes a fence that a killed daemon left; none if another daemon has it.
+    /// Takes it, waits for the guard of a killed daemon, and removes the fence that it left; none if another daemon has it.
     ///
     /// # Errors
     /// If the kernel does not let go of that fence.
     pub(crate) fn claim() -> io::Result<Option<Self>> {
         let namespace = fs::metadata("/proc/thread-self/ns/net").map_or(0, |found| found.ino());
         let path = PathBuf::from(format!("/run/standin-fence.{namespace}.lock"));
-        let lock = match lockfile::take(&path, OpenOptions::new().create(true).write(true).mode(0o600)) {
+        let lock = lockfile::take(&path, OpenOptions::new().create(true).write(true).mode(0o600));
+        // Before the name is taken, which would tell them to stop.
+        orphaned_guards::end_all();
+        let lock = match lock {
             Ok(held) => Some((path, held)),
             Err(LockError::Held) => return Ok(None),
             Err(LockError::Open(_) | LockError::Lock(_)) => None,
@@ -59,16 +66,18 @@ impl Owner {
             match socket.bind(&name).and_then(|()| socket.listen(i32::MAX)) {
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
                 bound => {
-                    self.name = Some(bound.map(|()| socket)?);
+                    let listener = bound.and_then(|()| socket.try_clone())?;
+                    let accepting = thread::Builder::new()
+                        .name("fence-owner".into())
+                        .spawn(move || accept_all(&listener))?;
+                    self.name = Some((socket, accepting));
                     return Ok(true);
                 }
             }
-            // A listener with a full backlog would hold a blocking call up for ever.
-            socket.set_nonblocking(true)?;
-            let user =
-                socket.connect(&name).and_then(|()| Ok(getsockopt(&socket, sockopt::PeerCredentials)?.uid()));
             if begin.elapsed() >= DYING {
-                return Ok(!user.is_ok_and(|user| user == 0 || user == geteuid().as_raw()));
+                // The backlog of a stalled daemon, or of an earlier release, may be full.
+                let user = listener().ok().map(|it| it.uid()).or_else(|| unix_sockets::listening_user(NAME));
+                return Ok(!user.is_some_and(is_trusted));
             }
             sleep(Duration::from_millis(20));
         }
@@ -77,8 +86,47 @@ impl Owner {
 
 impl Drop for Owner {
     fn drop(&mut self) {
+        if let Some((socket, accepting)) = self.name.take()
+            && socket.shutdown(Shutdown::Both).is_ok()
+        {
+            let _ = accepting.join();
+        }
         if let Some((path, _)) = &self.lock {
             let _ = fs::remove_file(path);
         }
     }
+}
+
+/// The process that is the [`Owner`] now; 0 if this PID namespace does not show it.
+pub(crate) fn owner_pid() -> Option<i32> {
+    listener().ok().filter(|it| is_trusted(it.uid())).map(|it| it.pid())
+}
+
+fn is_trusted(user: u32) -> bool {
+    user == 0 || user == geteuid().as_raw()
+}
+
+/// Who listens on the name.
+fn listener() -> io::Result<UnixCredentials> {
+    // A full backlog would hold a blocking call up for ever.
+    let socket = Socket::new(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
+    socket.connect(&SockAddr::unix(OsStr::from_bytes(NAME))?)?;
+    Ok(getsockopt(&socket, sockopt::PeerCredentials)?)
+}
+
+/// Accepts and closes connections until the socket is shut down.
+fn accept_all(listener: &Socket) {
+    loop {
+        match listener.accept() {
+            Ok(_) => {}
+            Err(_) if is_shut_down(listener) => return,
+            // Out of descriptors, for example.
+            Err(_) => sleep(Duration::from_millis(100)),
+        }
+    }
+}
+
+fn is_shut_down(socket: &Socket) -> bool {
+    // Without any event to wait for, only a hang-up is reported.
+    poll(&mut [PollFd::new(socket.as_fd(), PollFlags::empty())], PollTimeout::ZERO) == Ok(1)
 }

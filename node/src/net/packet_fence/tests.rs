@@ -458,3 +458,19 @@ fn a_tunnel_gets_an_address_only_once_the_fence_is_not_relied_on() {
         assert_eq!(next_verdict(&mut started), Ok(()));
     });
 }
+
+#[test]
+fn changed_maps_are_repaired() {
+    in_namespace(|| {
+        cable();
+        let (mut fence, address) = (fence(Hook::of_this_kernel(), "left"), key(PUBLIC[1].parse().unwrap()));
+        fence.maps.addresses.remove(&address).unwrap();
+        fence.maps.state.set(&[0; 4], &[0x7f; 16]).unwrap();
+        thread::sleep(AUDIT_EVERY);
+        assert_eq!((fence.audit(), fence.repairs()), (Ok(()), 1));
+        assert_eq!(
+            (fence.maps.addresses.get(&address), fence.maps.state.get(&[0; 4])),
+            (Ok([0]), Ok([0; 16]))
+        );
+    });
+}

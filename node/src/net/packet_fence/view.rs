@@ -9,7 +9,7 @@ use nix::time::ClockId;
 use serde::{Deserialize, Serialize};
 
 use super::super::kernel_state::Kernel;
-use super::super::link_scope::is_among;
+use super::super::link_scope::{is_among, scoped};
 use super::attach::{Hook, Programs};
 use super::bpf::Map;
 use super::interfaces::Interface;
@@ -30,13 +30,14 @@ pub(crate) struct FenceHandle {
 pub(crate) struct FenceView {
     programs: Programs,
     state: Map<4, 16>,
+    addresses: Map<16, 1>,
     clock_offset: i64,
 }
 
 impl FenceView {
     pub(crate) fn open(FenceHandle { hook, programs, clock_offset }: FenceHandle) -> io::Result<Self> {
         let programs = Programs::by_ids(hook, programs)?;
-        Ok(Self { state: programs.state_map()?, programs, clock_offset })
+        Ok(Self { state: programs.map()?, addresses: programs.map()?, programs, clock_offset })
     }
 
     /// For how many more microseconds it lets packets pass.
@@ -56,11 +57,15 @@ impl FenceView {
     }
 
     /// Whether no other host can reach any of these addresses while it is closed: this host has none of them, or the
-    /// fence runs first on every interface that is up. That is more than the daemon demands, which attaches it to no
-    /// tunnel, and before Linux 6.6 only to some interfaces.
+    /// fence lists them and runs first on every interface that is up. That is more than the daemon demands, which attaches it to no
+    /// tunnel, and before Linux 6.6 to no link of a container.
     pub(crate) fn covers(&self, kernel: &mut Kernel, addresses: &BTreeSet<IpAddr>) -> io::Result<bool> {
         kernel.refresh()?;
         let present = kernel.state.addresses.keys().filter(|key| is_among(addresses, key.0, key.1));
+        let is_listed = |address| self.addresses.get(&super::key(address)).is_ok();
+        if !present.clone().all(|key| is_listed(key.1) || is_listed(scoped(key.1, key.0))) {
+            return Ok(false);
+        }
         let holding: BTreeSet<u32> = present.map(|key| key.0).collect();
         if holding.is_empty() {
             return Ok(true);

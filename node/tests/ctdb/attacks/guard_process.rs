@@ -145,7 +145,7 @@ fn a_daemon_killed_while_an_address_moves_leaves_it_at_neither_end() {
 }
 
 #[test]
-fn a_guard_that_dies_is_replaced_at_once_and_then_now_and_then() {
+fn a_guard_that_dies_is_replaced_each_time() {
     in_namespace(|| {
         let dir = for_real("");
         let mut daemon = dir.start();
@@ -159,7 +159,7 @@ fn a_guard_that_dies_is_replaced_at_once_and_then_now_and_then() {
         wait_until_instructed(&daemon);
         kill(second, Signal::SIGKILL).unwrap();
         wait_until("a third", || guard_of(&daemon).is_some_and(|guard| guard != second));
-        assert!(killed.elapsed().as_secs() >= 10, "two restarts within ten seconds: {}", dir.log());
+        assert!(killed.elapsed().as_secs() < 10, "the second restart is late: {}", dir.log());
         assert_eq!(dir.log().matches("guard process exited").count(), 2, "{}", dir.log());
         wait_until_instructed(&daemon);
         daemon.child.end();
