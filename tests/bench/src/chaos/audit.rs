@@ -202,7 +202,7 @@ pub(super) fn sample(cluster: &Cluster) -> Result<[usize; 3]> {
     sample.ok_or_else(|| error(format!("node {node}: the daemon has exited, though no fault ends it")))
 }
 
-/// Compares the least of the last samples with the most of those before the middle, since single ones vary.
+/// Compares the least of the last samples with the median of those before the middle, since single ones vary.
 pub(super) fn growth(samples: &[[usize; 3]]) -> Result<()> {
     if samples.len() < 20 {
         println!("growth is judged only from --seconds 240");
@@ -210,7 +210,9 @@ pub(super) fn growth(samples: &[[usize; 3]]) -> Result<()> {
     }
     let (first, second) = samples.split_at(samples.len() / 2);
     RESOURCES.into_iter().enumerate().try_for_each(|(index, (name, margin))| {
-        let middle = first.iter().rev().take(5).map(|sample| sample[index]).max().unwrap_or_default();
+        let mut before: Vec<usize> = first.iter().rev().take(5).map(|sample| sample[index]).collect();
+        before.sort_unstable();
+        let middle = before[2];
         let end = second.iter().rev().take(5).map(|sample| sample[index]).min().unwrap_or_default();
         ensure(end <= middle + margin, format!("growth in the second half: from {middle} to {end} {name}"))
     })
