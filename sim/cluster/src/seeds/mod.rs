@@ -202,11 +202,12 @@ pub(super) fn draw_sequences(
         neighbours::draw(&mut script, rng.clone().bits(), wanted);
     }
     if script.steps.is_empty() {
-        first::draw(&mut script, rng.clone().bits(), &allowed);
+        beacons::draw_for_pair(&mut script, rng.clone().bits(), &allowed);
     }
     if script.steps.is_empty() {
-        beacons::draw(&mut script, rng.clone().bits(), &allowed);
+        first::draw(&mut script, rng.clone().bits(), &allowed);
     }
+    beacons::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());
