@@ -408,6 +408,13 @@ impl<M: Simulated> HostModel<M> for Layout {
                 return Some(what);
             }
 
+            // Adopting a list with the same nodes logs nothing, but the checkers must see it before the next list.
+            Job::WriteNodeList(_)
+                if files(world, host).list_replacements > 0 && world.host(host).disk.works() =>
+            {
+                world.news.push(News::Changed);
+                return Some(what);
+            }
             Job::ActivateConfig => None,
             // The first job of a daemon.
             Job::ReadNodeList if faults(world, host).lacks_uplink => {

@@ -285,7 +285,9 @@ impl Serials {
     fn follow_partner(&mut self, now: Instant, leases: &Leases, lease: Duration) {
         let has_stalled = now.since(core::mem::replace(&mut self.polled, now)) >= lease;
         let is_heard = |other| leases.silence(now, other).is_some_and(|silence| silence < lease);
-        if leases.voters().len() > 2 || leases.others().any(is_heard) {
+        // Late copies of a dead partner's datagrams do not delay the failover.
+        let is_apart = leases.partner().is_some() && now >= leases.apart_at();
+        if leases.voters().len() > 2 || !is_apart && leases.others().any(is_heard) {
             self.partner = Partner::Heard;
         } else if self.partner == Partner::Heard && has_stalled {
             self.partner = Partner::Unknown;

@@ -2,6 +2,8 @@
 //! can serve is served. What happens to the other hosts meanwhile is no excuse. Each cluster is judged by its own voters and
 //! addresses. It may wait only for a rival that is active, and that it can hear.
 
+use std::net::IpAddr;
+
 use standin_base::time::Duration;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::kit_helpers::hosts_in_sentence;
@@ -13,6 +15,8 @@ use super::address_checks::Demands;
 use super::host_set::HostSet;
 use super::lists::share_addresses;
 use super::observer::{Daemon, Holders, Link, Observer};
+use super::placement::group_of;
+
 use super::timeline::before;
 use super::{Coverage, Rule, Verdict};
 use crate::daemon::Simulated;
@@ -99,6 +103,22 @@ fn waiting(seen: &Observer, steady: HostSet, from: Moment) -> HostSet {
     })
 }
 
+/// Whether a partner with another file holds a part of an address's group. Without heartbeats that blocks all of it.
+fn is_left_to_partner(
+    seen: &Observer,
+    world: &World<impl Simulated>,
+    server: HostId,
+    address: IpAddr,
+) -> bool {
+    let file = &seen.hosts.get(server).file;
+    (seen.membership.pair(server).without(server) & seen.hosts.running).iter().any(|other| {
+        let group = group_of(file, address);
+        seen.hosts.are_apart(server, other, world.now())
+            && group != group_of(&seen.hosts.get(other).file, address)
+            && group.iter().any(|one| world.host(other).answers_for(*one))
+    })
+}
+
 impl Rule for Served {
     const NAME: &'static str = "availability";
     const PROMISE: &'static str = "A connected majority serves every address it can, within seconds.";
@@ -141,6 +161,7 @@ impl Rule for Served {
             let can_serve = |address| {
                 it.file.addresses.iter().any(|one| one.address == address)
                     && Demands::of(seen, &it.file, address).permit(server, from)
+                    && !is_left_to_partner(seen, world, server, address)
             };
             if let Some((address, _)) = unserved().find(|(address, _)| can_serve(*address)) {
                 let quorum = hosts_in_sentence(&quorum.iter().collect::<Vec<_>>());

@@ -7,13 +7,17 @@ use super::script::{Script, joined, without};
 pub(super) const APART: &str = "pair-apart";
 pub(super) const LINK: &str = "fail-link";
 /// The sequences whose bugs beacons would hide. The network mostly drops them meanwhile.
-pub(super) const DROPPED_DURING: [&str; 5] = ["split-pair", "boot-deaf", "mix-fences", "remove-nodes", "second-cluster"];
+pub(super) const DROPPED_DURING: [&str; 5] =
+    ["split-pair", "boot-deaf", "mix-fences", "remove-nodes", "second-cluster"];
 const STREAM: u64 = 1_091;
 
 /// Perhaps makes [`fail_link`] the first or second sequence of a run; always if no other sequence is wanted.
 pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
     let mut rng = Rng::new(seed, STREAM);
-    if wanted.contains(&LINK) && it.nodes.len() > 2 && (wanted.len() == 1 || rng.chance(if it.steps.is_empty() { 300_000 } else { 100_000 })) {
+    if wanted.contains(&LINK)
+        && it.nodes.len() > 2
+        && (wanted.len() == 1 || rng.chance(if it.steps.is_empty() { 300_000 } else { 100_000 }))
+    {
         it.begin(LINK, rng);
         fail_link(it);
         it.end();
@@ -27,12 +31,16 @@ pub(super) fn draw_for_pair(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
         return;
     }
     it.begin(APART, rng);
-    if it.has_second_path() { it.say("reconfigure all second-path none"); }
-it.wait(3_000, 5_000);
+    if it.has_second_path() {
+        it.say("reconfigure all second-path none");
+    }
+    it.wait(3_000, 5_000);
     let host = it.node();
     let other = without(&it.nodes, &[host])[0];
-it.during("beacons-drop all", |it| it.during(&format!("cut private {host} -> {other}"), |it| it.wait(700, 1_500)));
-it.wait(1_500, 2_500);
+    it.during("beacons-drop all", |it| {
+        it.during(&format!("cut private {host} -> {other}"), |it| it.wait(700, 1_500))
+    });
+    it.wait(1_500, 2_500);
     it.during(&format!("cut private {host} -> {other}"), |it| {
         it.wait(1_000, 2_000);
         it.during(&format!("cut private {other} -> {host}"), |it| {
@@ -84,10 +92,16 @@ pub(super) fn pair_apart(it: &mut Script<'_>) {
 /// Switch ports fail in a cluster that has been calm, or the link only seems to.
 pub(super) fn fail_link(it: &mut Script<'_>) {
     let host = it.node();
-let harmless = match it.chance(50) {
-true => format!("port-dead {}", joined(without(&it.nodes, &[host]), " ")),
-false => format!("beacons-drop {host} {}", it.pick(&["", "in", "out"])),};
-for fault in [format!("port-dead {host}"), format!("weather public {host} latency 0ms jitter 5ms loss 30%"), harmless] {
-it.wait(3_500, 5_000);
-it.during(&fault, |it| it.wait(4_000, 7_000));}
+    let harmless = match it.chance(50) {
+        true => format!("port-dead {}", joined(without(&it.nodes, &[host]), " ")),
+        false => format!("beacons-drop {host} {}", it.pick(&["", "in", "out"])),
+    };
+    for fault in [
+        format!("port-dead {host}"),
+        format!("weather public {host} latency 0ms jitter 5ms loss 30%"),
+        harmless,
+    ] {
+        it.wait(3_500, 5_000);
+        it.during(&fault, |it| it.wait(4_000, 7_000));
+    }
 }

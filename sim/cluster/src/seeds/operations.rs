@@ -203,7 +203,9 @@ pub(super) fn mix_fences(it: &mut Script<'_>) {
         it.edit(host, &edit, Some("restart"));
         it.wait(3_000, 4_500);
     }
-    it.apart(&[last], |it| it.wait(500, 4_000));
+    // A node of a pair waits out the longer grant before it takes its partner's addresses.
+    let (least, most) = if nodes.len() == 2 { (4_000, 6_000) } else { (500, 4_000) };
+    it.apart(&[last], |it| it.wait(least, most));
     it.wait(2_000, 5_000);
     it.edit(last, &edit, Some("restart"));
     it.spares().into_iter().for_each(|host| it.edit(host, &edit, None));

@@ -62,18 +62,35 @@ pub(super) struct Script<'l> {
     pub(super) nodes: Vec<HostId>,
     pub(super) former_nodes: Vec<HostId>,
     pub(super) is_fast: bool,
-    family: &'static str, drops_beacons: bool }
+    family: &'static str,
+    drops_beacons: bool,
+}
 
 impl<'l> Script<'l> {
     pub(super) fn new(layout: &'l Layout, now: Moment) -> Self {
         let (nodes, is_fast) = (first_nodes(layout), layout.files[0].timing == TimingProfile::Fast);
         let former_nodes = nodes.clone();
-        Self { layout, rng: Rng::new(0, 0), steps: Vec::new(), now, nodes, former_nodes, is_fast, family: "", drops_beacons: false }
+        Self {
+            layout,
+            rng: Rng::new(0, 0),
+            steps: Vec::new(),
+            now,
+            nodes,
+            former_nodes,
+            is_fast,
+            family: "",
+            drops_beacons: false,
+        }
     }
 
     pub(super) fn begin(&mut self, family: &'static str, rng: Rng) {
         (self.family, self.rng) = (family, rng);
-        self.wait(1, 1_000);self.drops_beacons = super::beacons::DROPPED_DURING.contains(&family) && Rng::new(self.rng.clone().bits(), 1).chance(700_000); if self.drops_beacons { self.say("beacons-drop all"); }
+        self.wait(1, 1_000);
+        self.drops_beacons = super::beacons::DROPPED_DURING.contains(&family)
+            && Rng::new(self.rng.clone().bits(), 1).chance(700_000);
+        if self.drops_beacons {
+            self.say("beacons-drop all");
+        }
     }
 
     /// Mostly the cluster gets time to recover before the next sequence.
@@ -83,7 +100,10 @@ impl<'l> Script<'l> {
         } else {
             self.wait(50, 3_000);
         }
-        if self.drops_beacons { self.say("beacons-pass all"); }self.steps.push(Step { at: self.now, deed: StepAction::Look, family: None });
+        if self.drops_beacons {
+            self.say("beacons-pass all");
+        }
+        self.steps.push(Step { at: self.now, deed: StepAction::Look, family: None });
     }
 
     /// The file as the run begins.
