@@ -126,7 +126,8 @@ fn split_brain_is_found_unless_the_manual_names_the_exception() {
     let unguarded = "at 2s kill-guard n0\nat 2s crash n0\nend 4s";
     let split = "at 2s partition private n0 | n1\nend 4s";
     for (text, is_twice, is_excused) in [
-        (format!("nodes 2\n{split}"), true, true),
+        (format!("nodes 2\n{split}"), false, true),
+        (format!("nodes 2; set beacons false\n{split}"), true, true),
         (format!("set fence guard\n{unguarded}"), true, true),
         (format!("set fence packets\n{unguarded}"), false, true),
         ("plant lease-without-margin\nset fence guard\nat 2s hang n1\nend 4s".to_owned(), true, false),

@@ -103,19 +103,24 @@ fn waiting(seen: &Observer, steady: HostSet, from: Moment) -> HostSet {
     })
 }
 
-/// Whether a partner with another file holds a part of an address's group. Without heartbeats that blocks all of it.
+/// Whether a partner with another file may have held a part of an address's group since `from`.
+/// Without heartbeats that blocks all of it.
 fn is_left_to_partner(
     seen: &Observer,
     world: &World<impl Simulated>,
     server: HostId,
     address: IpAddr,
+    from: Moment,
 ) -> bool {
     let file = &seen.hosts.get(server).file;
-    (seen.membership.pair(server).without(server) & seen.hosts.running).iter().any(|other| {
+    (seen.membership.pair(server).without(server) & seen.hosts.everyone()).iter().any(|other| {
         let group = group_of(file, address);
         seen.hosts.are_apart(server, other, world.now())
-            && group != group_of(&seen.hosts.get(other).file, address)
-            && group.iter().any(|one| world.host(other).answers_for(*one))
+            && (seen.hosts.get(other).loaded > from
+                || group != group_of(&seen.hosts.get(other).file, address))
+            && seen
+                .addresses(world)
+                .any(|(one, it)| group.contains(&one) && (it.value == Holders::One(other) || it.since > from))
     })
 }
 
@@ -161,7 +166,7 @@ impl Rule for Served {
             let can_serve = |address| {
                 it.file.addresses.iter().any(|one| one.address == address)
                     && Demands::of(seen, &it.file, address).permit(server, from)
-                    && !is_left_to_partner(seen, world, server, address)
+                    && !is_left_to_partner(seen, world, server, address, from)
             };
             if let Some((address, _)) = unserved().find(|(address, _)| can_serve(*address)) {
                 let quorum = hosts_in_sentence(&quorum.iter().collect::<Vec<_>>());
