@@ -182,6 +182,15 @@ impl LocalAddresses {
         self.chosen.keys().for_each(|address| self.reconciler.mark(*address));
     }
 
+    /// Beacons show that these interfaces are cut off from their links. Returns whether that is news.
+    pub(super) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeSet<String>) -> bool {
+        let is_news = core::mem::replace(&mut self.cut_off, names) != self.cut_off;
+        if is_news {
+            self.update_problems(cx);
+        }
+        is_news
+    }
+
     fn update_problems(&mut self, cx: &mut Context<'_>) {
         let cut_off = self
             .cut_off

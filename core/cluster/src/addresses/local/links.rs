@@ -3,7 +3,6 @@
 //! A link-local address belongs to its interfaces: elsewhere on the host the same bits are the host's own address. It
 //! may be on several links at once, under one lease. An interface that clients cannot reach is used last.
 
-use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -167,19 +166,6 @@ impl LocalAddresses {
     pub(super) fn usable<'n>(&self, names: &'n [String]) -> impl Iterator<Item = &'n String> {
         let any_works = !self.problems.is_empty() && names.iter().any(|name| self.works(name));
         names.iter().filter(move |name| if any_works { self.works(name) } else { self.kernel.is_up(name) })
-    }
-
-    /// Beacons show that these interfaces are cut off from their links. Returns whether that is news.
-    pub(in crate::addresses) fn set_cut_off(
-        &mut self,
-        cx: &mut Context<'_>,
-        names: BTreeSet<String>,
-    ) -> bool {
-        let is_news = core::mem::replace(&mut self.cut_off, names) != self.cut_off;
-        if is_news {
-            self.update_problems(cx);
-        }
-        is_news
     }
 
     /// Grows whenever [`interfaces`](Self::interfaces) may return something else.
