@@ -34,6 +34,8 @@ pub(super) enum Work {
     Run(&'static str, &'static str, &'static [&'static str]),
     /// Tests, by cargo-nextest where it is installed.
     Tests(Suite),
+    /// These tests of `tests/kernels/guest`, in one boot of Debian's kernel.
+    Kernel(&'static [&'static str]),
     /// Replays what the daemons of the tests before it have recorded.
     Replay,
     /// This program's own `tidy`.
@@ -117,6 +119,8 @@ pub(super) const STEPS: &[Step] = &[
     Step { name: "build", work: Work::Build, ..COMPILES },
     // Three hosts that mostly wait.
     Step { name: "package", work: Work::Package, beside: Some(-10), ..LIVE },
+    // The guest's clock counts instructions, so it has no deadline on the host.
+    Step { name: "kernel", work: Work::Kernel(&["fence", "beacons"]), beside: Some(15), ..COMPUTES },
     // It gets the processor time that the live tests leave.
     Step {
         name: "campaign",
@@ -177,6 +181,8 @@ pub(super) const STEPS: &[Step] = &[
     Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), ..SLOW },
     Step { name: "slow-tests", work: Work::Tests(Suite::Slow), slow: true, ..LIVE },
     Step { name: "slowreplay", work: Work::Replay, slow: true, ..COMPUTES },
+    Step { name: "slowkernel", work: Work::Kernel(&["netem", "conntrack", "ipvs"]), slow: true, ..COMPUTES },
+    Step { name: "arm64", work: Work::Tool(".ci/arm64"), ..SLOW },
     Step { name: "workflows", work: Work::Tool("actionlint"), slow: true, ..COMPUTES },
     Step { name: "site", work: Work::Tool(".ci/site"), tool: Some("mdbook"), slow: true, ..COMPUTES },
     Step { name: "packages", work: Work::Cargo(&["xtask", "package", "--try"]), ..SLOW },
