@@ -49,6 +49,10 @@ pub(super) fn wait(cluster: &ClusterFile) {
 pub(super) fn may_pass(cluster: &ClusterFile, error: StartupError) -> StartupError {
     let has_invalid_key =
         cluster.key_file.as_ref().is_some_and(|file| file.exists()) && cluster.keys().is_err();
+    if let Some(key) = cluster.key_file.as_ref().filter(|_| has_invalid_key && error.status == Status::Config)
+    {
+        return unusable_file(key, error.what);
+    }
     let has_wrong_role = Host::read().is_ok_and(|host| cluster.role_of(&host).instance_refusal().is_some());
     if has_invalid_key || has_wrong_role { error } else { retried(error) }
 }
@@ -66,6 +70,11 @@ pub(super) fn unusable_file(path: &Path, what: String) -> StartupError {
         }
         _ => StartupError::config(what),
     }
+}
+
+/// The exit status for that of the machine. Outside a service every refused start has the same, as in earlier releases.
+pub(super) fn exit_status(status: u8) -> u8 {
+    if status == Status::System as u8 && !Service::heard().is_heard() { Status::Config as u8 } else { status }
 }
 
 /// Has systemd try again after this error.

@@ -75,6 +75,7 @@ pub(crate) fn run(path: &Path, form: Form, extension: impl Extension) -> Result<
     let pid_file = Arc::new(Mutex::new(pid_file.map_err(late_network::retried)?));
     late_network::wait(&file);
     start(path, (file.clone(), sources), form, extension, Arc::downgrade(&pid_file))
+        .map(late_network::exit_status)
         .map_err(|error| late_network::may_pass(&file, error))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Routes, sockets and the packet fence are checked by the threads that own them.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, Weak};
 
 use standin_core::cluster::Cluster;
@@ -43,7 +44,11 @@ impl AddressUpkeep {
         let Some(end) = cluster.lease_end().filter(|_| self.due <= Some(now)) else { return };
         self.due = Some(now + INTERVAL);
         if self.revision.replace(revision) != Some(revision) {
-            self.held = cluster.held_places().collect();
+            // The machine itself changes a prefix length after a reload.
+            let wanted: BTreeSet<_> =
+                cluster.config().addresses.iter().map(|one| (one.address, one.prefix)).collect();
+            self.held =
+                cluster.held_places().filter(|at| wanted.contains(&(at.address, at.prefix))).collect();
         }
         if !self.held.is_empty() {
             net.restore_options(Arc::clone(&self.held), move || clock.now() < end);

@@ -42,6 +42,8 @@ const TCP: u8 = libc::IPPROTO_TCP as u8;
 const TCP_ESTABLISHED: u8 = 3;
 /// Any sequence number is valid.
 const TCP_BE_LIBERAL: u8 = 8;
+/// A SYN after the reset gets a new entry, without the fixed timeout.
+const TCP_CLOSE_INIT: u8 = 4;
 
 /// How many seconds a client has to answer a tickle.
 const ADMITTED_SECONDS: u32 = 2;
@@ -87,7 +89,9 @@ pub(super) fn translations(addresses: &BTreeSet<IpAddr>) -> Translations {
 pub(super) fn admit(connections: &[Connection]) -> Result<(), Errno> {
     let (mut netlink, mut tcp, mut protocol) = (open()?, Vec::new(), Vec::new());
     attribute(&mut tcp, CTA_TCP_STATE, &[TCP_ESTABLISHED]);
-    CTA_TCP_FLAGS.into_iter().for_each(|kind| attribute(&mut tcp, kind, &[TCP_BE_LIBERAL; 2]));
+    CTA_TCP_FLAGS
+        .into_iter()
+        .for_each(|kind| attribute(&mut tcp, kind, &[TCP_BE_LIBERAL | TCP_CLOSE_INIT; 2]));
     attribute(&mut protocol, NESTED | CTA_PROTOINFO_TCP, &tcp);
     connections.iter().try_for_each(|connection| {
         let mut request = request_about(connection);

@@ -91,11 +91,21 @@ pub(crate) struct Deadline {
     /// Whether the last [`set`](Self::set) has failed, and the last [`hold`](Self::hold).
     is_stuck: bool,
     is_incomplete: bool,
+    /// The addresses of that call.
+    public: Vec<IpAddr>,
 }
 
 impl Deadline {
     pub(crate) fn new(fence: PacketFence, clock: Clock) -> Self {
-        Self { fence, clock, end: None, blocked: BTreeSet::new(), is_stuck: false, is_incomplete: false }
+        Self {
+            fence,
+            clock,
+            end: None,
+            blocked: BTreeSet::new(),
+            is_stuck: false,
+            is_incomplete: false,
+            public: Vec::new(),
+        }
     }
 
     /// The machine has had an input. The fence is open until its lease ends. What this host still has from a lease
@@ -113,8 +123,10 @@ impl Deadline {
             _ => self.blocked.iter().copied().filter(|one| is_unwanted(*one)).collect(),
         };
         self.set(end, Some(blocked));
-        if let Err(errno) = self.fence.audit() {
-            tracing::error!("not all public addresses are behind the packet fence: {}", errno.desc());
+        if self.fence.audit().is_err() || self.is_incomplete {
+            let public = std::mem::take(&mut self.public);
+            // It logs a failure.
+            let _ = self.hold(&public);
         }
     }
 
@@ -154,6 +166,7 @@ impl Deadline {
 
     /// The public addresses have changed. Fails, and logs that once, unless all are behind the fence.
     pub(crate) fn hold(&mut self, public: &[IpAddr]) -> Result<(), String> {
+        self.public = public.to_vec();
         let held = self.fence.hold(public.iter().copied().collect());
         let was_incomplete = std::mem::replace(&mut self.is_incomplete, held.is_err());
         held.map_err(|errno| {

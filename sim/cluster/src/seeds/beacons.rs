@@ -38,7 +38,7 @@ pub(super) fn draw_for_pair(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
     let host = it.node();
     let other = without(&it.nodes, &[host])[0];
     it.during("beacons-drop all", |it| {
-        it.during(&format!("cut private {host} -> {other}"), |it| it.wait(700, 1_500))
+        it.during(&format!("cut private {host} -> {other}"), |it| it.wait(700, 1_500));
     });
     it.wait(1_500, 2_500);
     it.during(&format!("cut private {host} -> {other}"), |it| {
