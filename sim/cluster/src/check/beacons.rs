@@ -75,7 +75,12 @@ impl Beacons {
             world.public_holders(address).find(|it| *it != host && !world.is_added_by_hand(*it, address))?;
         let began = match seen.lists.separation(own, seen.lists.of(holder)?)? {
             Assumption::ForcedQuorum => seen.lists.get(host).voters_since,
-            cause => (cause == Assumption::NodeList).then_some(seen.hosts.get(host).started)?,
+            Assumption::NodeList => seen.hosts.get(host).started,
+            Assumption::Pair
+            | Assumption::Clocks
+            | Assumption::Fence
+            | Assumption::ManualAddress
+            | Assumption::Clone => return None,
         };
         let from = before(began, BROADCAST)?;
         let has_served =
