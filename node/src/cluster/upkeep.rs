@@ -25,6 +25,7 @@ pub(super) async fn keep_files(pid_file: Weak<Mutex<PidFile>>) {
         sleep(std::time::Duration::from_micros(INTERVAL.0)).await;
         let Some(pid_file) = pid_file.upgrade() else { return };
         // The pid file comes first: it creates the directory, and shows that no other daemon has taken that over.
+        // Using tokio's pool keeps a thread there for `tokio::fs`, which panics if it has none and cannot start one.
         let _ = spawn_blocking(move || lock(&pid_file).restore().map(|()| run_files::restore())).await;
     }
 }

@@ -12,12 +12,12 @@ use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, Ro
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::libc;
 use tokio::sync::oneshot;
-use tokio::task::spawn_blocking;
 
 use super::Net;
 use super::holder_search::Search;
 use super::kernel_state::KernelState;
 use super::netlink::{Link, Message, Netlink, bytes};
+use crate::os::thread_pool::spawn_blocking;
 
 /// A link gets at most nine probes, and then the machine pauses for a second: ARP inspection disables a port at 15 a second.
 const GATEWAYS_MAX: usize = 3;

@@ -11,13 +11,13 @@ use nix::sys::socket::{LinkAddr, recvfrom};
 use socket2::Socket;
 use standin_core::address_options::is_link_local;
 use standin_core::host::Placed;
-use tokio::task::spawn_blocking;
 
 use super::duplicate_address::{OtherHolder, PROBE_TIMEOUT, arp_socket, claim, ndp_socket, shown};
 use super::kernel_state::KernelState;
 use super::netlink::Link;
 use super::raw_sockets::RawSockets;
 use super::{Net, arp, ndp};
+use crate::os::thread_pool::spawn_blocking;
 
 /// How often each address is asked for: a probe or its answer may be lost.
 const ROUNDS: usize = 3;

@@ -18,13 +18,13 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
-use tokio::task::spawn_blocking;
 
 use super::link_layers::reported_blocked;
 use super::netlink::{
     ANSWER_BYTES, LINK_HEADER, Link, Message, Netlink, flags, local, messages, peer, read_address, subscribe,
 };
 use super::packet_fence::FencedInterfaces;
+use crate::os::thread_pool::spawn_blocking;
 
 /// Datagrams read before others have their turn.
 const BATCH: usize = 64;

@@ -8,10 +8,10 @@ use nix::errno::Errno;
 use standin_core::cluster::Connection;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
-use tokio::task::spawn_blocking;
 
 use super::conntrack::{self, Translations};
 use super::tcp_sockets::{CONNECTED, LocalEnd, TcpSockets};
+use crate::os::thread_pool::spawn_blocking;
 
 /// With more tracked connections, searching them would delay a move. Translated ones are then only tickled.
 const TRACKED_MAX: u64 = 50_000;

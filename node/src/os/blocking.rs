@@ -11,15 +11,15 @@ use std::{io, thread};
 
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 
 use super::realtime;
 use crate::os::mutex::lock;
+use crate::os::thread_pool::{THREADS_MAX, spawn_blocking};
 
 /// Threads that can wait for one path. A few, so that a file that was replaced or remounted can be tried again.
 const THREADS_PER_PATH: usize = 4;
-/// Threads that can wait for any file: half of tokio's blocking pool. Releasing an address needs the pool too.
-const FILE_THREADS: usize = 256;
+/// Threads that can wait for any file: half of the thread pool. Releasing an address needs the pool too.
+const FILE_THREADS: usize = THREADS_MAX / 2;
 /// Threads that start processes.
 const SPAWN_THREADS: usize = 4;
 
@@ -36,7 +36,7 @@ pub(crate) async fn on_file<T: Send + 'static>(
         let _permits = (of_path, of_all);
         work(&path)
     });
-    Ok(task.await?)
+    task.await
 }
 
 fn permits_of(path: &Path) -> Arc<Semaphore> {

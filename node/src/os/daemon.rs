@@ -6,16 +6,16 @@ use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use nix::fcntl::Flock;
 use tokio::runtime::LocalOptions;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::os::blocking;
 use crate::os::lockfile::{self, LockError};
 use crate::os::mutex::lock;
 use crate::os::startup_error::{StartupError, system};
+use crate::os::{blocking, thread_pool};
 
 /// How long an exiting daemon waits for a file system.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -147,8 +147,10 @@ pub fn in_runtime(daemon: impl Future<Output = Result<u8, StartupError>>) -> Res
     runtime.enable_all().event_interval(8);
     let runtime = runtime.build_local(LocalOptions::default()).map_err(system("cannot start"))?;
     let status = runtime.block_on(daemon);
+    let deadline = Instant::now() + EXIT_TIMEOUT;
     // Dropping it would wait for threads that hang with a file system.
     runtime.shutdown_timeout(EXIT_TIMEOUT);
+    thread_pool::finish(deadline);
     status
 }
 

@@ -17,4 +17,5 @@ pub(crate) mod supervisor;
 pub(crate) mod syscalls;
 pub mod syslog;
 pub mod systemd;
+pub(crate) mod thread_pool;
 pub(crate) mod worker;

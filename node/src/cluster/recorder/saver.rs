@@ -87,12 +87,13 @@ impl Saver {
     }
 }
 
-/// Each write copies the ring. After freeing such a buffer, glibc would put later ones on its heaps, and keep their memory.
+/// Each write copies the ring. After freeing such a buffer, glibc would put later ones on its heaps, and keep their memory:
+/// the heap of a thread does not shrink while it is locked.
 fn unmap_large_buffers() {
     #[cfg(target_env = "gnu")]
     // SAFETY: both calls only set a limit of the allocator, under its lock.
     unsafe {
-        nix::libc::mallopt(nix::libc::M_MMAP_THRESHOLD, 512 << 10);
+        nix::libc::mallopt(nix::libc::M_MMAP_THRESHOLD, 128 << 10);
         // This no longer adapts either, and its default would make the heartbeat thread shrink and grow its heap often.
         nix::libc::mallopt(nix::libc::M_TRIM_THRESHOLD, 2 << 20);
     }
