@@ -20,7 +20,7 @@ Requires(post): coreutils, /usr/sbin/useradd
 %{standin_description}
 
 %install
-cp -al "%{_topdir}/usr" "%{buildroot}"
+cp -al "%{_topdir}/etc" "%{_topdir}/usr" "%{buildroot}"
 
 # The argument of each script is the number of versions that are installed once rpm has finished this step.
 %pre
@@ -50,8 +50,10 @@ fi
 
 %files
 %defattr(-,root,root,-)
+%config(noreplace) /etc/ufw/applications.d/standin
 /usr/bin/*
 /usr/sbin/*
+/usr/lib/firewalld/services/standin.xml
 /usr/lib/standin
 /usr/lib/systemd/system/*
 /usr/share/standin

@@ -1,88 +1,39 @@
-//! `standin check`: is the file right, does it mean what was meant, and is this host as it needs it?
+//! `standin check`: prints what the preflight finds.
 
-use std::collections::BTreeSet;
-use std::fs;
-use std::io::{self, ErrorKind, Write as _};
-use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use crate::cli::other_programs::{self, OtherProgram};
-use crate::cluster::host::{Host, Role};
-use crate::cluster::sources::Sources;
-use crate::cluster::{self, ClusterFile, Tolerance};
-use crate::config::words::joined;
-use crate::net::fence::Fence;
-use crate::os::instance;
-use crate::os::realtime::may_change_addresses;
-use nix::unistd::geteuid;
-use serde::Serialize;
 use serde_json::json;
-use standin_core::cluster::{HostName, Status, Warning};
 
-use super::client::Client;
 use super::failure::{CONFIG, Outcome, WELL};
-use super::{key, other_holders, table};
+use super::preflight::{self, FenceHere, Findings, Scope};
+use super::{key, table};
+use crate::os::instance;
 
-/// How long another node may take to answer a connection.
-const PATIENCE: Duration = Duration::from_secs(2);
-
-/// What was found.
-#[derive(Debug, Default, Serialize)]
-pub(crate) struct Findings {
-    /// The daemon would not start, or not serve.
-    pub(crate) wrong: Vec<String>,
-    /// Odd, and perhaps meant.
-    pub(crate) warnings: Vec<String>,
-    /// What would keep addresses without a lease off the network here.
-    pub(crate) fence: Option<FenceHere>,
-    /// What the option `timing` means with that fence.
-    pub(crate) timing: Option<Tolerance>,
-    /// The file with the cluster's key.
-    pub(crate) key: Option<PathBuf>,
-    /// The files that were read from `standin.d`.
-    pub(crate) fragments: Vec<String>,
-    /// The name of this host's node.
-    pub(crate) node_name: Option<HostName>,
+/// The command's arguments.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Check {
+    /// The file [default: /etc/standin/standin.toml]
+    file: Option<PathBuf>,
+    /// Validate only the file, for example on a machine that is not a node
+    #[arg(long)]
+    no_host: bool,
+    /// Also run the health checks that are commands, which may have side effects
+    #[arg(long, conflicts_with = "no_host")]
+    run_checks: bool,
+    /// Exit with 78 after a warning, except those about a two-node cluster and nodes that are not started yet
+    #[arg(long)]
+    strict: bool,
 }
 
-#[derive(Debug, Serialize)]
-pub(crate) struct FenceHere {
-    #[serde(skip)]
-    fence: Fence,
-    /// As the option `fence` has it.
-    uses: &'static str,
-    /// Why it is not `packets`, if that was wanted.
-    why: Option<String>,
-}
-
-impl Findings {
-    /// What the file alone tells.
-    fn of(file: &ClusterFile) -> Self {
-        let fragments = file.fragments.values().map(|path| path.display().to_string()).collect();
-        Self { warnings: file.warnings(), key: file.key_file.clone(), fragments, ..Self::default() }
-    }
-
-    /// Adds what the timing means with the fence that was found.
-    fn with_timing(mut self, file: &ClusterFile) -> Self {
-        let tolerance = file.tolerance(self.fence.as_ref().map(|here| here.fence));
-        self.warnings.extend(file.timing_warnings(&tolerance));
-        Self { timing: Some(tolerance), ..self }
-    }
-}
-
-/// Looks at the file, then at the host.
-pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, as_json: bool) -> Outcome {
-    let path = file.unwrap_or(instance::config_file());
-    let findings = match cluster::read_with_sources(path) {
-        Ok((file, _)) if no_host => Findings::of(&file).with_timing(&file),
-        Ok((file, sources)) => {
-            on_this_host(path, &file, &sources, running(socket).as_ref()).with_timing(&file)
-        }
-        Err(why) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
-    };
-    let Findings { wrong, warnings, fence, timing, key, fragments, node_name } = &findings;
-    let right = wrong.is_empty();
+/// Checks the file, then the host.
+pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> Outcome {
+    let &Check { ref file, no_host, run_checks, strict } = arguments;
+    let path = file.as_deref().unwrap_or(instance::config_file());
+    let scope = if no_host { Scope::File } else { Scope::Host { socket, run_commands: run_checks } };
+    let findings = preflight::run(path, scope);
+    let Findings { wrong, fence, timing, key, fragments, node_name, checks, .. } = &findings;
+    let warnings: Vec<_> = findings.expected.iter().chain(&findings.warnings).collect();
+    let right = wrong.is_empty() && (!strict || findings.warnings.is_empty());
     if as_json {
         let file = path.display().to_string();
         let mut object = json!({ "file": file, "right": right, "wrong": wrong, "warnings": warnings,
@@ -97,11 +48,15 @@ pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, a
         if let Some(name) = node_name {
             object["node_name"] = json!(name);
         }
+        if !checks.is_empty() {
+            object["checks"] = json!(checks);
+        }
         table::print_json(object);
     } else {
         wrong.iter().for_each(table::say);
         warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
-        if right {
+        if wrong.is_empty() {
+            checks.iter().filter(|check| !check.is_warning).for_each(table::say);
             fragments.iter().for_each(|path| table::say(format_args!("includes: {path}")));
             node_name.iter().for_each(|name| table::say(format_args!("this node: {name}")));
             if let Some(FenceHere { uses, why, .. }) = fence {
@@ -113,225 +68,14 @@ pub(crate) fn check(file: Option<&Path>, no_host: bool, socket: Option<&Path>, a
                 Some(key) => table::say(format_args!("key: {}", key.display())),
                 None => table::say(format_args!("key: {}", key::NONE)),
             }
-            let host = if no_host { "" } else { ", and this host is ready for it" };
+            let host = match findings.warnings.len() {
+                0 if no_host => String::new(),
+                0 => ", and this host is ready for it".to_owned(),
+                _ if strict => ", but `--strict` fails because of the warnings above".to_owned(),
+                _ => ", but see the warnings above".to_owned(),
+            };
             table::say(format_args!("{} is valid{host}.", path.display()));
         }
     }
     Ok(if right { WELL } else { CONFIG })
-}
-
-/// What the daemon here sees, if one runs. ctdbd answers too, but it is another program.
-fn running(socket: Option<&Path>) -> Option<Status> {
-    let status = Client::open(socket).ok()?.status();
-    let status =
-        status.inspect_err(|failure| _ = writeln!(io::stderr(), "standin: {}", failure.what)).ok()?;
-    let has_ctdbd = || other_programs::running().iter().any(|program| program.name == "ctdbd");
-    (status.config_file.is_some() || !has_ctdbd()).then_some(status)
-}
-
-fn on_this_host(path: &Path, file: &ClusterFile, sources: &Sources, running: Option<&Status>) -> Findings {
-    let mut findings = Findings::of(file);
-    // Another user cannot read the key, and need not.
-    if geteuid().is_root() {
-        findings.wrong.extend(file.keys().err());
-    }
-    findings.warnings.extend(file.status_group_problem());
-    cluster::late_network::wait_for_tentative(file);
-    let host = match Host::read() {
-        Ok(host) => host,
-        Err(error) => {
-            findings.wrong.push(format!("cannot list this host's addresses: {error}"));
-            return findings;
-        }
-    };
-    if !may_change_addresses() {
-        let why = "cannot check the permission to change addresses: run this command as root";
-        findings.warnings.push(why.to_owned());
-    } else {
-        findings.fence = Some(fence_here(file, &host, running));
-    }
-    let role = file.role_of(&host);
-    let Some(own) = role.node else {
-        let nodes = joined(file.nodes.iter().map(|node| file.describe_node(*node)), ", ");
-        findings.wrong.push(format!("this host has none of the nodes' addresses (expected one of {nodes})"));
-        return findings;
-    };
-    if let Some(why) = role.instance_refusal() {
-        findings.wrong.push(format!("{}: {why}", path.display()));
-        return findings;
-    }
-    findings.node_name = file.names.get(&own).copied();
-    let located = |what: &String| file.located(path, what);
-    findings.wrong.extend(role.complaints(&host).iter().map(located));
-    findings.warnings.extend(file.path_warnings(own, &host));
-    if file.join_only && (lacks_node_list(own) || running.is_some_and(|status| status.waits_to_join)) {
-        let why = "`new-cluster = false`, and this host has no stored node list: it will only join a running cluster \
-                   (remove the option to found one)";
-        findings.warnings.push(why.to_owned());
-    }
-    if !role.is_witness {
-        let unmet = sources.check_requirements().err().unwrap_or_default();
-        // Another user may not be permitted to read what the daemon can.
-        let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
-        list.extend(unmet.lines().map(str::to_owned));
-        findings.wrong.extend(file.claim_errors().iter().map(located));
-        findings.warnings.extend(file.claim_warnings(&host).iter().map(located));
-        let served = look_for_programs(file, &host, &mut findings);
-        findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
-        look_for_links(file, &host, &role, &mut findings);
-        findings.warnings.extend(file.network_warnings());
-        findings.warnings.extend(other_holders::warnings(file, &host, running));
-        if running.is_none() {
-            look_for_addresses(file, &host, &served, &mut findings);
-        }
-    }
-    let is_here = |address: &IpAddr| address.is_loopback() || host.addresses.contains_key(address);
-    let port = cluster::effective_port(file.port);
-    // A daemon that runs has its own port, and needs a new one only after its restart.
-    if running.is_none_or(|status| cluster::effective_port(status.configured_port) != port) {
-        file.addresses_of_node(own).filter(is_here).for_each(|own| try_ports(own, port, &mut findings));
-    }
-    match running {
-        Some(status) => lost(file, status, &mut findings),
-        None => {
-            if let Some(at) = file.metrics
-                && let Err(error) = TcpListener::bind(at)
-            {
-                findings.warnings.push(format!("cannot serve metrics at {at}: {error}"));
-            }
-            let config = file.to_config();
-            for node in file.nodes.iter().filter(|node| **node != own) {
-                let paths = config.paths_between(own, *node).filter(|(local, _)| is_here(local));
-                paths.for_each(|(_, remote)| try_node(file, remote, port, &mut findings));
-            }
-        }
-    }
-    findings
-}
-
-/// Whether this host is known to have stored no node list that names it.
-fn lacks_node_list(own: IpAddr) -> bool {
-    match fs::read_to_string(instance::state_directory().join("nodes")) {
-        Ok(list) => !list.split_whitespace().any(|word| word.parse() == Ok(own)),
-        Err(error) => error.kind() == ErrorKind::NotFound,
-    }
-}
-
-/// The fence that a daemon would use with this file, judged by the interfaces as they are. A daemon that runs and has fallen
-/// back knows better: what keeps displacing the fence cannot be seen at one moment.
-fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> FenceHere {
-    if file.role_of(host).is_witness {
-        // It attaches nothing, so nothing can make it fall back.
-        let fence = file.fence.unwrap_or(Fence::Packets);
-        return FenceHere { fence, uses: fence.name(), why: None };
-    }
-    let interfaces = file.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
-    let fallback = running.and_then(|status| status.node(status.this_node)?.fence_fallback.clone());
-    let (fence, why) = match Fence::here(file.fence, &interfaces.collect()) {
-        (Fence::Packets, _) if fallback.is_some() => (Fence::Guard, fallback),
-        found => found,
-    };
-    FenceHere { fence, uses: fence.name(), why }
-}
-
-/// An address had better have an interface with a link. A missing interface is misspelt, or another host's.
-fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &mut Findings) {
-    for name in &role.absent {
-        findings.warnings.push(format!("there is no interface {name} here: it will be used when it appears"));
-    }
-    let wanted: BTreeSet<_> = file.addresses.iter().map(|address| &address.public.interfaces).collect();
-    for interfaces in wanted {
-        let mut here = interfaces.iter().filter_map(|name| host.interfaces.get(name)).peekable();
-        if here.peek().is_some() && here.all(|up| !up) {
-            let names = interfaces.join(", ");
-            let why = format!("{names} is down, or has no link: its addresses are not served here");
-            findings.warnings.push(why);
-        }
-    }
-}
-
-/// Two programs must not manage the same addresses on one host. Returns those that others serve here now.
-fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -> BTreeSet<IpAddr> {
-    let mut all = BTreeSet::new();
-    for OtherProgram { name, addresses } in other_programs::running() {
-        let mut in_file = file.addresses.iter().map(|address| address.public.address);
-        let has_common = in_file.any(|address| addresses.contains(&address));
-        let here: Vec<_> = addresses.iter().filter(|address| host.addresses.contains_key(address)).collect();
-        let serves = match &here[..] {
-            [] => "currently serves no address here".to_owned(),
-            here => format!("serves {}", joined(here, ", ")),
-        };
-        if name == "ctdbd" && addresses.is_empty() {
-            // It only keeps Samba's databases.
-        } else if !has_common {
-            findings.warnings.push(format!("{name} runs here too, and {serves}"));
-        } else if name == "ctdbd" {
-            findings.wrong.push(format!(
-                "ctdbd runs here and {serves}: stop it before the daemon starts on this host, or remove its \
-                 public_addresses to run both, as docs/ctdb/samba.md explains"
-            ));
-        } else {
-            findings.wrong.push(format!(
-                "{name} runs here and {serves}: stop it before the daemon starts on this host; \
-                 docs/guides/migrate.md explains how to migrate without downtime"
-            ));
-        }
-        all.extend(here);
-    }
-    all
-}
-
-/// An address of the cluster belongs into no other configuration of the host.
-fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>, findings: &mut Findings) {
-    for public in file.addresses.iter().map(|one| &one.public).filter(|one| !served.contains(&one.address)) {
-        if let Some(interface) = host.interface_with(public) {
-            let address = public.address;
-            findings.warnings.push(format!(
-                "{address} is on {interface} although no daemon runs here: remove it from the host's network \
-                 configuration"
-            ));
-        }
-    }
-}
-
-/// The daemon needs its port for TCP and UDP.
-fn try_ports(own: IpAddr, port: u16, findings: &mut Findings) {
-    let at = SocketAddr::new(own, port);
-    let tried = [("TCP", TcpListener::bind(at).map(drop)), ("UDP", UdpSocket::bind(at).map(drop))];
-    for (protocol, tried) in tried {
-        match tried {
-            Ok(()) => {}
-            Err(error) if error.kind() == ErrorKind::AddrInUse => {
-                findings.wrong.push(format!("another program uses port {port} ({protocol}) of {own}: stop it, or set another `port` on all nodes"));
-            }
-            Err(error) => findings.wrong.push(format!("port {port} ({protocol}) of {own}: {error}")),
-        }
-    }
-}
-
-/// Another node answers, or at least its host does.
-fn try_node(file: &ClusterFile, address: IpAddr, port: u16, findings: &mut Findings) {
-    let node = file.describe_node(address);
-    match TcpStream::connect_timeout(&SocketAddr::new(address, port), PATIENCE) {
-        Ok(_) => {}
-        Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
-            findings.warnings.push(format!("node {node} is reachable, but no daemon runs on it yet"));
-        }
-        Err(error) => findings.warnings.push(format!(
-            "node {node} does not answer at port {port} ({error}): check that it is up, that its address is \
-             correct, and that no firewall blocks the port"
-        )),
-    }
-}
-
-/// Nodes that the running daemon has no connection with, and its paths that are down.
-fn lost(file: &ClusterFile, status: &Status, findings: &mut Findings) {
-    for node in status.nodes.iter().filter(|node| !node.up && file.nodes.contains(&node.address)) {
-        findings.warnings.push(format!("the local daemon has no connection to node {}", node.name()));
-    }
-    let paths = status
-        .warnings
-        .iter()
-        .filter(|warning| matches!(warning, Warning::PathDown { .. } | Warning::Unheard { .. }));
-    findings.warnings.extend(paths.map(Warning::to_string));
 }

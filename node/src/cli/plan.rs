@@ -8,17 +8,20 @@ use serde_json::json;
 use standin_core::cluster::Status;
 
 use super::failure::{Failure, Outcome, WELL};
+use super::preflight::{self, health};
 use super::{beacons, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::{LastReload, planned_restarts};
 use crate::cluster::restart::Renumbering;
 use crate::cluster::{self, sources};
+use crate::os::instance;
 
 /// The node of each floating address, by its own address: another file may number the nodes differently.
 type Holders = BTreeMap<IpAddr, Option<IpAddr>>;
 
 /// Compares the file with the running cluster. Nothing is changed.
-pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
+pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_json: bool) -> Outcome {
+    let path = path.or(status.config_file.as_deref().map(Path::new)).unwrap_or(instance::config_file());
     let file = cluster::read(path).map_err(Failure::config)?;
     let config = file.to_config();
     let name_now = |node: &IpAddr| status.nodes.iter().find(|one| one.address == *node)?.host_name;
@@ -31,7 +34,12 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
     let in_file = Host::read().ok().and_then(|host| file.role_of(&host).node);
     let own = address_of(status.this_node).filter(|_| status.config_file.is_some());
     let renumbering = own.and_then(|own| Renumbering::of(own, in_file, &file));
-    let mut then = standin_core::cluster::plan(&config, status);
+    let serves = in_file.is_some_and(|node| !file.witnesses.contains(&node));
+    let checks = if serves { health::run(&file, Some(status), run_commands) } else { health::skip(&file) };
+    let mut warnings = preflight::address_warnings(&file, status);
+    warnings.extend(sources::ignored_file_warnings(path));
+    warnings.extend(checks.iter().flat_map(health::CheckResult::warnings));
+    let mut then = standin_core::cluster::plan(&config, &health::with_results(status, &checks));
     if renumbering.is_some()
         && !status.nodes.iter().any(|node| node.up && config.nodes.contains(&node.address))
     {
@@ -72,10 +80,24 @@ pub(crate) fn plan(status: &Status, path: &Path, as_json: bool) -> Outcome {
             object
         };
         let moves: Vec<_> = moves.iter().map(one).collect();
-        table::print_json(json!({
+        let mut object = json!({
             "nodes_added": added, "nodes_removed": removed, "moves": moves, "needs_restart": restart,
-        }));
+        });
+        if !checks.is_empty() {
+            object["checks"] = json!(checks);
+        }
+        if !warnings.is_empty() {
+            object["warnings"] = json!(warnings);
+        }
+        table::print_json(object);
         return Ok(WELL);
+    }
+    warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
+    checks.iter().filter(|check| !check.is_warning).for_each(table::say);
+    if !checks.is_empty() {
+        table::say(
+            "Where a check was not run, as on the other nodes, its last result counts; a new one counts as up.",
+        );
     }
     added.iter().for_each(|node| {
         table::say(format_args!("Node {} is new: it gets no address until its daemon runs.", describe(node)));

@@ -23,6 +23,7 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
         ));
     };
     let file = read_config(Path::new(&path))?;
+    let address_warnings = super::preflight::address_warnings(&file, &client.status()?);
     if client.is_read_only() {
         return Err(Failure::no_daemon("permission denied: only root may reload"));
     }
@@ -44,6 +45,7 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
         table::print_json(object);
     } else if errors.is_empty() {
         table::say(format_args!("The daemon now uses {path}."));
+        address_warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
         needs_restart.iter().for_each(|change| table::paragraph(&format!("Note: {change}.")));
         if leaves {
             table::say(

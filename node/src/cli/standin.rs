@@ -75,17 +75,12 @@ enum Command {
     Watch,
     /// Show when and why an address moved, as seen by this node
     Why {
-        /// The address
+        /// The address, with or without its prefix length
+        #[arg(value_parser = address)]
         address: IpAddr,
     },
-    /// Validate the configuration file, and check that this host meets its requirements
-    Check {
-        /// The file [default: /etc/standin/standin.toml]
-        file: Option<PathBuf>,
-        /// Validate only the file, for example on a machine that is not a node
-        #[arg(long)]
-        no_host: bool,
-    },
+    /// Validate the configuration file, and test this host, its health checks and the way to the other nodes
+    Check(check::Check),
     /// Convert a keepalived or CTDB configuration, and report what could not be converted
     Import {
         /// Each host's keepalived.conf, or its /etc/ctdb directory
@@ -114,8 +109,11 @@ enum Command {
     },
     /// Show which addresses would move if the nodes loaded this file now
     Plan {
-        /// The file
-        file: PathBuf,
+        /// The file [default: the one that the daemon uses]
+        file: Option<PathBuf>,
+        /// Also run the health checks that are commands, which may have side effects
+        #[arg(long)]
+        run_checks: bool,
     },
     /// Simulate every kind of fault on a copy of this cluster, and report downtime and split brain
     Rehearse(rehearse::Rehearse),
@@ -136,8 +134,8 @@ enum Command {
     ForceQuorum(ForceQuorum),
     /// Move a node's addresses to other nodes for maintenance, and wait until they have moved
     Drain {
-        /// The node's name, its IP address, or its number (from 0)
-        node: String,
+        /// The node's name, its IP address, or its number (from 0) [default: this host]
+        node: Option<String>,
         /// Undrain automatically after this time, such as `10m` or `1h30m`. The timer runs on the drained node,
         /// independently of this command; restarting its daemon ends the drain
         #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
@@ -154,8 +152,8 @@ enum Command {
     KeepDrain,
     /// Make a drained node eligible for addresses again
     Undrain {
-        /// The node's name, its IP address, or its number (from 0)
-        node: String,
+        /// The node's name, its IP address, or its number (from 0) [default: this host]
+        node: Option<String>,
     },
     /// Stop health checks and failback from moving addresses, on all nodes; a lost host still fails over
     Pause {
@@ -167,11 +165,22 @@ enum Command {
     Resume,
     /// Move one address to a node, and wait until it is there
     Move {
-        /// The address
+        /// The address, with or without its prefix length
+        #[arg(value_parser = address)]
         address: IpAddr,
         /// The node's name, its IP address, or its number (from 0)
         node: String,
     },
+}
+
+/// Reads an address as the configuration file has it. The prefix length is optional, and is ignored.
+fn address(text: &str) -> Result<IpAddr, String> {
+    let (address, length) = text.split_once('/').unwrap_or((text, "0"));
+    let address: IpAddr =
+        address.parse().map_err(|_| "expected an IP address, such as 192.0.2.10 or 192.0.2.10/24")?;
+    let most = if address.is_ipv4() { 32 } else { 128 };
+    let is_valid = length.parse::<u8>().is_ok_and(|length| length <= most);
+    is_valid.then_some(address).ok_or_else(|| format!("expected a prefix length of at most {most}"))
 }
 
 /// Reads a time of whole seconds.
@@ -214,13 +223,14 @@ fn run(arguments: &Arguments) -> Outcome {
     let Some(command) = &arguments.command else { return Ok(WELL) };
     match command {
         Command::Status { nagios: true } => Ok(status::nagios(snapshot())),
-        Command::Status { nagios: false } => Ok(status::status(&snapshot()?, json)),
+        Command::Status { nagios: false } => {
+            let mut client = client()?;
+            Ok(status::status(&client.status()?, &client.socket, json))
+        }
         Command::Addresses => Ok(status::addresses(&snapshot()?, json)),
         Command::Watch => watch::watch(arguments.socket.as_deref(), json),
         Command::Why { address } => why::why(*address, arguments.socket.as_deref(), json),
-        Command::Check { file, no_host } => {
-            check::check(file.as_deref(), *no_host, arguments.socket.as_deref(), json)
-        }
+        Command::Check(args) => check::check(args, arguments.socket.as_deref(), json),
         Command::Import { files, output, overwrite, nodes } => {
             import_command::import(files, nodes, output.as_deref(), *overwrite, json)
         }
@@ -232,19 +242,19 @@ fn run(arguments: &Arguments) -> Outcome {
             };
             key::make(file.as_deref(), existing, json)
         }
-        Command::Plan { file } => plan::plan(&snapshot()?, file, json),
+        Command::Plan { file, run_checks } => plan::plan(&snapshot()?, file.as_deref(), *run_checks, json),
         Command::Rehearse(args) => rehearse::rehearse(args, arguments.socket.as_deref(), json),
         Command::Incident(what) => incident::incident(what, arguments.socket.as_deref(), json),
         Command::Replay(args) => replay::replay(args, json),
         Command::Reload => reload::reload(&mut client()?, json),
         Command::Drain { node, seconds, force, persist } => {
-            drain::drain(&mut client()?, node, (*seconds, *force, *persist), json)
+            drain::drain(&mut client()?, node.as_deref(), (*seconds, *force, *persist), json)
         }
         Command::Pause { seconds } => pause::pause(&mut client()?, *seconds, json),
         Command::Resume => pause::resume(&mut client()?, json),
         Command::ForceQuorum(options) => force_quorum(client, options, json),
         Command::KeepDrain => drain::keep(&snapshot()?),
-        Command::Undrain { node } => drain::undrain(&mut client()?, node, json),
+        Command::Undrain { node } => drain::undrain(&mut client()?, node.as_deref(), json),
         Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),
     }
 }

@@ -36,6 +36,7 @@ pub(super) struct Loaded {
     sources: Arc<Sources>,
     sections: BTreeMap<String, String>,
     keys: Vec<Key>,
+    host: Host,
     renumbering: Option<Renumbering>,
 }
 
@@ -84,6 +85,7 @@ impl Loaded {
                 is_witness,
                 sources: Arc::new(sources),
                 sections,
+                host,
                 keys,
                 renumbering: None,
             },
@@ -140,7 +142,7 @@ impl Active {
         self.last_reload.write();
     }
 
-    fn apply(&mut self, Loaded { file, sources, sections, keys, is_witness, .. }: Loaded) {
+    fn apply(&mut self, Loaded { file, sources, sections, host, keys, is_witness, .. }: Loaded) {
         let all = keys.into_iter().map(Rc::new).collect();
         self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
         // A reload repeats no warning, and `accept-without-key` is a step in adding a key.
@@ -149,7 +151,11 @@ impl Active {
             let (key_file, accept_without_key) = (file.key_file.clone(), file.accept_without_key);
             expected = ClusterFile { key_file, accept_without_key, ..(*self.file).clone() }.warnings();
         }
-        for warning in file.warnings() {
+        let subnets = file.subnet_warnings(&host, self.file.addresses.iter().map(|one| one.public.address));
+        if !subnets.is_empty() {
+            expected.extend(self.file.subnet_warnings(&host, std::iter::empty()));
+        }
+        for warning in file.warnings().into_iter().chain(subnets) {
             match expected.contains(&warning) {
                 true => tracing::info!("{}: {warning}", self.path().display()),
                 false => tracing::warn!("{}: {warning}", self.path().display()),

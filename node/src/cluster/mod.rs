@@ -10,7 +10,7 @@
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts`, `beacons` | the machine's jobs and facts |
 //! | `active`, `restart`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
-//! | `probes`, `commands`, `claims` | running checks, hooks and claims |
+//! | `probes`, `commands`, `claims`, `programs` | running checks, hooks and claims |
 //! | `edits` | noticing files that were changed and not reloaded |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
 //! | `upkeep` | restoring files and address options that other programs have changed |
@@ -43,6 +43,7 @@ mod network_warnings;
 mod option_values;
 mod options;
 mod probes;
+mod programs;
 mod reader;
 pub(crate) mod recorder;
 pub(crate) mod restart;
@@ -71,6 +72,7 @@ use crate::runtime::cluster_key::{Keys, key_file};
 pub use self::address_checks::{AddressChecks, CheckOptions};
 pub(crate) use self::options::man_page;
 pub use self::options::template;
+pub(crate) use self::probes::trial::{Trial, TrialEnd};
 pub(crate) use self::reader::read_with_sources;
 pub use self::reader::{parse, read};
 pub use self::recorder::RecorderOptions;
@@ -320,6 +322,21 @@ impl ClusterFile {
         config
     }
 
+    /// The warning that every two-node cluster gets.
+    pub(crate) fn pair_warning(&self) -> Option<String> {
+        let paths = if self.additional_addresses.len() == 2 { "all heartbeat paths" } else { "heartbeats" };
+        let beacons = match self.no_beacons {
+            true => ", because of `beacons = false` (expected beacons,",
+            false => {
+                ", unless beacons pass on the clients' link (expected `standin status` to call the pair protected,"
+            }
+        };
+        (self.nodes.len() == 2).then(|| format!(
+                "a two-node cluster permits split brain if {paths} fail{beacons} or a third node, which may be one of \
+                 `witnesses`)"
+            ))
+    }
+
     /// What is odd and no mistake, a line each.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
@@ -333,20 +350,8 @@ impl ClusterFile {
                  number in each entry of `nodes`: a path joins the addresses at one position)"
             ));
         }
-        if self.nodes.len() == 2 {
-            let paths =
-                if self.additional_addresses.len() == 2 { "all heartbeat paths" } else { "heartbeats" };
-            let beacons = match self.no_beacons {
-                true => ", because of `beacons = false` (expected beacons,",
-                false => {
-                    ", unless beacons pass on the clients' link (expected `standin status` to call the pair protected,"
-                }
-            };
-            warnings.push(format!(
-                "a two-node cluster permits split brain if {paths} fail{beacons} or a third node, which may be one of \
-                 `witnesses`)"
-            ));
-        }
+        warnings.extend(self.pair_warning());
+        warnings.extend(self.floating_target_warnings());
         if self.key_file.is_some() && self.accept_without_key {
             warnings.push(
                 "`accept-without-key`: nodes without the key are accepted too (remove this option once all nodes \

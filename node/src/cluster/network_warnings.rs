@@ -1,12 +1,57 @@
 //! What in a host's network would keep clients from an address, or lead them to an idle node; for `standin check`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::net::IpAddr;
+
+use standin_core::address_options::is_link_local;
+use standin_core::cluster::summarise;
 
 use super::ClusterFile;
+use super::host::{Host, share_network};
 use crate::net::{conntrack, routes, socket_diagnostics_warning, uplinks};
 
 impl ClusterFile {
+    /// A line for each interface whose own networks do not contain its floating addresses. An interface without an address
+    /// of that family proves nothing. `active` are the running daemon's floating addresses.
+    pub(crate) fn subnet_warnings(&self, host: &Host, active: impl Iterator<Item = IpAddr>) -> Vec<String> {
+        let role = self.role_of(host);
+        if role.is_witness || role.node.is_none() {
+            return Vec::new();
+        }
+        let floating: BTreeSet<_> =
+            self.addresses.iter().map(|one| one.public.address).chain(active).collect();
+        let mut networks = BTreeMap::<_, Vec<_>>::new();
+        for (&own, name) in &host.addresses {
+            if !floating.contains(&own)
+                && !is_link_local(own)
+                && name != "lo"
+                && let Some(&bits) = host.bits.get(&own)
+            {
+                networks.entry((name, own.is_ipv4())).or_default().push((own, bits));
+            }
+        }
+        let mut outside = BTreeMap::<_, Vec<_>>::new();
+        for public in self.addresses.iter().map(|one| &one.public) {
+            let address = public.address;
+            let is_alone = public.bits == if address.is_ipv4() { 32 } else { 128 };
+            // A provider routes it, or a hook may.
+            let is_routed =
+                self.claims.contains_key(&address) || is_alone && self.commands.address_up.is_some();
+            for name in public.interfaces.iter().filter(|_| !is_routed && !is_link_local(address)) {
+                if let Some(own) = networks.get(&(name, address.is_ipv4()))
+                    && !own.iter().any(|&(own, bits)| share_network(address, own, bits.min(public.bits)))
+                {
+                    outside.entry((name, own[0])).or_default().push(address);
+                }
+            }
+        }
+        outside.into_iter().filter_map(|((name, (own, bits)), addresses)| Some(format!(
+"{name} has {own}/{bits} here, and none of its networks contains {}, which clients may therefore not \
+                     reach on this host (expected another `address` or `interface`, or this node in `witnesses`)",
+summarise(addresses.into_iter())?))).collect()
+    }
+
     /// Problems with this host's bridges, routes, proxy ARP and means to reset clients, a line each.
     pub(crate) fn network_warnings(&self) -> Vec<String> {
         let names = self.addresses.iter().flat_map(|one| one.public.interfaces.iter().cloned()).collect();

@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue};
 use super::options::{self, Parsed, Section, Spec};
 use super::sources::{SIZE_MAX, Sources};
 use super::{CHECKS_MAX, ClusterFile, link_sections};
-use crate::config::toml_value::{Value, in_order, problem, text_of};
+use crate::config::toml_value::{PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note, text_of};
 use crate::config::words::{joined, quoted};
 
 /// Reads the file, and the files in the directory `standin.d` beside it.
@@ -37,8 +37,9 @@ pub(super) fn parse_sources(sources: &Sources) -> Result<ClusterFile, String> {
     }
     let files: Vec<_> = sources.all().zip(&texts).map(|(source, text)| (&*source.path, &**text)).collect();
     parse_files(&files).map_err(|problems| {
+        let note = stop_note(problems.iter().map(Problems::len).sum());
         let wrong = sources.all().zip(problems).filter(|(_, problems)| !problems.is_empty());
-        joined(wrong.map(|(source, problems)| source.render(&problems)), "\n")
+        joined(wrong.map(|(source, problems)| source.render(&problems)), "\n") + note
     })
 }
 
@@ -62,7 +63,8 @@ fn parse_files(files: &[(&Path, &str)]) -> Result<ClusterFile, Vec<Problems>> {
         let lines_before = documents.last().map_or(0, |last| last.lines().end - 1);
         let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
         let document = Document { text, table: table.into_inner(), lines_before, line_ends };
-        torn.extend(errors.iter().map(|error| document.shifted(misspelt(text, error))));
+        let errors = errors.iter().take(PROBLEMS_MAX - torn.len());
+        torn.extend(errors.map(|error| document.shifted(misspelt(text, error))));
         documents.push(document);
     }
     let mut reading = Reading { parsed: Parsed::new(files[0].0.into()), found: Vec::new(), expanded: 0 };
@@ -152,6 +154,10 @@ struct Reading {
 }
 
 impl Reading {
+    const fn has_stopped(&self) -> bool {
+        self.found.len() >= PROBLEMS_MAX
+    }
+
     fn documents<'a>(&mut self, documents: &'a [Document<'a>]) {
         let top = |document: &'a Document<'a>| Part { document, table: &document.table, start: 0 };
         self.section(Section::Top, &documents.iter().map(top).collect::<Vec<_>>());
@@ -163,6 +169,9 @@ impl Reading {
         for &section in &Section::ALL[1..] {
             let parts: Vec<_> = documents.iter().flat_map(|document| self.parts(section, document)).collect();
             for parts in parts.chunks(if section.repeats() { 1 } else { usize::MAX }) {
+                if self.has_stopped() {
+                    return;
+                }
                 self.section(section, parts);
             }
         }
@@ -177,7 +186,7 @@ impl Reading {
         for value in all {
             if let Some(table) = value.get_ref().as_table() {
                 parts.push(Part { document, table, start: value.span().start });
-            } else {
+            } else if !self.has_stopped() {
                 let what = format!("`{}` is a section", section.name());
                 let expected = format!("{} on a line of its own, followed by its options", section.header());
                 self.found.push((Kind::Wrong, document.problem(value.span(), what, expected)));
@@ -194,7 +203,10 @@ impl Reading {
         // What is told as misspelt is not missing too.
         let mut meant = Vec::new();
         for part in parts {
-            for (name, value) in part.table {
+            for (name, value) in as_written(part.table) {
+                if self.has_stopped() {
+                    return;
+                }
                 let name_text = name.get_ref().as_ref();
                 let is_section = Section::ALL[1..].iter().any(|section| section.name() == name_text);
                 let is_option = options::of(section).any(|option| option.name == name_text);
@@ -271,6 +283,9 @@ impl Reading {
             self.found.push((Kind::Wrong, document.problem(value.span(), what, option.takes)));
         }
         for item in items {
+            if self.has_stopped() {
+                break;
+            }
             self.parsed.line = document.line_at(item.span().start);
             if let Err(problem) =
                 option.read_into(&mut self.parsed, document.text, &Value::of(document.text, item))

@@ -156,6 +156,21 @@ pub(crate) fn fragments(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
+/// A line for each entry of a main file's `standin.d` that is not read, except hidden files and obvious backups.
+pub(crate) fn ignored_file_warnings(main: &Path) -> Vec<String> {
+    let is_ignored = |entry: &fs::DirEntry| {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let endings = [".toml", "~", ".bak", ".orig", ".disabled", ".dpkg-old", ".rpmsave"];
+        !name.starts_with(['.', '#', '~']) && !endings.iter().any(|ending| name.ends_with(ending))
+    };
+    let entries = fs::read_dir(directory(main)).into_iter().flatten().flatten().filter(is_ignored);
+    let mut lines: Vec<_> = entries
+        .map(|entry| format!("{} is ignored (expected a name that ends in .toml)", entry.path().display()))
+        .collect();
+    lines.sort();
+    lines
+}
+
 /// Opening a pipe would block.
 fn read_regular(path: &Path) -> io::Result<Vec<u8>> {
     match fs::metadata(path)?.is_file() {

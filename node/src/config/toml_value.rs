@@ -7,7 +7,7 @@ use std::ops::{Range, RangeInclusive};
 use standin_core::text::{Problem, Problems, decode, nearest, parse_duration};
 use standin_core::time::Duration;
 use toml::Spanned;
-use toml::de::DeValue;
+use toml::de::{DeString, DeTable, DeValue};
 
 use crate::config::words::quoted;
 
@@ -221,6 +221,23 @@ fn with_plain_blanks(text: &str) -> String {
         if letter == NO_BREAK && quote.is_none() { ' ' } else { letter }
     };
     text.chars().map(plain).collect()
+}
+
+/// A reader stops after so many problems: locating each takes time in proportion to the file's size.
+pub(crate) const PROBLEMS_MAX: usize = 100;
+
+/// The entries of a table in the order of the file, so that a reader that stops has found the first problems.
+pub(crate) fn as_written<'a, 'i>(
+    table: &'a DeTable<'i>,
+) -> Vec<(&'a Spanned<DeString<'i>>, &'a Spanned<DeValue<'i>>)> {
+    let mut entries: Vec<_> = table.iter().collect();
+    entries.sort_by_cached_key(|(name, _)| name.span().start);
+    entries
+}
+
+/// The line to add after `count` problems if the reader has stopped there.
+pub(crate) const fn stop_note(count: usize) -> &'static str {
+    if count < PROBLEMS_MAX { "" } else { "too many errors: the rest was not checked\n" }
 }
 
 /// These problems in the order of their places.

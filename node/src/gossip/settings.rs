@@ -15,7 +15,9 @@ use toml::de::{DeTable, DeValue};
 
 use super::options::{self, ParsedOptions, ParsedTlsOptions};
 use super::tls::{self, AUTHORITY, Auth, CERTIFICATE, Files, KEY};
-use crate::config::toml_value::{self, Value, in_order, problem, text_of};
+use crate::config::toml_value::{
+    self, PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note, text_of,
+};
 use crate::config::words::{joined, quoted};
 
 /// What a daemon goes by.
@@ -69,7 +71,8 @@ pub(crate) fn read_all(file: &Path) -> Result<(Settings, DataNodes), String> {
     // As a service it may not write beside its file. systemd's folders are absolute.
     let dir = std::env::var("STATE_DIRECTORY").unwrap_or_default();
     let dir = dir.split(':').next().unwrap_or_default();
-    parse_with(&text, folder, dir.into()).map_err(|problems| problems.render(&shown, masked(&text)))
+    parse_with(&text, folder, dir.into())
+        .map_err(|problems| problems.render(&shown, masked(&text)) + stop_note(problems.len()))
 }
 
 /// Reads a file's text; its folder is what relative names are below.
@@ -83,7 +86,8 @@ pub fn parse(text: &str, folder: &Path) -> Result<Settings, Problems> {
 /// As [`parse`], with another default of `dir`.
 fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<(Settings, DataNodes), Problems> {
     let (table, errors) = DeTable::parse_recoverable(text);
-    let mut found: Vec<Problem> = errors.iter().map(|error| misspelt(text, error)).collect();
+    let mut found: Vec<Problem> =
+        errors.iter().take(PROBLEMS_MAX).map(|error| misspelt(text, error)).collect();
     let torn: Vec<usize> = found.iter().map(|problem| problem.line).collect();
     let config = Config {
         adopts_version: true,
@@ -101,10 +105,10 @@ fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<(Settings, Data
         tls: ParsedTlsOptions::default(),
         metrics: None,
     };
-    let mut odd: Vec<Problem> = table
-        .get_ref()
-        .iter()
+    let mut odd: Vec<Problem> = as_written(table.get_ref())
+        .into_iter()
         .filter_map(|(name, value)| take(text, name, value, &mut parsed).err())
+        .take(PROBLEMS_MAX)
         .collect();
     agree(text, table.get_ref(), &parsed, folder, &mut odd);
     // What could not be read there has been told.

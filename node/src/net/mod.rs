@@ -50,6 +50,7 @@ mod netlink;
 mod netlink_monitor;
 mod orphaned_guards;
 pub(crate) mod packet_fence;
+pub(crate) mod port_probe;
 pub(crate) mod priority;
 mod raw_sockets;
 mod request_thread;

@@ -2,15 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::process::{Command, Stdio};
-
-use standin_core::cluster::ProgramProbe;
 
 use super::super::host::{Host, share_network};
+use super::super::programs::{is_runnable, program, shell_accepts};
 use super::super::{Address, ClusterFile};
-
-/// The shell knows its keywords, builtins and `PATH`, but accepts any path that exists.
-const FIND_PROGRAM: &str = r#"case $1 in */*) test -f "$1" && test -x "$1" ;; *) command -v -- "$1" ;; esac"#;
 
 impl ClusterFile {
     /// Claims that cannot run here, a line each: `4: …`, with the line of the file. Blocks.
@@ -26,7 +21,7 @@ impl ClusterFile {
                 ));
             } else if let Some(program) = program(claim)
                 && programs.insert(program)
-                && !shell_accepts(&["-c", FIND_PROGRAM, "sh", program])
+                && !is_runnable(program)
             {
                 errors.push(format!(
                     "{line}: the claim of {address} runs {program}, which is missing here or not executable \
@@ -54,23 +49,6 @@ impl ClusterFile {
         };
         self.first_addresses().filter_map(warning).collect()
     }
-}
-
-/// The program that a claim begins with, unless only running the shell would tell.
-fn program(claim: &ProgramProbe) -> Option<&str> {
-    let first = claim.words.first()?;
-    if !claim.shell {
-        return Some(first);
-    }
-    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-+".contains(letter);
-    first.split_whitespace().next().filter(|word| word.chars().all(is_plain) && !first.contains("()"))
-}
-
-fn shell_accepts(arguments: &[&str]) -> bool {
-    let mut shell = Command::new("/bin/sh");
-    // As under systemd.
-    shell.args(arguments).current_dir("/").stdin(Stdio::null());
-    shell.output().map_or(true, |output| output.status.success())
 }
 
 #[cfg(test)]

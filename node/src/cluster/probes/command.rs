@@ -33,6 +33,8 @@ pub(super) struct CommandRunner {
     killed: RefCell<BTreeMap<String, Vec<(Instant, Remains)>>>,
     /// Checks start at the same moment, so `pgrep -f x` would find every other check that mentions `x`. It runs alone.
     turn: RwLock<()>,
+    /// The working directory, if it is not this process's.
+    pub(super) directory: Option<&'static str>,
 }
 
 impl CommandRunner {
@@ -84,6 +86,9 @@ impl CommandRunner {
             command
         };
         command.env("STANDIN_CHECK", check);
+        if let Some(directory) = self.directory {
+            command.current_dir(directory);
+        }
         if let Some(user) = &program.user {
             let account = within(limit, async { Account::find(user.clone()).await.map_err(not_started) });
             account.await?.apply(&mut command);
@@ -117,17 +122,22 @@ pub(super) fn of_shell(text: String) -> ProgramProbe {
     program
 }
 
+/// The command of a probe that is not built in.
+pub(super) fn of_probe(probe: &Probe) -> Option<ProgramProbe> {
+    if let Probe::Command(text) = probe {
+        Some(of_shell(text.clone()))
+    } else if let Probe::Program(program) = probe {
+        Some(ProgramProbe::clone(program))
+    } else {
+        None
+    }
+}
+
 /// Why a command always finds a part of itself, if it does.
 pub(in crate::cluster) fn self_match_warning(probe: &Probe) -> Option<String> {
     const WRAPPERS: [&str; 5] = ["sudo", "su", "runuser", "timeout", "flock"];
-    let program = if let Probe::Command(text) = probe {
-        &of_shell(text.clone())
-    } else if let Probe::Program(program) = probe {
-        program
-    } else {
-        return None;
-    };
-    let words = words(program);
+    let program = of_probe(probe)?;
+    let words = words(&program);
     // These patterns do not match themselves, or the match is filtered out.
     let is_careful =
         |word: &&str| word.contains(['[', '^', '\\']) || has_flag(word, 'v') || has_flag(word, 'x');
@@ -152,7 +162,7 @@ pub(in crate::cluster) fn self_match_warning(probe: &Probe) -> Option<String> {
 }
 
 /// The words of a command, without directories and shell operators.
-fn words(program: &ProgramProbe) -> Vec<&str> {
+pub(super) fn words(program: &ProgramProbe) -> Vec<&str> {
     let is_separator = |letter: char| letter.is_whitespace() || "|&;()`\"'".contains(letter);
     let words = program.words.iter().flat_map(|text| text.split(is_separator));
     let words =

@@ -21,6 +21,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 pub(super) struct HostProcesses {
     directory: PathBuf,
     files: RefCell<BTreeSet<String>>,
+    /// Nothing new is stored.
+    pub(super) is_read_only: bool,
 }
 
 impl HostProcesses {
@@ -29,7 +31,7 @@ impl HostProcesses {
         let directory = state.join("host-processes");
         let entries = fs::read_dir(&directory).into_iter().flatten().flatten();
         let files = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
-        Self { directory, files: RefCell::new(files) }
+        Self { directory, files: RefCell::new(files), is_read_only: false }
     }
 
     pub(super) fn contains(&self, process: &str) -> bool {
@@ -40,7 +42,7 @@ impl HostProcesses {
     pub(super) fn insert(&self, process: &str) {
         let name = file_name(process);
         let path = self.directory.join(&name);
-        if !self.files.borrow_mut().insert(name) {
+        if !self.files.borrow_mut().insert(name) || self.is_read_only {
             return;
         }
         tokio::spawn(async move {

@@ -28,7 +28,7 @@ const BUFFER_MAX: usize = 64 * 1024;
 #[derive(Debug)]
 pub(in crate::cluster) struct Url {
     pub(in crate::cluster) is_https: bool,
-    server: Server,
+    pub(super) server: Server,
     authority: String,
     /// The path and the query.
     target: String,

@@ -7,6 +7,8 @@
 //! | `network`, `http`, `tls` | TCP, HTTP and HTTPS |
 //! | `file` | files |
 //! | `requirements` | what checks need of this host |
+//! | `targets` | checks that test a floating address |
+//! | `trial` | one run of all checks outside the daemon |
 
 mod command;
 mod file;
@@ -15,9 +17,11 @@ mod http;
 mod network;
 mod process;
 mod requirements;
+mod targets;
 #[cfg(test)]
 mod tests;
 mod tls;
+pub(super) mod trial;
 mod user;
 
 use std::path::Path;

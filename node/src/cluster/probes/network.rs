@@ -121,7 +121,7 @@ impl Server {
         Err(failed(format!("cannot connect to {self}: {error}")))
     }
 
-    async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
+    pub(super) async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
         let Self { host, port } = self.clone();
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(vec![(address, port).into()]);

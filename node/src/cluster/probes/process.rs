@@ -77,6 +77,11 @@ impl Processes {
         Self { found, host_only, seen_on_host: HostProcesses::read(state), warned, facts }
     }
 
+    /// Leaves the state directory as it is.
+    pub(super) const fn set_read_only(&mut self) {
+        self.seen_on_host.is_read_only = true;
+    }
+
     pub(super) fn set_host_only(&self, checks: BTreeSet<String>) {
         self.host_only.replace(checks);
     }

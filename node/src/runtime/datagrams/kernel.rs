@@ -4,6 +4,7 @@
 //! a few dead peers would leave no room for the living. All sockets share the port (`SO_REUSEPORT`, which admits only
 //! the same user), so firewalls and peers see a single one.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
@@ -15,12 +16,15 @@ use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, SockRef, Type};
 use tokio::io::{Interest, unix::AsyncFd};
 
+use crate::net::port_probe;
 use crate::net::priority::prioritise;
 
 /// More destinations than a cluster has nodes share the receiving socket.
 const SENDERS_MAX: usize = 256;
 /// A sending socket is closed when [`Socket::close_idle`] has found it unused so often in a row.
 const IDLE_MAX: u8 = 10;
+/// So many probes of `standin check` are answered between two calls of [`Socket::close_idle`].
+const ANSWERS_MAX: u8 = 100;
 
 #[derive(Debug)]
 pub(super) struct Socket {
@@ -30,6 +34,7 @@ pub(super) struct Socket {
     senders: BTreeMap<IpAddr, (UdpSocket, u8)>,
     /// Where they are bound; none if the kernel cannot keep arriving datagrams away from them.
     shared: Option<SocketAddr>,
+    answers_left: Cell<u8>,
 }
 
 impl Socket {
@@ -44,7 +49,7 @@ impl Socket {
         // SAFETY: the socket owns its descriptor, gives out no other, and is closed only when dropped, which `AsyncFd`
         // does itself.
         let receiver = unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE)? };
-        Ok(Self { receiver, senders: BTreeMap::new(), shared: shared.ok() })
+        Ok(Self { receiver, senders: BTreeMap::new(), shared: shared.ok(), answers_left: ANSWERS_MAX.into() })
     }
 
     /// Never waits for room.
@@ -63,8 +68,17 @@ impl Socket {
         socket.send_to(bytes, to).map(drop)
     }
 
+    /// Answers any sender, since a host is checked before it joins.
+    fn answer_probe(&self, from: SocketAddr) {
+        if let Some(left) = self.answers_left.get().checked_sub(1) {
+            self.answers_left.set(left);
+            let _ = self.receiver.get_ref().send_to(port_probe::RESPONSE, from);
+        }
+    }
+
     /// Closes the sockets of destinations to which nothing is sent any more.
     pub(super) fn close_idle(&mut self) {
+        self.answers_left.set(ANSWERS_MAX);
         self.senders.retain(|_, (_, idle)| {
             *idle += 1;
             *idle < IDLE_MAX
@@ -81,6 +95,12 @@ pub(super) async fn receive(
         for (on, socket) in sockets {
             while let Poll::Ready(mut ready) = socket.receiver.poll_read_ready(cx)? {
                 if let Ok(received) = ready.try_io(|socket| socket.get_ref().recv_from(buffer)) {
+                    if let Ok((length, peer)) = received
+                        && buffer[..length] == *port_probe::REQUEST
+                    {
+                        socket.answer_probe(peer);
+                        return Poll::Ready(Err(io::ErrorKind::Interrupted.into()));
+                    }
                     return Poll::Ready(received.map(|(length, peer)| (*on, length, peer)));
                 }
             }

@@ -91,10 +91,11 @@ impl Datagrams {
     /// The next one. Without a socket there is none.
     pub(crate) async fn next(&mut self) -> Datagram {
         loop {
-            // An error is an answer to something sent earlier: a closed port, say.
-            let Ok((on, length, peer)) = receive(&self.sockets, &mut self.buffer).await else { continue };
+            let received = receive(&self.sockets, &mut self.buffer).await;
             // A flood on one path must not starve the others.
             self.sockets.rotate_left(1);
+            // An error is a probe that has been answered, or the result of an earlier send, such as a closed port.
+            let Ok((on, length, peer)) = received else { continue };
             let is_its_path = |path: &DatagramPath| (path.local, path.remote) == (on.ip(), peer.ip());
             if Some(on) == self.main || self.paths.iter().any(is_its_path) {
                 return Datagram { peer, bytes: self.buffer[..length].to_vec() };

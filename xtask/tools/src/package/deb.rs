@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::tools::{self, output, write};
-use super::tree::{DOCS, LICENSES, Tree, ZSH_COMPLETIONS};
+use super::tree::{DOCS, LICENSES, Tree, UFW_PROFILE, ZSH_COMPLETIONS};
 use super::{DESCRIPTION, SUMMARY};
 
 const MAINTAINER: &str = "The Standin developers <standin@localhost>";
@@ -25,6 +25,7 @@ pub(super) fn make(tree: &Tree) -> io::Result<PathBuf> {
         DESCRIPTION.replace('\n', "\n ")
     );
     write(&files.join("DEBIAN/control"), control, 0o644)?;
+    write(&files.join("DEBIAN/conffiles"), format!("/{UFW_PROFILE}\n"), 0o644)?;
     for script in ["postinst", "prerm", "postrm"] {
         tools::copy(&tree.sources.join(script), &files.join("DEBIAN").join(script), 0o755)?;
     }

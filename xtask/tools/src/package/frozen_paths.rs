@@ -13,13 +13,14 @@ const LIST: &str = "tests/frozen/surface/lists/package.paths.txt";
 const FOR_PEOPLE: [&str; 8] =
     [".md", ".svg", ".scn", ".gz", "/book.toml", "/copyright", "/LICENSE-MIT", "/LICENSE-APACHE"];
 
-/// Compares the directory `usr` in `files` with the list's paths for this format.
+/// Compares the directories `etc` and `usr` in `files` with the list's paths for this format.
 pub(super) fn check(root: &Path, format: &str, files: &Path) -> io::Result<()> {
     let list = root.join(LIST);
     let list = fs::read_to_string(&list).map_err(|error| io::Error::other(at(&list)(error)))?;
     // A broken link does not count.
-    let found =
-        output(Command::new("find").args(["usr", "-xtype", "f", "-printf", "/%p\n"]).current_dir(files))?;
+    let found = output(
+        Command::new("find").args(["etc", "usr", "-xtype", "f", "-printf", "/%p\n"]).current_dir(files),
+    )?;
     let findings = findings(&listed(&list, format), &found.lines().collect::<Vec<_>>());
     if findings.is_empty() {
         return Ok(());

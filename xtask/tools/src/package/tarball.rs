@@ -1,4 +1,4 @@
-//! The tarball: one directory with `usr` and the script `install`.
+//! The tarball: one directory with `etc`, `usr` and the script `install`.
 
 use std::env::consts::ARCH;
 use std::io;

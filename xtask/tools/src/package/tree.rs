@@ -22,6 +22,9 @@ const TEXTS: [(&str, &str, u32); 9] = [
     ("lifecycle", "usr/lib/standin", 0o755),
 ];
 
+/// ufw reads profiles only from `/etc`, so this is a configuration file.
+pub(super) const UFW_PROFILE: &str = "etc/ufw/applications.d/standin";
+const FIREWALLD_SERVICE: &str = "usr/lib/firewalld/services/standin.xml";
 pub(super) const ZSH_COMPLETIONS: &str = "usr/share/zsh/site-functions";
 pub(super) const LICENSES: &str = "usr/share/licenses/standin";
 pub(super) const DOCS: &str = "usr/share/doc/standin";
@@ -35,7 +38,7 @@ const COMPLETIONS: [(&str, &str); 3] = [
 
 /// The files as they are installed, and what a package states about them.
 pub(super) struct Tree {
-    /// The directory that has `usr`.
+    /// The directory that has `etc` and `usr`.
     pub(super) files: PathBuf,
     /// `xtask/package`.
     pub(super) sources: PathBuf,
@@ -66,6 +69,9 @@ impl Tree {
         for (name, directory, mode) in TEXTS {
             copy(&tree.sources.join(name), &tree.files.join(directory).join(name), mode)?;
         }
+        for (name, place) in [("ufw-profile", UFW_PROFILE), ("firewalld.xml", FIREWALLD_SERVICE)] {
+            copy(&tree.sources.join(name), &tree.files.join(place), 0o644)?;
+        }
         tree.add_documents(root)?;
         tree.set_version(version)?;
         Ok(tree)
@@ -85,7 +91,12 @@ impl Tree {
     pub(super) fn stage(&self, format: &str) -> io::Result<PathBuf> {
         let directory = self.output.join(format);
         empty_directory(&directory)?;
-        output(Command::new("cp").arg("-al").arg(self.files.join("usr")).arg(&directory))?;
+        output(
+            Command::new("cp")
+                .arg("-al")
+                .args(["etc", "usr"].map(|top| self.files.join(top)))
+                .arg(&directory),
+        )?;
         Ok(directory)
     }
 

@@ -1,0 +1,122 @@
+//! One run of each health check on this host, and what its result means.
+
+use std::fmt;
+
+use serde::Serialize;
+use standin_core::cluster::{Alarm, CheckConfig, CheckStatus, Config, Status, summarise};
+
+use crate::cluster::{ClusterFile, Trial, TrialEnd};
+
+/// What is known about one check. Prints as a line.
+#[derive(Debug, Serialize)]
+pub(crate) struct CheckResult {
+    name: String,
+    /// None if that is unknown.
+    up: Option<bool>,
+    /// Continues a sentence about the check.
+    result: String,
+    #[serde(skip)]
+    pub(crate) is_warning: bool,
+    #[serde(skip)]
+    target_warning: Option<String>,
+}
+
+impl CheckResult {
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.is_warning.then(|| self.to_string()).into_iter().chain(self.target_warning.clone())
+    }
+}
+
+impl fmt::Display for CheckResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "check {}: {}", self.name, self.result)
+    }
+}
+
+/// Runs the built-in checks, and commands too if `run_commands`.
+pub(crate) fn run(file: &ClusterFile, running: Option<&Status>, run_commands: bool) -> Vec<CheckResult> {
+    let config = file.to_config();
+    let judge = |(check, Trial { end, target_warning }): (&CheckConfig, Trial)| {
+        let (up, is_warning, result) = match end {
+            TrialEnd::Passed => (Some(true), false, "passes here".to_owned()),
+            TrialEnd::Skipped => (
+                None,
+                false,
+                "not run, because a command may have side effects (use `--run-checks`)".to_owned(),
+            ),
+            TrialEnd::Failed(why) if may_be_down(&config, check, running) => {
+                (Some(false), false, format!("down here, which raises no alarm: {why}"))
+            }
+            TrialEnd::Failed(why) => (
+                Some(false),
+                true,
+                format!(
+                    "fails here: {why}; start the service, or correct the check{}",
+                    effect(&config, check)
+                ),
+            ),
+            TrialEnd::Unrunnable(why) => {
+                (Some(false), true, format!("not run: {why}{}", effect(&config, check)))
+            }
+            TrialEnd::Unknown(why) => (None, true, format!("not run: {why}")),
+        };
+        CheckResult { name: check.name.clone(), up, result, is_warning, target_warning }
+    };
+    config.checks.iter().zip(file.try_checks(&config.checks, run_commands)).map(judge).collect()
+}
+
+/// The results on a host that runs no checks.
+pub(crate) fn skip(file: &ClusterFile) -> Vec<CheckResult> {
+    let result = "not run, because this host would serve no address";
+    let skipped =
+        |name| CheckResult { name, up: None, result: result.into(), is_warning: false, target_warning: None };
+    file.checks.iter().map(|check| skipped(check.name.clone())).collect()
+}
+
+/// The status with these results for this node.
+pub(crate) fn with_results(status: &Status, results: &[CheckResult]) -> Status {
+    let mut status = status.clone();
+    let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) else {
+        return status;
+    };
+    for result in results.iter().filter(|result| result.up.is_some()) {
+        // The old result stays, like that of a removed check: it explains why the node is unhealthy now.
+        own.checks.iter_mut().filter(|old| old.name == result.name).for_each(|old| old.name.clear());
+        let mut check = CheckStatus::default();
+        (check.name, check.up) = (result.name.clone(), result.up);
+        own.checks.push(check);
+    }
+    status
+}
+
+fn is_for_addresses(config: &Config, name: &String) -> bool {
+    config.addresses.iter().any(|one| one.checks.contains(name) || one.weights.contains_key(name))
+}
+
+/// Whether the check has no alarm, or marks a role that another node has now.
+fn may_be_down(config: &Config, check: &CheckConfig, running: Option<&Status>) -> bool {
+    let is_up = |one: &CheckStatus| one.name == check.name && one.up == Some(true);
+    let is_role = |status: &Status| {
+        let up: Vec<_> = status.nodes.iter().filter(|node| node.checks.iter().any(is_up)).collect();
+        matches!(up[..], [only] if only.number != status.this_node)
+            && status
+                .addresses
+                .iter()
+                .flat_map(|one| &one.failing_checks)
+                .all(|failing| failing.check != check.name)
+    };
+    is_for_addresses(config, &check.name)
+        && (check.alarm == Alarm::Never || check.alarm != Alarm::AnyDown && running.is_some_and(is_role))
+}
+
+/// A further sentence about the addresses that depend on a check, if any do.
+fn effect(config: &Config, check: &CheckConfig) -> String {
+    let is_for_node = !is_for_addresses(config, &check.name);
+    let lost = config
+        .addresses
+        .iter()
+        .filter(|one| !check.serve_last && (is_for_node || one.checks.contains(&check.name)));
+    summarise(lost.map(|one| one.address))
+        .map(|lost| format!(". If it fails on every node, {lost} will not be served"))
+        .unwrap_or_default()
+}

@@ -1,0 +1,73 @@
+//! Finds checks that test a floating address whose placement depends on them.
+
+use std::net::{IpAddr, SocketAddr};
+
+use standin_core::cluster::Probe;
+
+use super::super::{AddressChecks, Check, ClusterFile, IfDown};
+use super::command;
+use super::http::Url;
+use super::network::Server;
+
+impl ClusterFile {
+    /// A line for each such check, as far as the file shows it: no name is resolved.
+    pub(crate) fn floating_target_warnings(&self) -> Vec<String> {
+        self.checks
+            .iter()
+            .filter_map(|check| self.floating_target_warning(check, &written_in(&check.test.to_probe())))
+            .collect()
+    }
+
+    /// The line for a check that tests these addresses.
+    pub(super) fn floating_target_warning(&self, check: &Check, targets: &[IpAddr]) -> Option<String> {
+        let name = &check.name;
+        let names = |it: &AddressChecks| it.required.contains(name) || it.weights.contains_key(name);
+        // One address may well depend on another.
+        let own = self.addresses.iter().filter(|one| targets.contains(&one.public.address)).find(|one| {
+            !self.address_checks.values().any(names) || self.checks_of_group(one).any(|(_, it)| names(it))
+        })?;
+        let recovers = check.if_down == IfDown::ServeLast
+            || self.check_options.get(name).is_some_and(|options| options.invert)
+            || self.checks_of_group(own).any(|(_, it)| names(it) && !it.required.contains(name));
+        let effect = match recovers {
+            true => "every node tests the holder's service instead of its own",
+            false => "it cannot pass again once no node serves that address",
+        };
+        Some(format!(
+            "check {name} tests the floating address {} itself, so {effect} (expected an address of this host, such as \
+             127.0.0.1)",
+            own.public.address
+        ))
+    }
+}
+
+/// The addresses of the server that a built-in probe specifies by name.
+pub(super) async fn resolved(probe: &Probe) -> Vec<IpAddr> {
+    let Some(server) = server(probe).filter(|server| server.host.parse::<IpAddr>().is_err()) else {
+        return Vec::new();
+    };
+    server.resolve().await.unwrap_or_default().iter().map(SocketAddr::ip).collect()
+}
+
+fn server(probe: &Probe) -> Option<Server> {
+    if let Probe::Http(http) = probe {
+        return Some(Url::parse(&http.url).ok()?.server);
+    }
+    let Probe::Tcp(text) = probe else { return None };
+    Server::parse(text, None).ok()
+}
+
+fn written_in(probe: &Probe) -> Vec<IpAddr> {
+    let Some(program) = command::of_probe(probe) else {
+        return server(probe).and_then(|server| server.host.parse().ok()).into_iter().collect();
+    };
+    // Such a command asks whether this host has the address, or uses it only as a name.
+    let words = command::words(&program);
+    if ["ip", "Host:", "--resolve", "--connect-to"].iter().any(|word| words.contains(word)) {
+        return Vec::new();
+    }
+    let is_separator = |letter: char| !letter.is_ascii_alphanumeric() && !".:".contains(letter);
+    let address =
+        |word: &str| word.parse().ok().or_else(|| word.split(':').find_map(|part| part.parse().ok()));
+    program.words.iter().flat_map(|text| text.split(is_separator)).filter_map(address).collect()
+}
