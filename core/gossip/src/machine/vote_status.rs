@@ -13,7 +13,7 @@ use super::super::plant::Plant;
 use super::super::slots::Bitmap;
 use super::super::table::{Ix, Node};
 use super::super::types::{NodeFlags, NodeId};
-use super::{Gossip, Out};
+use super::{Gossip, Out, layout_risks};
 
 /// How long a state that is normal during setup may last before it is logged.
 const SETUP_TIME: Duration = Duration::from_secs(60);
@@ -121,7 +121,9 @@ impl Gossip {
             }
             findings.push(Finding { problem, log_at });
         }
-        if findings.is_empty() && core::mem::take(&mut self.vote_status.is_logged) {
+        // The layout is often at risk for a moment after a failover.
+        let is_transient = |finding: &Finding| finding.problem.is_of_layout() && finding.log_at.is_some();
+        if findings.iter().all(is_transient) && core::mem::take(&mut self.vote_status.is_logged) {
             out.notice(Notice::VoteCounts);
         }
         self.vote_status.problems = Some(findings);
@@ -160,6 +162,9 @@ impl Gossip {
             self.other_timeout().map(|masters| VoteProblem::NodeTimeout { own: timeout, masters });
         found.extend(differing.map(|problem| (problem, Duration::ZERO)));
         found.extend((slots > 1).then_some((VoteProblem::ExtraSlots { slots }, Duration::ZERO)));
+        if !is_alone && slots > 0 && !is_disputed {
+            found.extend(layout_risks::find(&self.table).map(|problem| (problem, SETUP_TIME)));
+        }
         found
     }
 

@@ -1,6 +1,6 @@
 //! What can be wrong with a witness, each with its remedy.
 
-use core::net::SocketAddr;
+use core::net::{IpAddr, SocketAddr};
 
 use standin_base::kinds::problems;
 use standin_base::time::Duration;
@@ -46,6 +46,36 @@ problems! {
             slots: u32,
         } => "it owns {slots} slots, in which no keys can be stored. Move {} of them to other masters with \
               `redis-cli --cluster reshard`", slots.saturating_sub(1);
+        /// There are fewer than three votes, so the survivors of any loss are no majority.
+        "too-few-masters" TooFewMasters =>
+            "no replica can be elected, because a majority needs the vote of the failed master. Add a master with \
+             slots, or another witness, on a host of its own";
+        /// One host has at least half of the votes.
+        "host-majority" HostMajority {
+            /// Its address.
+            host: IpAddr,
+            /// The masters with slots on it.
+            votes: u32,
+            /// All masters with slots.
+            all: u32,
+        } => "host {host} has {votes} of {all} votes, so no replica can be elected if it is lost. Run CLUSTER FAILOVER \
+              on a replica on another host, or move the witness if it runs there";
+        /// One availability zone has at least half of the votes.
+        "zone-majority" ZoneMajority {
+            /// A host in that zone.
+            host: IpAddr,
+            /// The masters with slots in it.
+            votes: u32,
+            /// All masters with slots.
+            all: u32,
+        } => "the zone of {host} has {votes} of {all} votes, so no replica can be elected if it is lost. Run CLUSTER \
+              FAILOVER on a replica in another zone, or move the witness if it runs there";
+        /// A master has no working replica on another host that stands for election.
+        "no-replica" NoReplica {
+            /// The client address of one such master.
+            master: SocketAddr,
+        } => "master {master} has no replica on another host that could be elected. Start or add one, and check its \
+              `cluster-replica-no-failover`";
     }
 }
 
@@ -62,7 +92,22 @@ impl VoteProblem {
             | Self::CannotSave
             | Self::SlowDisk => true,
             Self::NodeTimeout { own, masters } => own > masters,
-            Self::ExtraSlots { .. } => false,
+            Self::ExtraSlots { .. }
+            | Self::TooFewMasters
+            | Self::HostMajority { .. }
+            | Self::ZoneMajority { .. }
+            | Self::NoReplica { .. } => false,
         }
+    }
+
+    /// Whether it concerns where masters and replicas run, rather than the witness itself.
+    pub(crate) const fn is_of_layout(&self) -> bool {
+        matches!(
+            self,
+            Self::TooFewMasters
+                | Self::HostMajority { .. }
+                | Self::ZoneMajority { .. }
+                | Self::NoReplica { .. }
+        )
     }
 }
