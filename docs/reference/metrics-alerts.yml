@@ -21,7 +21,8 @@ groups:
           summary: "No daemon of {{ $labels.job }} answers Prometheus"
           description: "The state of its addresses is unknown. Run `systemctl status standin` on one of the hosts."
       - alert: StandinHostNotHeard # covers "lost"
-        expr: min by (job, node) (standin_node_heard) == 0
+        # A host without a quorum is not believed while another has one: it is the one that is cut off.
+        expr: min by (job, node) (standin_node_heard unless on(job, instance) (standin_lease_margin_seconds == 0 and on(job) standin_lease_margin_seconds > 0)) == 0
         for: 1m
         labels:
           severity: warning
@@ -60,6 +61,46 @@ groups:
         annotations:
           summary: "{{ $value }} addresses of {{ $labels.job }} can be served by only one host"
           description: "They will be down if that host is lost. `standin status` names the addresses and the host. Hosts that Prometheus cannot reach are not counted."
+      - alert: StandinNoStandby
+        expr: max by (job) (standin_problem{kind=~"no_standby"}) > 0 unless on(job) ALERTS{alertname="StandinAddressesAtRisk"}
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "An address of {{ $labels.job }} has no eligible standby"
+          description: "It will be down if its holder fails. `standin status` shows which check fails on the other hosts."
+      - alert: StandinQuorumAtRisk
+        expr: max by (job) (standin_problem{kind=~"no_spare_vote|quorum_depends_on_node"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} loses its quorum if one more host fails"
+          description: "No address would be served then. `standin status` shows which votes are missing."
+      - alert: StandinHostCannotVote
+        expr: max by (job) (standin_problem{kind=~"cannot_vote|nothing_arrives"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A host of {{ $labels.job }} runs, but cannot vote"
+          description: "It receives nothing from the others. `standin status` names it: open the nodes' port there, for UDP and TCP."
+      - alert: StandinTcpBlocked
+        expr: max by (job) (standin_problem{kind=~"tcp_blocked"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "TCP is blocked between hosts of {{ $labels.job }}"
+          description: "Commands for other nodes fail, and idle clients are not reset after a failover. `standin status` names the hosts and the port to open."
+      - alert: StandinAddressFlapping
+        # The counters cover daemons that do not report flapping: those of CTDB clusters and of earlier releases.
+        expr: max by (job) (standin_problem{kind=~"flapping"}) > 0 or max by (job) (sum by (job, instance) (increase(standin_address_moves_total{cause=~"lost|unhealthy|no_link|no_majority"}[10m])) / count by (job, instance) (standin_address_able)) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "An address of {{ $labels.job }} keeps failing over"
+          description: "`standin status` shows the last move, and `standin why ADDRESS` all of them. Repair the service, or make its check more tolerant."
       - alert: StandinDaemonHangs
         expr: standin_state_age_seconds > 10
         for: 30s
@@ -148,7 +189,7 @@ groups:
           summary: "The configuration on {{ $labels.instance }} was changed and not reloaded"
           description: "Its next start would use the changed files. Run `standin check` and `standin reload` there, or undo the edit."
       - alert: StandinHostDegraded
-        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|timing_too_short"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|disconnected|other_network|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|timing_too_short"}) > 0
         for: 5m
         labels:
           severity: warning
@@ -170,3 +211,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has dropped log lines"
           description: "Its log is not being read, or cannot be written. Check the journal and the disk."
+      - alert: StandinWitnessCannotVote
+        expr: standin_witness_vote_counts == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The vote of the Redis witness {{ $labels.instance }} does not count"
+          description: "`INFO cluster` on the witness names the cause and the remedy."
+      - alert: StandinRedisFailoverAtRisk
+        expr: standin_witness_problem{kind=~"too-few-masters|host-majority|zone-majority|no-replica"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "One more loss would stop the Redis Cluster of {{ $labels.instance }}: {{ $labels.kind }}"
+          description: "No replica could be elected. `INFO cluster` on the witness names the host and the remedy."

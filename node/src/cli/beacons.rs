@@ -8,9 +8,7 @@ use crate::config::words::joined;
 /// What keeps a pair from split brain, or that nothing does.
 pub(super) fn pair_rule(status: &Status, both_are_up: bool) -> &'static str {
     match (status.protected == Some(true), both_are_up) {
-        (true, true) => {
-            "the pair is protected by beacons, so an address has one holder even if heartbeats fail"
-        }
+        (true, true) => "the pair is protected by beacons, even if heartbeats fail",
         (true, false) => {
             "heartbeats do not pass, but the pair is protected by beacons, so an address has one holder"
         }

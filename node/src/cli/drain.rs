@@ -24,7 +24,7 @@ const PROMPT_FAILBACK: Duration = Duration::from_secs(1);
 /// address unserved.
 pub(crate) fn drain(
     client: &mut Client,
-    named: &str,
+    named: Option<&str>,
     (seconds, force, persist): (Option<u32>, bool, bool),
     as_json: bool,
 ) -> Outcome {
@@ -98,7 +98,7 @@ pub(crate) fn keep(status: &Status) -> Outcome {
 }
 
 /// Ends a drain.
-pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcome {
+pub(crate) fn undrain(client: &mut Client, named: Option<&str>, as_json: bool) -> Outcome {
     let before = client.status()?;
     let node = reachable(&before, named)?;
     let (number, name) = (node.number, node.name());
@@ -125,7 +125,8 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     } else if node.witness {
         table::say(format_args!("Node {name} is not drained. It is a witness, and serves no address."));
     } else {
-        table::say(format_args!("Node {name} is eligible again; it serves {}.", serves.len()));
+        let served = summarise(serves.iter().copied()).unwrap_or_else(|| "no address at present".into());
+        table::say(format_args!("Node {name} is eligible again; it serves {served}."));
         if !problems.is_empty() {
             table::say(format_args!("It is still ineligible: {}.", problems.join("; ")));
         }
@@ -134,8 +135,9 @@ pub(crate) fn undrain(client: &mut Client, named: &str, as_json: bool) -> Outcom
     Ok(well_if(problems.is_empty()))
 }
 
-fn reachable<'a>(status: &'a Status, named: &str) -> Outcome<&'a NodeStatus> {
-    let node = nodes::find(status, named)?;
+/// The named node, or else this host.
+fn reachable<'a>(status: &'a Status, named: Option<&str>) -> Outcome<&'a NodeStatus> {
+    let node = nodes::find(status, named.unwrap_or(&status.this_node.to_string()))?;
     let lost = || {
         Failure::refused(format!("node {} is lost: it serves nothing, and cannot be reached", node.name()))
     };

@@ -57,6 +57,12 @@ pub(crate) fn mismatch(key: &KeyStatus, node: IpAddr) -> Option<String> {
     }
 }
 
+/// The two parts of a [`mismatch`], for a node that is down.
+pub(crate) fn cause_and_remedy(status: &Status, node: &NodeStatus) -> Option<(String, String)> {
+    let text = mismatch(status.key.as_ref().filter(|_| !node.up)?, node.address)?;
+    text.split_once(": ").map(|(cause, remedy)| (cause.into(), remedy.into()))
+}
+
 /// The field `key` of `standin status --json`.
 pub(crate) fn to_json(status: &Status) -> Value {
     let Some(key) = &status.key else { return Value::Null };

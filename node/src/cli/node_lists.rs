@@ -1,6 +1,6 @@
 //! What `standin status` says when hosts use different node lists or the quorum is lost, and the remedy.
 
-use standin_core::cluster::{HostList, Problem, Status};
+use standin_core::cluster::{HostList, Problem, Status, Warning};
 
 use super::table;
 use crate::config::words::joined;
@@ -36,7 +36,10 @@ pub(super) fn advice(status: &Status) -> Vec<String> {
     let mut all = Vec::new();
     all.extend(status.waits_to_join.then(|| WAITS_TO_JOIN.to_owned()));
     all.extend(other_clusters(status));
-    if status.quorum_lost {
+    // The other hosts are known to run then, and forcing a quorum would risk split brain.
+    let is_shut_out = status.warnings.iter().any(|warning| matches!(warning, Warning::NothingArrives { .. }))
+        || status.nodes.iter().any(|node| status.has_wrong_key(node));
+    if status.quorum_lost && !is_shut_out {
         all.push(if status.waits_to_join {
             format!("Only if the cluster has lost its quorum on every host: {REMEDY}")
         } else if status.node_lists.is_empty() {

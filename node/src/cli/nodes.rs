@@ -78,10 +78,25 @@ pub(crate) fn problems(status: &Status, node: &NodeStatus) -> Vec<String> {
 
 /// `ok`, or a node's problems on one line.
 pub(crate) fn state(status: &Status, node: &NodeStatus) -> String {
-    if node.problems.is_empty() { "ok".to_owned() } else { problems(status, node).join("; ") }
+    match node
+        .shut_down_unix_micros
+        .filter(|_| node.problems == [Problem::Lost] && !status.has_wrong_key(node))
+    {
+        Some(at) => format!("shut down at {} UTC", table::moment(&table::timestamp_of(at))),
+        None if node.problems.is_empty() => "ok".to_owned(),
+        None => problems(status, node).join("; "),
+    }
+}
+
+/// The same without the remedy for a wrong key, which is too long for a table.
+pub(crate) fn short_state(status: &Status, node: &NodeStatus) -> String {
+    match key::cause_and_remedy(status, node) {
+        Some((cause, _)) => format!("lost: it {cause}"),
+        None => state(status, node),
+    }
 }
 
 /// Prints what would be down if one more node were lost.
 pub(crate) fn print_risks(status: &Status) {
-    status.risks().iter().for_each(|risk| table::say(format_args!("At risk: {risk}.")));
+    status.risks().iter().for_each(|risk| table::item(format_args!("At risk: {risk}.")));
 }

@@ -18,7 +18,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The result of `read`, unless the file's file system does not answer.
 pub(crate) fn read_within<T>(path: &Path, read: fn(&Path) -> T) -> Outcome<T> {
-    if hangs(path) {
+    if hangs(path, READ_TIMEOUT) {
         let (path, seconds) = (path.display(), READ_TIMEOUT.as_secs());
         return Err(Failure::refused(format!("{path}: no answer from the file system within {seconds}s")));
     }
@@ -35,7 +35,7 @@ pub(crate) fn read_config(path: &Path) -> Outcome<ClusterFile> {
 }
 
 /// Tries the file in a child process. A thread would not do: while it waits in the kernel, its process may not exit.
-fn hangs(path: &Path) -> bool {
+pub(super) fn hangs(path: &Path, timeout: Duration) -> bool {
     let Ok(path) = CString::new(path.as_os_str().as_bytes()) else { return false };
     // SAFETY: the child makes only async-signal-safe calls, on a string and a byte that it owns.
     let child = match unsafe { fork() } {
@@ -50,7 +50,7 @@ fn hangs(path: &Path) -> bool {
     };
     let start = Instant::now();
     while waitpid(child, Some(WaitPidFlag::WNOHANG)) == Ok(WaitStatus::StillAlive) {
-        if start.elapsed() >= READ_TIMEOUT {
+        if start.elapsed() >= timeout {
             let _ = kill(child, Signal::SIGKILL);
             return true;
         }

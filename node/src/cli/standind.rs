@@ -205,6 +205,7 @@ fn begin() -> Result<u8, StartupError> {
     if let Some(file) = &arguments.gossip {
         return begin_gossip(file, arguments.log);
     }
+    let is_bare = arguments.base.is_none() && std::env::var_os("CTDB_BASE").is_none() && !is_ctdbd();
     let options = StartOptions {
         base: arguments.base,
         foreground: arguments.foreground || !(arguments.background || is_ctdbd()),
@@ -215,7 +216,17 @@ fn begin() -> Result<u8, StartupError> {
         metrics: arguments.metrics,
     };
     let leases = LeaseOptions { timing: arguments.timing.timing(), fence: arguments.fence };
-    start::begin_with(&options, arguments.quorum.then_some(leases))
+    start::begin_with(&options, arguments.quorum.then_some(leases)).map_err(|mut error| {
+        if is_bare && !Path::new("/etc/ctdb/nodes").exists() {
+            let file = instance::config_file().display();
+            error.what = format!(
+                "to run the cluster of {file}, use `standind --config` or `systemctl start standin`\n\
+                 without --config, standind replaces ctdbd, which has failed:\n{}",
+                error.what
+            );
+        }
+        error
+    })
 }
 
 /// Whether we are called by the name of the stock daemon.

@@ -1,12 +1,14 @@
 //! `standin status` and `standin addresses`: views of one [`Status`] for people, programs and monitoring systems.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
-use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Problem, Status, Warning};
+use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Problem, Risk, Status, Warning};
 
 use super::failure::{Outcome, well_if};
-use super::{beacons, force_quorum, key, node_lists, nodes, pause, table};
-use crate::cluster::last_reload::pending_renumbering;
-use crate::config::words::joined;
+use super::{beacons, force_quorum, key, last_moves, next_steps, node_lists, nodes, pause, table};
+use crate::cluster::last_reload::{LastReload, pending_renumbering};
+use crate::config::words::{counted, joined};
 use crate::os::instance;
 
 /// Advice for a cluster that follows CTDB's rules. It does not affect the exit status.
@@ -14,7 +16,8 @@ const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run sta
     a lost host are down for about 27 s (with default tunables), and a partition can cause split brain.";
 
 /// Prints all nodes and addresses, and what is wrong.
-pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
+pub(crate) fn status(status: &Status, socket: &Path, as_json: bool) -> u8 {
+    let moves = last_moves::find(status, socket);
     let mut advice = node_lists::advice(status);
     advice.extend(pending_renumbering(status).map(|change| format!("Note: {change}.")));
     if as_json {
@@ -35,6 +38,14 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
         }
         if status.config_file.is_some() {
             object["trouble_kinds"] = status.warnings.iter().map(Warning::kind).collect();
+            object["risk_kinds"] = status.typed_risks().iter().map(Risk::kind).collect();
+            object["next_steps"] = next_steps::all(status).into();
+            for (at, one) in status.addresses.iter().enumerate() {
+                let address = &mut object["addresses"][at];
+                address["last_move"] = json!(moves.get(&one.address));
+                address["recent_failovers"] = one.recent_failovers.into();
+                address["follows_role"] = one.follows_role.into();
+            }
             object["paused"] = pause::is_paused(status).into();
             object["pause"] = pause::to_json(status);
         }
@@ -70,28 +81,30 @@ pub(crate) fn status(status: &Status, as_json: bool) -> u8 {
     } else {
         print_nodes(status);
         table::say("");
-        print_addresses(status);
+        print_addresses(status, table::print_wrapped);
         table::say("");
+        last_moves::print(status, &moves);
         print_address_checks(status);
         node_lists::print(status);
         table::say("Node numbers start at 0. Commands also accept a node's address or name.");
-        table::say(majority(status));
+        table::item(majority(status));
         if status.majority.is_none() {
-            table::say(WITHOUT_QUORUM);
+            table::item(WITHOUT_QUORUM);
         }
         advice.iter().for_each(|advice| table::paragraph(advice));
-        beacons::lines(status).iter().for_each(table::say);
+        beacons::lines(status).iter().for_each(table::item);
         print_fences(status);
         print_timing(status);
-        troubles(status).iter().for_each(|trouble| table::say(format_args!("Problem: {trouble}.")));
+        troubles(status).iter().for_each(|trouble| table::item(format_args!("Problem: {trouble}.")));
         nodes::print_risks(status);
-        key::advice(status).iter().for_each(table::say);
+        next_steps::all(status).iter().for_each(table::item);
+        key::advice(status).iter().for_each(table::item);
         if let lines @ 1.. = status.log_lines_dropped {
-            table::say(format_args!(
+            table::item(format_args!(
                 "This node has dropped {lines} log lines: its log was not read, or could not be written."
             ));
         }
-        table::say(summary(status));
+        table::item(summary(status));
     }
     well_if(status.is_healthy())
 }
@@ -101,6 +114,13 @@ fn troubles(status: &Status) -> Vec<String> {
     let describe = |warning: &Warning| {
         if *warning == Warning::NodesPending && pending_renumbering(status).is_some() {
             "the `nodes` of standin.toml are not active yet: this host needs a restart".into()
+        } else if let Warning::NotReloaded { file, valid: true } = warning
+            && let Some(error) = reload_error(status)
+        {
+            format!(
+                "{file} has changed on this host and was not reloaded: the last reload was refused ({error}). \
+                 Correct that before the next reload or restart, or undo the edit"
+            )
         } else if matches!(warning, Warning::NodeListNotStored { node, .. } if node.number == status.this_node)
         {
             instance::in_message(warning.to_string())
@@ -111,6 +131,12 @@ fn troubles(status: &Status) -> Vec<String> {
     status.warnings.iter().map(describe).collect()
 }
 
+/// Why this daemon has refused its last reload.
+fn reload_error(status: &Status) -> Option<String> {
+    let file = Path::new(status.config_file.as_ref()?);
+    LastReload::read().ok().filter(|last| last.file == file)?.wrong.into_iter().next()
+}
+
 /// Prints only the addresses.
 pub(crate) fn addresses(status: &Status, as_json: bool) -> u8 {
     if as_json {
@@ -118,7 +144,7 @@ pub(crate) fn addresses(status: &Status, as_json: bool) -> u8 {
             json!({ "addresses": Value::from_iter(status.addresses.iter().map(|one| address_json(status, one))) }),
         );
     } else {
-        print_addresses(status);
+        print_addresses(status, table::print);
     }
     well_if(status.unserved().next().is_none())
 }
@@ -134,7 +160,7 @@ pub(crate) fn nagios(status: Outcome<Status>) -> u8 {
 fn nagios_result(status: &Status) -> (u8, &'static str, String) {
     let (unserved, risks) = (joined(status.unserved(), ", "), status.risks());
     let (code, word, headline) = if unserved.is_empty() && risks.is_empty() && status.is_healthy() {
-        (0, "OK", Some(format!("{} addresses are served", status.addresses.len())))
+        (0, "OK", Some(format!("{} served", counted(status.addresses.len(), "address is", "addresses are"))))
     } else if unserved.is_empty() {
         (1, "WARNING", None)
     } else if status.knows_holders() {
@@ -180,6 +206,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     if status.config_file.is_some() {
         object["problem_kinds"] = node.problems.iter().map(Problem::kind).collect();
     }
+    if let Some(at) = node.shut_down_unix_micros {
+        object["shut_down_at"] = table::timestamp_of(at).into();
+    }
     if node.drain_persists {
         object["drain_persists"] = true.into();
     }
@@ -192,7 +221,18 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     object
 }
 
-fn address_checks(node: &NodeStatus) -> impl Iterator<Item = &CheckStatus> {
+/// A check's state in words.
+pub(super) fn check_state(check: &CheckStatus) -> String {
+    match check.up {
+        None => "not run yet".to_owned(),
+        Some(true) => "up".to_owned(),
+        Some(false) if check.failure.is_empty() => "down, recovering".to_owned(),
+        Some(false) => format!("down: {}", check.failure),
+    }
+}
+
+/// The checks of a node that count for single addresses.
+pub(super) fn address_checks(node: &NodeStatus) -> impl Iterator<Item = &CheckStatus> {
     node.checks.iter().filter(|check| check.for_addresses)
 }
 
@@ -200,19 +240,14 @@ fn address_checks(node: &NodeStatus) -> impl Iterator<Item = &CheckStatus> {
 fn print_address_checks(status: &Status) {
     let mut rows = Vec::new();
     for node in &status.nodes {
-        rows.extend(address_checks(node).map(|check| {
-            let state = match check.up {
-                None => "not run yet".to_owned(),
-                Some(true) => "up".to_owned(),
-                Some(false) if check.failure.is_empty() => "down, recovering".to_owned(),
-                Some(false) => format!("down: {}", check.failure),
-            };
-            [check.name.clone(), node.name().to_string(), state]
-        }));
+        let row = |check: &CheckStatus| {
+            [check.name.clone(), node.name().to_string(), check_state(check), String::new()]
+        };
+        rows.extend(address_checks(node).map(row));
     }
     if !rows.is_empty() {
         rows.sort_by(|[one, ..], [other, ..]| one.cmp(other));
-        table::print(["CHECK", "ON NODE", "STATE"], rows.into_iter());
+        table::print_wrapped(["CHECK", "ON NODE", "STATE", ""], rows.into_iter());
         table::say("");
     }
 }
@@ -226,15 +261,15 @@ fn fence_json(node: &NodeStatus) -> Value {
 fn print_fences(status: &Status) {
     let Some(own) = status.fence else { return };
     let is_witness = status.node(status.this_node).is_some_and(|node| node.witness);
-    table::say(format_args!("Fence: {}.", if is_witness { "none needed on a witness" } else { own.name() }));
+    table::item(format_args!("Fence: {}.", if is_witness { "none needed on a witness" } else { own.name() }));
     for node in &status.nodes {
         if let Some(why) = &node.fence_fallback {
-            table::say(format_args!(
+            table::item(format_args!(
                 "Fence of node {}: guard; packets cannot be dropped: {why}.",
                 node.name()
             ));
         } else if let Some(other) = node.fence.filter(|fence| *fence != own) {
-            table::say(format_args!("Fence of node {}: {}.", node.name(), other.name()));
+            table::item(format_args!("Fence of node {}: {}.", node.name(), other.name()));
         }
     }
 }
@@ -245,7 +280,7 @@ fn print_timing(status: &Status) {
     if let Some(timing) = status.timing.as_ref().filter(|timing| !timing.fits())
         && !status.warnings.iter().any(is_own)
     {
-        table::say(format_args!(
+        table::item(format_args!(
             "This node has lately stalled for {} ms, and its longest round trip is {} ms, but its `timing` \
              tolerates {} ms and {} ms. If that recurs, choose a longer one.",
             timing.longest_stall_ms,
@@ -280,7 +315,10 @@ fn print_nodes(status: &Status) {
     let row = |node: &NodeStatus| {
         let is_known = status.knows_holders() || node.witness || node.answers();
         let served = if is_known { status.served_by(node.number).count().to_string() } else { "?".into() };
+        let down = joined(node.interfaces.iter().filter(|one| !one.up).map(|one| &one.name), ", ");
+        let no_link = format!("no link on {down}");
         let notes = [
+            (node.problems.is_empty() && !down.is_empty(), no_link.as_str()),
             (status.leader == Some(node.number), "leads"),
             (node.witness, "witness"),
             (node.drain_persists, "stays drained after a restart"),
@@ -288,19 +326,26 @@ fn print_nodes(status: &Status) {
         ];
         let notes = joined(notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)), ", ");
         let name = node.host_name.map_or_else(|| "-".to_owned(), String::from);
-        [node.number.to_string(), name, node.address.to_string(), served, nodes::state(status, node), notes]
+        [
+            node.number.to_string(),
+            name,
+            node.address.to_string(),
+            served,
+            nodes::short_state(status, node),
+            notes,
+        ]
     };
     let rows = status.nodes.iter().map(row);
     if status.nodes.iter().any(|node| node.host_name.is_some()) {
-        table::print(["NODE", "NAME", "ADDRESS", "SERVES", "STATE", ""], rows);
+        table::print_wrapped(["NODE", "NAME", "ADDRESS", "SERVES", "STATE", ""], rows);
     } else {
         let unnamed =
             |[number, _, address, served, state, notes]: [String; 6]| [number, address, served, state, notes];
-        table::print(["NODE", "ADDRESS", "SERVES", "STATE", ""], rows.map(unnamed));
+        table::print_wrapped(["NODE", "ADDRESS", "SERVES", "STATE", ""], rows.map(unnamed));
     }
 }
 
-fn print_addresses(status: &Status) {
+fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::vec::IntoIter<[String; 3]>)) {
     if status.addresses.is_empty() {
         return table::say("No addresses are configured.");
     }
@@ -316,12 +361,13 @@ fn print_addresses(status: &Status) {
                 .map(|_| "according to its beacons".to_owned()),
             one.moved_by_hand.then(|| "moved manually".to_owned()),
             (!one.checks.is_empty()).then(|| format!("requires {}", one.checks.join(", "))),
+            (one.follows_role && one.node.is_some()).then(|| "follows a role".to_owned()),
             (!one.scores.is_empty()).then(|| format!("scores: {}", joined(scores, ", "))),
             super::claims::note(status, one),
         ];
         [one.address.to_string(), holder, joined(notes.into_iter().flatten(), "; ")]
     };
-    table::print(["ADDRESS", "SERVED BY NODE", ""], status.addresses.iter().map(row));
+    print(["ADDRESS", "SERVED BY NODE", ""], Vec::from_iter(status.addresses.iter().map(row)).into_iter());
 }
 
 fn majority(status: &Status) -> String {
@@ -344,7 +390,9 @@ fn majority(status: &Status) -> String {
 fn summary(status: &Status) -> String {
     if status.is_healthy() {
         let is_safe = status.risks().is_empty();
-        return if is_safe && status.reload_expected {
+        return if is_safe && status.reload_expected && reload_error(status).is_some() {
+            "All addresses are served, with the previous configuration: see above."
+        } else if is_safe && status.reload_expected {
             "All addresses are served. A changed file is waiting for its reload."
         } else if is_safe {
             "Cluster healthy."

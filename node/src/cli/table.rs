@@ -4,7 +4,9 @@ use std::fmt::Display;
 use std::io::{self, Write as _};
 use std::iter::once;
 use std::process::exit;
+use std::time::{Duration, UNIX_EPOCH};
 
+use super::wrap::{self, Break};
 use crate::os::instance;
 
 /// Rows of words below their titles, as wide as they have to be.
@@ -18,10 +20,23 @@ pub(crate) fn print<const N: usize>(titles: [&str; N], rows: impl Iterator<Item 
     }
 }
 
+/// The same in lines of at most 100 columns.
+pub(crate) fn print_wrapped<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
+    let rows = once(titles.map(str::to_owned)).chain(rows.map(|row| row.map(instance::in_commands)));
+    write_lines(&wrap::table(&Vec::from_iter(rows)));
+}
+
 /// One JSON object on a line of its own, with the version of its form.
 pub(crate) fn print_json(mut object: serde_json::Value) {
     object["version"] = 1.into();
     say(object);
+}
+
+/// A time in microseconds since 1970, as the log has it.
+pub(crate) fn timestamp_of(unix_micros: i64) -> String {
+    const END_OF_9999: i64 = 253_402_300_799_000_000;
+    let time = UNIX_EPOCH + Duration::from_micros(unix_micros.clamp(0, END_OF_9999).unsigned_abs());
+    humantime::format_rfc3339_micros(time).to_string()
 }
 
 /// `2026-12-18 21:35:33` of a time as the log has it.
@@ -31,25 +46,21 @@ pub(crate) fn moment(timestamp: &str) -> String {
 
 /// Prints text in lines of at most 100 columns. A command in backticks stays on one line.
 pub(crate) fn paragraph(text: &str) {
-    const COLUMNS: usize = 100;
-    let (mut line, mut is_quoted) = (String::new(), false);
-    let is_break = |letter| {
-        is_quoted ^= letter == '`';
-        letter == ' ' && !is_quoted
-    };
-    for word in text.split_inclusive(is_break) {
-        if !line.is_empty() && line.len() + word.trim_end().len() > COLUMNS {
-            say(line.trim_end());
-            line.clear();
-        }
-        line += word;
-    }
-    say(line);
+    write_lines(&wrap::lines(&instance::in_commands(text.into()), 0, Break::Word));
+}
+
+/// Prints one of several statements in lines of at most 100 columns. Its further lines are indented.
+pub(crate) fn item(text: impl Display) {
+    write_lines(&wrap::lines(&instance::in_commands(text.to_string()), 2, Break::Clause));
 }
 
 /// A line. Its reader may go away (`| head`): that is the end, and no error.
 pub(crate) fn say(line: impl Display) {
-    if writeln!(io::stdout(), "{}", instance::in_commands(line.to_string())).is_err() {
+    write_lines(&[instance::in_commands(line.to_string())]);
+}
+
+fn write_lines(lines: &[String]) {
+    if lines.iter().any(|line| writeln!(io::stdout(), "{line}").is_err()) {
         exit(0);
     }
 }

@@ -10,7 +10,10 @@ use standin_core::cluster::{NodeStatus, Problem, Status};
 
 use super::client::Client;
 use super::failure::Outcome;
+use super::last_moves::ShownMove;
+use super::status::{address_checks, check_state};
 use super::{nodes, pause, table};
+use crate::config::words::counted;
 use crate::os::log::timestamp;
 
 /// How often a daemon that has gone away is tried again.
@@ -24,7 +27,11 @@ pub(crate) fn watch(socket: Option<&Path>, as_json: bool) -> Outcome {
     let mut client = Client::open(socket)?;
     let mut before = client.next_status()?;
     let (nodes, addresses) = (before.nodes.len(), before.addresses.len());
-    let begin = format!("watching {addresses} addresses on {nodes} nodes");
+    let begin = format!(
+        "watching {} on {}",
+        counted(addresses, "address", "addresses"),
+        counted(nodes, "node", "nodes")
+    );
     print(as_json, Change(json!({ "kind": "begin", "nodes": nodes, "addresses": addresses }), begin));
     let daemon =
         |up: bool, line: &str| print(as_json, Change(json!({ "kind": "daemon", "up": up }), line.into()));
@@ -95,6 +102,7 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
                 json!({ "kind": "node", "node": node.number, "problems": nodes::problems(now, node) });
             changes.push(Change(object, format!("node {}: {}", node.name(), nodes::state(now, node))));
         }
+        changes.extend(check_changes(was, node));
         if now.leader == Some(node.number) && before.leader != now.leader {
             let object = json!({ "kind": "leader", "node": node.number });
             changes.push(Change(object, format!("node {} is now the leader", node.name())));
@@ -117,6 +125,7 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
         };
         changes.push(Change(object, line));
     }
+    changes.extend(reasons(before, now));
     for gone in before.nodes.iter().filter(|node| now.node(node.number).is_none()) {
         let object = json!({ "kind": "removed", "node": gone.number });
         changes.push(Change(object, format!("node {} is no longer in the cluster", gone.name())));
@@ -131,6 +140,27 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
         changes.push(Change(object, format!("{} is no longer configured", gone.address)));
     }
     changes
+}
+
+/// The checks of addresses that have gone up or down on a node.
+fn check_changes(was: Option<&NodeStatus>, node: &NodeStatus) -> impl Iterator<Item = Change> {
+    let earlier = move |name: &str| was?.checks.iter().find(|check| check.name == name)?.up;
+    address_checks(node).filter(move |check| check.up.is_some() && check.up != earlier(&check.name)).map(|check| {
+        let object = json!({
+            "kind": "check", "node": node.number, "check": check.name, "up": check.up, "failure": check.failure,
+        });
+        Change(object, format!("check {} on node {} is {}", check.name, node.name(), check_state(check)))
+    })
+}
+
+/// The moves whose reasons have become known, which takes up to two seconds.
+fn reasons(before: &Status, now: &Status) -> impl Iterator<Item = Change> {
+    now.addresses.iter().filter_map(|one| {
+        let earlier = before.address(one.address).and_then(ShownMove::of);
+        let last = ShownMove::of(one).filter(|last| Some(last) != earlier.as_ref())?;
+        let object = json!({ "kind": "reason", "address": one.address, "last_move": last });
+        Some(Change(object, format!("last move of {}: {}", one.address, last.describe(now))))
+    })
 }
 
 #[cfg(test)]

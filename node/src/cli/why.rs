@@ -84,7 +84,7 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
 }
 
 /// The records without the provisional ones that a later record has settled.
-fn settled(records: impl Iterator<Item = Record>) -> Vec<Record> {
+pub(super) fn settled(records: impl Iterator<Item = Record>) -> Vec<Record> {
     let mut all: Vec<Record> = Vec::new();
     for one in records {
         if matches!(one.stage, MoveStage::Resolved | MoveStage::Withdrawn) {

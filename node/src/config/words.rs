@@ -11,3 +11,8 @@ pub fn joined(items: impl IntoIterator<Item: ToString>, separator: &str) -> Stri
 pub(crate) fn quoted(text: &str) -> String {
     Piece { text, line: 1, column: 1 }.quoted()
 }
+
+/// `1 address` or `2 addresses`.
+pub(crate) fn counted(count: usize, one: &str, several: &str) -> String {
+    format!("{count} {}", if count == 1 { one } else { several })
+}

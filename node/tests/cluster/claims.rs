@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use standin_testbed::test_network::wait_until_safe;
 use standin_testbed::{Network, Testbed, assert_in_time};
 
-use crate::common::bed::{log, wait};
+use crate::common::bed::{has_words, log, wait};
 use crate::{
     ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, shell, wait_until_healthy, write,
 };
@@ -51,7 +51,7 @@ fn prints(bed: &Testbed, node: usize, command: &str, expected: &str) {
     let output = || bed.shell(node, &command.replacen("standin", STANDIN, 1)).unwrap().out;
     wait(
         LIMIT,
-        || output().contains(expected),
+        || has_words(&output(), expected),
         || format!("expected {expected} in\n{}{}", output(), log(bed, node)),
     );
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use standin_testbed::{Client, Network, Observer, Testbed};
 
-use super::common::bed::{log, shows, wait};
+use super::common::bed::{has_words, log, shows, wait};
 use super::{ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, section, served_by, shell, write};
 
 /// Runs `standin` on node 0 without a terminal: what it prints, and its exit status.
@@ -15,7 +15,7 @@ fn standin(bed: &Testbed, arguments: &str) -> (String, i32) {
 }
 
 fn wait_for_status(bed: &Testbed, words: &str) {
-    wait(LIMIT, || standin(bed, "status").0.contains(words), || standin(bed, "status").0);
+    wait(LIMIT, || has_words(&standin(bed, "status").0, words), || standin(bed, "status").0);
 }
 
 fn is_refused(bed: &Testbed, arguments: &str, words: &str) {

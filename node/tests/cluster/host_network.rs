@@ -5,14 +5,14 @@ use std::net::{TcpListener, TcpStream};
 
 use standin_testbed::{Network, Testbed};
 
-use super::common::bed::{log, wait};
+use super::common::bed::{has_words, log, wait};
 use super::{ALL, FILE, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, write};
 
 /// Waits until a command on a node prints this.
 #[track_caller]
 fn shows(bed: &Testbed, node: usize, command: &str, wanted: &str) {
     let output = || bed.shell(node, &format!("({command}) 2>&1")).unwrap().out;
-    wait(LIMIT, || output().contains(wanted), || format!("`{command}` lacks {wanted:?}: {}", output()));
+    wait(LIMIT, || has_words(&output(), wanted), || format!("`{command}` lacks {wanted:?}: {}", output()));
 }
 
 /// Waits until a node has an address with its prefix length on an interface.

@@ -88,7 +88,7 @@ fn names_and_fragments_arrive_by_reload_and_move_nothing() {
     shell(&bed, 0, "kill -HUP $(cat /run/standin/standind.pid)");
     wait_for("standin.d/web.toml:4:10: no node has the name `wbe1`", || log(&bed, 0));
     assert!(
-        standin(&bed, 0, "status")
+        standin(&bed, 0, "status --nagios")
             .contains("web.toml has changed on this host and was not reloaded: a reload would fail")
     );
     assert!(shell(&bed, 0, "cat /run/standin/in-force.d/web.toml").contains("web2"));

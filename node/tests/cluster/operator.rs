@@ -7,7 +7,8 @@ use std::time::Instant;
 use serde_json::Value;
 use standin_testbed::{Client, Network, Testbed};
 
-use super::common::bed::{log, wait};
+use super::common::bed::{has_words, log, shows, wait};
+use super::common::process::Process;
 use super::{
     ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, served_by, shell, write,
 };
@@ -21,7 +22,7 @@ fn standin(bed: &Testbed, arguments: &str) -> (String, i32) {
 /// Waits until `standin status` tells of a trouble and exits with 1, and what monitoring is told besides.
 fn is_told(bed: &Testbed, words: &str, nagios: i32) {
     let begin = Instant::now();
-    let tells = |(said, status): (String, i32)| status == 1 && said.contains(words);
+    let tells = |(said, status): (String, i32)| status == 1 && has_words(&said, words);
     wait(LIMIT, || tells(standin(bed, "status")), || format!("not {words:?}: {:?}", standin(bed, "status")));
     // Worse is said while the addresses are on their way.
     let (left, told) = (LIMIT.saturating_sub(begin.elapsed()), || standin(bed, "status --nagios"));
@@ -115,4 +116,42 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     let line = log.lines().find(|line| line.contains(&failover)).expect("a line for the failover");
     assert!(line.contains("; down for "), "{line}");
     assert!(!log.contains("pnn"), "{log}");
+}
+
+#[test]
+fn a_stateful_firewall_is_a_problem_and_a_missing_standby_is_a_risk() {
+    let Some(bed) = hosts("toml-firewall", NODES) else { return };
+    let address = bed.addresses()[0];
+    let check = "checks = ['web']\n[[check]]\nname = 'web'\nfile = '/run/web'\nevery = '200ms'\n";
+    write(&bed, &(nodes_line(&ALL) + LONG_LEASES + &section(&address) + check));
+    let rules = "type filter hook input priority 0; ct state established accept; th dport 4379 drop;";
+    for node in ALL {
+        shell(&bed, node, &format!("touch /run/web; nft 'table inet f {{ chain i {{ {rules} }}; }}'"));
+    }
+    bed.start_all().unwrap();
+    is_told(&bed, "TCP port 4379", 1);
+    let text = standin(&bed, "status").0;
+    assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");
+    for node in ALL {
+        shell(&bed, node, "nft delete table inet f");
+    }
+    all_is_well(&bed);
+
+    shell(&bed, 0, &format!("{STANDIN} move {address}/16 1"));
+    let log = bed.folder(0).join("log/watch");
+    let output = fs::File::create(&log).unwrap();
+    let _watch = Process::start(bed.command(0, STANDIN).unwrap().arg("watch").stdout(output));
+    let watched = || fs::read_to_string(&log).unwrap();
+    shows(watched, "watching 1 address on 3 nodes");
+    for node in [2, 1] {
+        shell(&bed, node, "rm /run/web");
+    }
+    shows(watched, "check web on node 1");
+    shows(watched, "could not serve it: check web is down");
+    shows(|| standin(&bed, "status --json").0, "no_standby");
+    all_is_well(&bed);
+    assert_eq!(standin(&bed, "status --nagios").1, 1);
+    shows(|| standin(&bed, "status").0, &format!("Last move of {address}: "));
+    assert!(shell(&bed, 2, &format!("{STANDIN} drain")).starts_with("Node 2 "));
+    assert!(shell(&bed, 2, &format!("{STANDIN} undrain")).starts_with("Node 2 "));
 }

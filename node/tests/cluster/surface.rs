@@ -123,6 +123,7 @@ impl Cluster {
         let holder = self.json(0, "addresses")["addresses"][0]["node"].as_u64().unwrap_or(0);
         let target = (holder + 1) % 3;
         self.json(0, &format!("move {first} {target}"));
+        shows(|| status(&self.bed, 0).to_string(), "moved by hand");
         self.json(0, "status");
         self.json(0, "addresses");
         self.json(0, &format!("why {first}"));
@@ -191,6 +192,7 @@ fn json_metrics_log_and_hooks_of_a_standin_toml_cluster_stay() {
 
     cluster.operate();
     expect(0, "address", "from");
+    expect(0, "reason", "last_move");
     let samples = metrics(&bed.inside(0, || http_get(METRICS, "/metrics")).unwrap());
     cluster.shrink();
     expect(0, "removed", "node");

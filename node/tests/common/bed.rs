@@ -64,7 +64,12 @@ pub(crate) fn wait(limit: Duration, is_so: impl Fn() -> bool, instead: impl Fn()
 /// Waits until a text contains `part`.
 #[track_caller]
 pub(crate) fn shows(text: impl Fn() -> String, part: &str) {
-    wait(Duration::from_secs(60), || text().contains(part), || format!("no {part:?} in {}", text()));
+    wait(Duration::from_secs(60), || has_words(&text(), part), || format!("no {part:?} in {}", text()));
+}
+
+/// Whether a text contains `part`, even if `standin` has wrapped it.
+pub(crate) fn has_words(text: &str, part: &str) -> bool {
+    text.contains(part) || Vec::from_iter(text.lines().map(str::trim)).join(" ").contains(part)
 }
 
 /// The output of `standin status --json` on a node; null if no daemon answers.

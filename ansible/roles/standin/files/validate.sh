@@ -10,6 +10,6 @@ standin check "$directory/standin.toml" "$@" || exit
 
 same() { [ "$(cat "$1")" = "$(cat "$2")" ]; }
 if same "$directory/standin.toml" $file && { [ ! -e $active ] || same $file $active; } &&
-    ! standin status 2>/dev/null | grep -q 'was not reloaded'; then
+    ! standin status --json 2>/dev/null | grep -q 'was not reloaded'; then
     echo current
 fi

@@ -56,6 +56,7 @@ pub(crate) struct Client {
 impl Client {
     /// Connects to the first of the [`sockets`] that answers. A user who may not use it gets its read-only twin.
     pub(crate) fn open(given: Option<&Path>) -> Outcome<Self> {
+        let is_default = given.is_none() && env::var_os("CTDB_SOCKET").is_none();
         let mut tried = String::new();
         for socket in sockets(given) {
             let error = match Self::connect(&socket) {
@@ -80,9 +81,15 @@ impl Client {
                     }
                 }
             }
-            tried += &format!("\n  {}: {error}", socket.display());
+            let is_absent = matches!(error.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused);
+            if !is_absent || !is_default {
+                tried += &format!("\n  {}: {error}", socket.display());
+            }
         }
         let why = sockets(given).iter().find_map(|socket| liveness::without_socket(socket));
+        if why.is_none() && is_default {
+            tried += &how_to_start();
+        }
         let why = why.unwrap_or_else(not_running);
         Err(Failure::no_daemon(format!("no daemon answers on this host: {why}{tried}")))
     }
@@ -165,6 +172,21 @@ fn not_running() -> String {
         names if names.is_empty() => format!("standind{which} is not running"),
         names => format!("standind{which} is not running (configured for `--instance`: {names})"),
     }
+}
+
+/// The next step when no daemon runs, on lines of its own.
+fn how_to_start() -> String {
+    let unit = match instance::name() {
+        Some(name) => format!("standin@{name}"),
+        None if matches!(instance::config_file().try_exists(), Ok(false)) => {
+            let file = instance::config_file().display();
+            return format!("\nNext step: write {file}, and run `systemctl start standin`.");
+        }
+        None => "standin".to_owned(),
+    };
+    format!(
+        "\nNext step: run `systemctl start {unit}`.\n  If it has failed, `journalctl -u {unit}` shows why."
+    )
 }
 
 /// The sockets to try, in order. Where a socket for CTDB's protocol is named, a control socket beside it comes first.

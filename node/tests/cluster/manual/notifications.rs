@@ -108,7 +108,7 @@ fn follow_the_guide(name: &str, addresses: usize) {
             wait(LIMIT, arrived, || format!("no {channel} has {parts:?}: {:#?}", messages(channel)));
         }
     };
-    expect(&["test: sent by hand"]);
+    expect(&[" test: sent by hand"]);
     expect(&["unfit: ", AWKWARD]);
     expect(&["address-up 198.51.100.", "check disk"]);
     expect(&["more address events"]);

@@ -141,3 +141,44 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 15m
         exp_samples: [{ labels: '{alertname="StandinNotReloaded",instance="a"}', value: 1 }]
+  # Firewalls and risks. Host c is cut off, and its report of a is ignored. Only the counters show that standin-old flaps.
+  - interval: 15s
+    input_series:
+      - series: standin_problem{job="standin",instance="a",kind="tcp_blocked"}
+        values: 1x80
+      - series: standin_problem{job="standin",instance="a",kind="cannot_vote"}
+        values: 1x80
+      - series: standin_problem{job="standin",instance="a",kind="flapping"}
+        values: 1x80
+      - series: standin_problem{job="standin",instance="a",kind="no_standby"}
+        values: 1x80
+      - series: standin_problem{job="standin",instance="a",kind="no_spare_vote"}
+        values: 1x80
+      - series: standin_node_heard{job="standin",instance="a",node="10.0.0.3"}
+        values: 0x80
+      - series: standin_node_heard{job="standin",instance="c",node="10.0.0.1"}
+        values: 0x80
+      - series: standin_lease_margin_seconds{job="standin",instance="a"}
+        values: 0.2x80
+      - series: standin_lease_margin_seconds{job="standin",instance="c"}
+        values: 0x80
+      - series: standin_address_moves_total{job="standin-old",instance="a",cause="lost"}
+        values: 0+1x80
+      - series: standin_address_able{job="standin-old",instance="a",address="192.0.2.1"}
+        values: 0x80
+      - series: standin_witness_problem{instance="w",kind="host-majority"}
+        values: 1x80
+      - series: standin_witness_vote_counts{instance="w"}
+        values: 0x80
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="StandinTcpBlocked"}', value: 1 }
+          - { labels: '{alertname="StandinHostCannotVote"}', value: 1 }
+          - { labels: '{alertname="StandinAddressFlapping"}', value: 2 }
+          - { labels: '{alertname="StandinNoStandby"}', value: 1 }
+          - { labels: '{alertname="StandinQuorumAtRisk"}', value: 1 }
+          - { labels: '{alertname="StandinHostNotHeard"}', value: 1 }
+          - { labels: '{alertname="StandinRedisFailoverAtRisk"}', value: 1 }
+          - { labels: '{alertname="StandinWitnessCannotVote"}', value: 1 }

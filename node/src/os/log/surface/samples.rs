@@ -157,7 +157,8 @@ enums! {
         CannotListen { port, why };
     gossip::notice::UnknownFeature => Packet(what), Extension(what), NodeFlag(what), PacketFlag(what);
     gossip::notice::VoteProblem => StateLost, NotJoined, NoSlot, Isolated, NotKnown { node }, CannotSave, SlowDisk,
-        NodeTimeout { own, masters }, ExtraSlots { slots };
+        NodeTimeout { own, masters }, ExtraSlots { slots }, TooFewMasters, HostMajority { host, votes, all },
+        ZoneMajority { host, votes, all }, NoReplica { master };
     gossip::config::Role => Witness, Replica { stands }, Observer, Register;
 
     bytes::DecodeError => Short { wanted, left }, Trailing { left }, BadValue { field, value },

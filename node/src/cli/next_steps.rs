@@ -1,0 +1,70 @@
+//! What the operator should do about the problems of nodes. Warnings and risks name their own remedies.
+
+use std::collections::BTreeMap;
+
+use standin_core::cluster::{CheckStatus, NodeStatus, PORT, Problem, Status};
+
+use super::{beacons, key, nodes};
+use crate::config::words::joined;
+
+/// A sentence for each step. Nodes that need the same step share it.
+pub(super) fn all(status: &Status) -> Vec<String> {
+    let mut steps: BTreeMap<String, Vec<&NodeStatus>> = BTreeMap::new();
+    for node in status.nodes.iter().filter(|_| status.config_file.is_some()) {
+        for step in node.problems.iter().filter_map(|problem| step(status, node, problem)) {
+            steps.entry(step).or_default().push(node);
+        }
+    }
+    let sentence = |(step, nodes): (String, Vec<&NodeStatus>)| {
+        let names = joined(nodes.iter().map(|node| node.name()), ", ");
+        format!("Next step for node{} {names}: {step}.", if nodes.len() == 1 { "" } else { "s" })
+    };
+    steps.into_iter().map(sentence).collect()
+}
+
+fn step(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<String> {
+    if let Some((_, remedy)) = key::cause_and_remedy(status, node) {
+        return Some(remedy);
+    }
+    let port = status.configured_port.unwrap_or(PORT);
+    Some(if *problem == Problem::Lost {
+        for_lost(status, node, port)
+    } else if let Problem::CannotVote { port } = problem {
+        format!("open port {port} for UDP and TCP in the firewall there")
+    } else if matches!(problem, Problem::Unhealthy { .. }) {
+        for_unhealthy(node)
+    } else if *problem == (Problem::Drained { seconds_left: None }) {
+        format!("after the maintenance, run `standin undrain {}`", nodes::short(status, node.number))
+    } else if *problem == Problem::FewerAddresses {
+        "copy the current standin.toml, and run `standin reload` there".into()
+    } else if *problem == Problem::Starting {
+        "wait for the first results of the checks".into()
+    } else {
+        return None;
+    })
+}
+
+fn for_lost(status: &Status, node: &NodeStatus, port: u16) -> String {
+    let sends_beacons = status.beacons.iter().any(|link| link.reaches.contains(&node.number));
+    if node.shut_down_unix_micros.is_some() {
+        "run `systemctl start standin` there".into()
+    } else if sends_beacons || beacons::serves_unheard(status, node) {
+        format!(
+            "beacons show that the daemon runs, so check the network between the nodes' own addresses, \
+             and that port {port} is open for UDP and TCP"
+        )
+    } else {
+        format!("check that the host is on, that its daemon runs, and that the network passes port {port}")
+    }
+}
+
+fn for_unhealthy(node: &NodeStatus) -> String {
+    let down = joined(node.interfaces.iter().filter(|one| !one.up).map(|one| &one.name), ", ");
+    if node.checks.iter().any(CheckStatus::makes_unhealthy) {
+        "repair the service that the check tests, or correct the check and reload".into()
+    } else if down.is_empty() {
+        "run `standin status` there for the cause".into()
+    } else {
+        format!("check that {down} exists and is up, then its cable and switch port")
+    }
+}

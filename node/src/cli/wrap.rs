@@ -1,0 +1,122 @@
+//! Fits text and tables into lines of 100 columns.
+
+const COLUMNS: usize = 100;
+/// A line ends at a clause only if it is at least this long.
+const CLAUSE_MIN: usize = 35;
+/// A cell is wrapped within its column only if that is at least this wide.
+const CELL_MIN: usize = 45;
+
+/// Where a line should end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Break {
+    /// After the last word that fits.
+    Word,
+    /// After the last clause that fits, so that a search still finds a phrase.
+    Clause,
+}
+
+/// Wraps text, and indents all lines but the first. A command in backticks stays on one line if it can.
+pub(super) fn lines(text: &str, indent: usize, at: Break) -> Vec<String> {
+    let text = text.replace(char::is_control, " ");
+    let (mut lines, mut rest, mut margin) = (Vec::new(), text.trim_end(), 0);
+    loop {
+        let (line, after) = rest.split_at(line_end(rest, COLUMNS - margin, at));
+        lines.push(format!("{:margin$}{}", "", line.trim_end()));
+        (rest, margin) = (after.trim_start(), indent);
+        if rest.is_empty() {
+            return lines;
+        }
+    }
+}
+
+/// The length in bytes of the first line.
+fn line_end(text: &str, room: usize, at: Break) -> usize {
+    let (mut clause, mut word, mut space, mut is_quoted, mut used) = (None, None, None, false, 0);
+    for (index, letter) in text.char_indices() {
+        is_quoted ^= letter == '`';
+        if letter == ' ' && index > 0 {
+            space = Some(index);
+            if !is_quoted {
+                word = space;
+                if at == Break::Clause && used >= CLAUSE_MIN && text[..index].ends_with([':', ';', '.', ','])
+                {
+                    clause = space;
+                }
+            }
+        }
+        used += letter_width(letter);
+        if used > room {
+            return clause.or(word).or(space).unwrap_or(index);
+        }
+    }
+    text.len()
+}
+
+/// A table whose first row has the titles. Its last two columns may be long, and continue on further lines.
+pub(super) fn table<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
+    let mut starts = [0; N];
+    for column in 1..N {
+        let ends = rows.iter().map(|row| starts[column - 1] + width(&row[column - 1]) + 2);
+        // One long text does not push the notes of all rows aside.
+        let end = ends.filter(|end| column + 1 < N || *end <= COLUMNS - 20).max();
+        starts[column] = end.unwrap_or_default();
+    }
+    if starts[N - 2] > COLUMNS - 20 {
+        return rows[1..].iter().flat_map(|row| labelled(&rows[0], row)).collect();
+    }
+    let aligned = |row: &[String; N]| {
+        let (mut line, mut indent) = (String::new(), 4);
+        for (cell, start) in row.iter().zip(starts).filter(|(cell, _)| !cell.is_empty()) {
+            let used = width(&line);
+            line += &" ".repeat(if used == 0 { start } else { start.saturating_sub(used).max(2) });
+            line += cell;
+            if used < start {
+                indent = if start + CELL_MIN <= COLUMNS { start } else { 4 };
+            }
+        }
+        lines(&line, indent, Break::Clause)
+    };
+    rows.iter().flat_map(aligned).collect()
+}
+
+/// A row of a table that is too wide for columns.
+fn labelled(titles: &[String], row: &[String]) -> Vec<String> {
+    let cells = titles.iter().zip(row).filter(|(_, cell)| !cell.is_empty());
+    let cells: Vec<_> = cells.map(|(title, cell)| format!("{title} {cell}").trim().to_owned()).collect();
+    lines(&cells.join(", "), 4, Break::Clause)
+}
+
+fn width(text: &str) -> usize {
+    text.chars().map(letter_width).sum()
+}
+
+/// An upper bound: the double-width characters begin at U+1100.
+fn letter_width(letter: char) -> usize {
+    1 + usize::from(letter >= '\u{1100}' && letter != '…')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_row_fits_and_loses_nothing() {
+        let squeezed = |text: &str| text.replace(char::is_whitespace, "");
+        let states = ["x".repeat(300), "磁盘已满 ".repeat(40), "one `quote\tonly ".repeat(15), "ok".into()];
+        for (length, state) in (1..=63).flat_map(|length| states.iter().map(move |state| (length, state))) {
+            let address = "2001:db8:aaaa:bbbb:cccc:dddd:eeee:ffff";
+            let row = [&"n".repeat(length), address, state, "leads, this host"].map(str::to_owned);
+            let lines = table(&[["NAME", "ADDRESS", "STATE", ""].map(str::to_owned), row.clone()]);
+            assert!(lines.iter().all(|line| width(line) <= COLUMNS), "{lines:#?}");
+            assert!(row.iter().all(|cell| squeezed(&lines.concat()).contains(&squeezed(cell))), "{lines:#?}");
+        }
+    }
+
+    #[test]
+    fn clauses_and_commands_stay_together() {
+        let start = "x".repeat(85);
+        let text = format!("{start}: run `standin reload` there");
+        assert_eq!(lines(&text, 2, Break::Clause), [&format!("{start}:"), "  run `standin reload` there"]);
+        assert_eq!(lines(&text, 0, Break::Word), [&format!("{start}: run"), "`standin reload` there"]);
+    }
+}
