@@ -90,9 +90,10 @@ pub use self::api::node_flags::{FlagsCause, NodeFlags, RequestOrigin};
 pub use self::api::notice::Notice;
 pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
+pub use self::api::risks::Risk;
 pub use self::api::status::{
-    AddressStatus, CheckStatus, HostList, InterfaceStatus, KeyStatus, NodeName, NodeStatus, OtherHolder,
-    PathStatus, PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,
+    AddressStatus, CheckStatus, FailingCheck, HostList, InterfaceStatus, KeyStatus, LastMove, NodeName,
+    NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,
 };
 pub use self::api::timing_status::TimingStatus;
 use self::boot::Boot;
@@ -322,9 +323,10 @@ impl Cluster {
 
     /// The level at which to log a notice of the last input. What is a step of an ordinary procedure is no warning, such as
     /// a missing node that has not been started yet. If it lasts too long, the notice is repeated as a warning.
+    /// A move that a failure has caused is a warning.
     #[must_use]
     pub fn log_level(&self, notice: &Notice) -> Level {
-        if self.node().is_some_and(|node| node.is_expected(notice)) { Level::Info } else { notice.severity() }
+        self.node().map_or_else(|| notice.severity(), |node| node.log_level(notice))
     }
 
     fn node(&self) -> Option<&Node> {

@@ -29,6 +29,8 @@ pub struct CheckOptions {
     pub invert: bool,
     /// The option `alarm`.
     pub alarm: Alarm,
+    /// Whether the file sets `alarm`.
+    pub alarm_is_explicit: bool,
     /// Whether the file says `any-namespace = false`.
     pub host_namespace_only: bool,
 }
@@ -59,6 +61,7 @@ impl ClusterFile {
         for check in &mut config.checks {
             let options = self.check_options.get(&check.name).copied().unwrap_or_default();
             (check.invert, check.alarm) = (options.invert, options.alarm);
+            check.alarm_is_explicit = options.alarm_is_explicit;
         }
     }
 

@@ -237,7 +237,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             Job::StoreGrantLimitWithAllowance(limit, allowance) => self.spawn(job, async move {
                 Done::Written(maintenance_files::store_grant_limit(&[limit, allowance]).await)
             }),
-            Job::LoadConfig => self.spawn(job, self.load_config()),
+            Job::LoadConfig => {
+                // Stuck runs of a check must not keep its replacement from being tried.
+                self.probes.retain(|_| true);
+                self.spawn(job, self.load_config());
+            }
             Job::ActivateConfig => self.activate_config(),
             Job::AddAddress(placed) => self.spawn(job, async move {
                 let added = kernel.net.add(&placed).await;
@@ -332,6 +336,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         } else if let Notice::Listening { .. } = notice {
             self.active.grant_status_access();
         }
+    }
+
+    /// Streams between nodes are mostly idle, so only keepalives show that a firewall has begun to drop them.
+    fn patience(&self, _: &E::Machine, port: PortId) -> Option<std::time::Duration> {
+        is_peer_port(port).then_some(std::time::Duration::from_secs(5))
     }
 
     fn caller(&self, port: PortId, _: &Endpoint) -> Caller {

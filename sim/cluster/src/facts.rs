@@ -7,7 +7,8 @@ use std::sync::Arc;
 use standin_base::machine::Noticed as _;
 use standin_base::text::{Piece, Problem};
 use standin_cluster::{
-    ClaimAction, ClaimState, Cluster, Fence, NodeStatus, Notice, Problem as NodeProblem, Response, Warning,
+    ClaimAction, ClaimState, Cluster, Fence, NodeStatus, Notice, Problem as NodeProblem, Response, Risk,
+    Warning,
 };
 use standin_sim_engine::kit_helpers::ip_address;
 use standin_sim_engine::scenario::words::{Words, unknown};
@@ -55,6 +56,11 @@ pub(super) const FACTS: &[&str] = &[
     "holder",
     "problem",
     "warning",
+    "risk",
+    "no-risk",
+    "follows-role",
+    "last-move",
+    "shut-down",
     "status-ok",
     "protected",
     "quorum-lost",
@@ -67,7 +73,8 @@ pub(super) const FACTS: &[&str] = &[
 /// A test of a value, with its word.
 type Named<T> = (fn(&T) -> bool, &'static str);
 
-const PROBLEMS: [Named<NodeProblem>; 10] = [
+const PROBLEMS: [Named<NodeProblem>; 11] = [
+    (|it| matches!(it, NodeProblem::CannotVote { .. }), "cannot-vote"),
     (|it| matches!(it, NodeProblem::Lost), "lost"),
     (|it| matches!(it, NodeProblem::OtherNodeList), "other-node-list"),
     (|it| matches!(it, NodeProblem::Starting), "starting"),
@@ -80,7 +87,18 @@ const PROBLEMS: [Named<NodeProblem>; 10] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const WARNINGS: [Named<Warning>; 19] = [
+const RISKS: [Named<Risk>; 4] = [
+    (|it| matches!(it, Risk::NoSpareVote { .. }), "no-spare-vote"),
+    (|it| matches!(it, Risk::QuorumDependsOn { .. }), "quorum-depends-on-node"),
+    (|it| matches!(it, Risk::NoStandby { .. }), "no-standby"),
+    (|it| matches!(it, Risk::Flapping { .. }), "flapping"),
+];
+
+const WARNINGS: [Named<Warning>; 23] = [
+    (|it| matches!(it, Warning::TcpBlocked { .. }), "tcp-blocked"),
+    (|it| matches!(it, Warning::Disconnected { .. }), "disconnected"),
+    (|it| matches!(it, Warning::NothingArrives { .. }), "nothing-arrives"),
+    (|it| matches!(it, Warning::OtherNetwork { .. }), "other-network"),
     (|it| matches!(it, Warning::Unheard { .. }), "unheard"),
     (|it| matches!(it, Warning::OtherCluster { .. }), "other-cluster"),
     (|it| matches!(it, Warning::LinkSilent { .. }), "link-silent"),
@@ -166,6 +184,12 @@ pub(crate) enum Claim {
     QuorumLost(HostId),
     NodeLists(HostId, u32),
     LogDropped(HostId),
+    Risk(HostId, fn(&Risk) -> bool),
+    NoRisk(HostId),
+    FollowsRole(HostId, IpAddr),
+    /// With whether it was unplanned.
+    LastMove(HostId, IpAddr, bool),
+    ShutDown(HostId, HostId),
     Response(HostId, fn(&Response) -> bool),
     Noticed(HostId, String),
     /// Each of these claims holds (true) or does not.
@@ -269,6 +293,15 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
         }
         "problem" => Claim::Problem(words.host()?, words.host()?, words.one_of("a problem", &PROBLEMS)?),
         "warning" => Claim::Warning(words.host()?, words.one_of("a warning", &WARNINGS)?),
+        "risk" => Claim::Risk(words.host()?, words.one_of("a risk", &RISKS)?),
+        "no-risk" => Claim::NoRisk(words.host()?),
+        "follows-role" => Claim::FollowsRole(words.host()?, ip_address(words)?),
+        "last-move" => Claim::LastMove(
+            words.host()?,
+            ip_address(words)?,
+            words.one_of("a kind of move", &[(false, "planned"), (true, "unplanned")])?,
+        ),
+        "shut-down" => Claim::ShutDown(words.host()?, words.host()?),
         "log-dropped" => Claim::LogDropped(words.host()?),
         "quorum-lost" => Claim::QuorumLost(words.host()?),
         "node-lists" => Claim::NodeLists(words.host()?, count(words)?),
@@ -407,6 +440,18 @@ impl<M: Simulated> View<'_, M> {
                 self.node(*at, *of).is_some_and(|node| node.problems.iter().any(is))
             }
             Claim::Warning(host, is) => status(host).is_some_and(|status| status.warnings.iter().any(is)),
+            Claim::Risk(host, is) => status(host).is_some_and(|status| status.typed_risks().iter().any(is)),
+            Claim::NoRisk(host) => status(host).is_some_and(|status| status.typed_risks().is_empty()),
+            Claim::FollowsRole(host, address) => {
+                status(host).is_some_and(|it| it.address(*address).is_some_and(|one| one.follows_role))
+            }
+            Claim::LastMove(host, address, unplanned) => {
+                status(host).and_then(|it| Some(it.address(*address)?.last_move.as_ref()?.unplanned))
+                    == Some(*unplanned)
+            }
+            Claim::ShutDown(at, of) => {
+                self.node(*at, *of).is_some_and(|node| node.shut_down_unix_micros.is_some())
+            }
             Claim::QuorumLost(host) => status(host).is_some_and(|status| status.quorum_lost),
             Claim::NodeLists(host, count) => {
                 status(host).is_some_and(|it| it.node_lists.len() == *count as usize)

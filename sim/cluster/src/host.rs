@@ -26,6 +26,7 @@ use standin_sim_engine::world::{News, Translator, World};
 
 use super::beacons::{self, Dropped};
 use super::clients::{self, Clients};
+use super::options::{is_inverted, is_mistyped};
 use super::provider::{self, Provider, ProviderFault};
 use super::remedy::Remedy;
 use super::settings::Layout;
@@ -248,6 +249,8 @@ pub(super) fn world<M: Simulated>(
     let mut world = World::new(seed, translator);
     world.set_host_model(layout.clone());
     world.one_cable = layout.one_cable;
+    // As the daemon sets it for the streams of other nodes.
+    world.accepted_keepalive = Some(Duration::from_secs(5));
     for (number, (address, config)) in (0..).zip(layout.hosts.iter().zip(&layout.files)) {
         let mut kernel = kernel(layout, *address, number);
         if let Some(second) = layout.interfaces.get(1) {
@@ -521,6 +524,9 @@ fn run_check(
 ) -> (Duration, Done) {
     let is_process = probe.watches_process();
     let takes = world.draw_effort(if is_process { QUICK } else { COMMAND });
+    if is_mistyped(probe) {
+        return (takes, Done::Command(CommandEnd::NotStarted("no such file".to_owned()), String::new()));
+    }
     let (faults, checks) = (faults(world, host), &active_config(world, host).checks);
     let (takes, done) = if faults.stopped.contains(name) {
         let end = if is_process { CommandEnd::NoProcess } else { CommandEnd::Exited(1) };
@@ -534,9 +540,8 @@ fn run_check(
         )
     };
     // An inverted check looks for something that a healthy host does not have, such as a maintenance flag.
-    let is_inverted = checks.iter().any(|check| check.name == name && check.invert);
     if let Done::Command(end, _) = &done
-        && is_inverted
+        && is_inverted(checks, name, probe)
         && *end != CommandEnd::TimedOut
     {
         return (

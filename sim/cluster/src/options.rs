@@ -47,7 +47,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     (
         "checks",
         "`none`, or with commas between them: a name, then any of `process`, `tcp`, `file`, `if-down=serve-last`, `every=1s`, \
-         `timeout=3s`, `down-after=2`, `up-after=2`, `invert`, `alarm=any-down`",
+         `timeout=3s`, `down-after=2`, `up-after=2`, `invert`, `mistyped`, `alarm=any-down`",
     ),
     (
         "address-checks",
@@ -77,6 +77,11 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
 pub(crate) const HOOKS: [&str; 6] = HookConfig::NAMES;
 pub(crate) const FENCES: [(Fence, &str); 3] =
     [(Fence::Packets, "packets"), (Fence::Guard, "guard"), (Fence::Kernel, "kernel")];
+
+/// A command that cannot be run on any host.
+const MISTYPED: &str = "mistyped";
+/// The end of the probe of an inverted check.
+const INVERTED: &str = "-is-off";
 
 const CHECKS_MAX: usize = 100;
 const SHORTEST: Duration = Duration::from_millis(100);
@@ -383,8 +388,10 @@ fn check(text: &str) -> Option<CheckConfig> {
             None if word == "process" => check.probe = Probe::Process(name.to_owned()),
             None if word == "tcp" => check.probe = Probe::Tcp(name.to_owned()),
             None if word == "file" => check.probe = Probe::File(FileProbe::default()),
+            None if word == MISTYPED => check.probe = Probe::Command(MISTYPED.to_owned()),
             None if word == "invert" => check.invert = true,
             Some(("alarm", value)) => {
+                check.alarm_is_explicit = true;
                 check.alarm = Alarm::NAMES.into_iter().find(|(name, _)| *name == value)?.1;
             }
             Some(("if-down", value)) => check.serve_last = choice(value, "serve-nothing", "serve-last")?,
@@ -395,7 +402,35 @@ fn check(text: &str) -> Option<CheckConfig> {
             _ => return None,
         }
     }
+    if check.invert
+        && !is_mistyped(&check.probe)
+        && let Probe::Command(text)
+        | Probe::Process(text)
+        | Probe::Tcp(text)
+        | Probe::File(FileProbe { path: text, .. }) = &mut check.probe
+    {
+        text.push_str(INVERTED);
+    }
     Some(check)
+}
+
+pub(crate) fn is_mistyped(probe: &Probe) -> bool {
+    matches!(probe, Probe::Command(text) if text == MISTYPED)
+}
+
+/// Whether a probe belongs to an inverted check. During a reload that check is not among the `active` ones yet.
+pub(crate) fn is_inverted(active: &[CheckConfig], name: &str, probe: &Probe) -> bool {
+    if let Some(check) = active.iter().find(|check| check.name == name && check.probe == *probe) {
+        return check.invert;
+    }
+    let (Probe::Command(text)
+    | Probe::Process(text)
+    | Probe::Tcp(text)
+    | Probe::File(FileProbe { path: text, .. })) = probe
+    else {
+        return false;
+    };
+    text.ends_with(INVERTED)
 }
 
 fn set_claims(config: &mut Config, value: &str) -> Option<()> {

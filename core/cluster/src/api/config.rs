@@ -363,6 +363,9 @@ pub struct CheckConfig {
     pub invert: bool,
     /// When it is a problem that the check is down, if an address names it.
     pub alarm: Alarm,
+    /// The file sets `alarm`. Otherwise, with [`Alarm::AllDown`], the nodes find out whether the check marks a role.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub alarm_is_explicit: bool,
 }
 
 impl CheckConfig {
@@ -371,7 +374,18 @@ impl CheckConfig {
     pub const fn new(name: String, probe: Probe) -> Self {
         let (every, timeout) = (Duration::from_secs(1), Duration::from_secs(3));
         let (invert, alarm) = (false, Alarm::AllDown);
-        Self { name, probe, serve_last: false, every, timeout, down_after: 2, up_after: 2, invert, alarm }
+        Self {
+            name,
+            probe,
+            serve_last: false,
+            every,
+            timeout,
+            down_after: 2,
+            up_after: 2,
+            invert,
+            alarm,
+            alarm_is_explicit: false,
+        }
     }
 }
 

@@ -11,6 +11,7 @@ pub(crate) mod notice;
 pub(crate) mod probe;
 pub(crate) mod problem_counts;
 mod problems;
+pub(crate) mod risks;
 mod scenario_settings;
 pub(crate) mod status;
 pub(crate) mod timing_status;

@@ -126,7 +126,8 @@ notices! {
     "releasing" Info Releasing { address: IpAddr } [address] => "{address}";
     /// This node no longer holds an address.
     "released" Info Released { address: IpAddr } [address] => "{address}";
-    /// Addresses have moved. The line has the reason and the downtime, and is a warning if no node serves them now.
+    /// Addresses have moved. The line has the reason and the downtime, and is a warning if a failure is the cause, or
+    /// no node serves them now.
     "moved" Info Moved { addresses: Vec<IpAddr>, from: Option<u32>, to: Option<u32>,
         from_address: Option<IpAddr>, to_address: Option<IpAddr>, unserved: Duration, why: String, text: String }
         [addresses, from, to] => "{text}";
@@ -148,8 +149,9 @@ notices! {
         "{added} added, {removed} removed";
     /// A changed option takes effect only after a restart. Restart one node at a time.
     "restart-needed" Warn RestartNeeded { change: String } [change] => "{change}";
-    /// The file has errors, which the preceding lines list, or could not be read within 10 s. The previous
-    /// configuration stays active. Correct the file, then run `standin reload`.
+    /// The file has errors, which the preceding lines list, or could not be read within 10 s, or one of its checks would
+    /// take an address from the last node that can serve it. The previous configuration stays active. Correct the file,
+    /// then run `standin reload`.
     "reload-failed" Warn ReloadFailed { errors: Vec<String> } [] =>
         "keeping the previous configuration: {}", errors.first().map_or("", String::as_str);
     /// This node was told to stop.
@@ -215,7 +217,7 @@ notices! {
     "config-differs" Warn ConfigDiffers { at: IpAddr, sections: Vec<String> } [at] =>
         "node {at} uses a different standin.toml from this host ({}): make the files identical, then run `standin reload` \
          on both", sections.join(", ");
-    /// Addresses were down, and are served by the same node as before.
+    /// Addresses were down, and are served by the same node as before. It is a warning if a failure is the cause.
     "outage" Info Outage { addresses: Vec<IpAddr>, at: IpAddr, unserved: Duration, why: String, text: String }
         [addresses, at] => "{text}";
     /// For two seconds this node has had no quorum, or no heartbeats from a node that others still reach. The addresses

@@ -3,6 +3,7 @@
 use alloc::collections::BTreeMap;
 use core::net::IpAddr;
 
+use super::risks::Risk;
 use super::status::{KeyStatus, NodeStatus, PeerKey, Problem, Status, Warning};
 
 /// A kind of problem, and how to count it.
@@ -11,7 +12,7 @@ type Derived = (&'static str, fn(&Status) -> usize);
 /// The kinds that follow from other fields of a status than its [`Problem`]s and [`Warning`]s.
 const DERIVED: &[Derived] = &[
     ("unserved", |status| if status.knows_holders() { status.unserved().count() } else { 0 }),
-    ("at_risk", |status| status.risks().len()),
+    ("at_risk", |status| status.typed_risks().len()),
     ("wrong_key", |status| status.nodes.iter().filter(|node| status.has_wrong_key(node)).count()),
     ("key_missing", |status| status.nodes_lacking_key().count()),
     ("fence_fallback", |status| status.nodes.iter().filter(|node| node.fence_fallback.is_some()).count()),
@@ -20,7 +21,12 @@ const DERIVED: &[Derived] = &[
 
 /// Every kind of problem that a [`Status`] can show.
 pub fn problem_kinds() -> impl Iterator<Item = &'static str> {
-    Problem::KINDS.iter().chain(Warning::KINDS).copied().chain(DERIVED.iter().map(|(kind, _)| *kind))
+    Problem::KINDS
+        .iter()
+        .chain(Warning::KINDS)
+        .chain(Risk::KINDS)
+        .copied()
+        .chain(DERIVED.iter().map(|(kind, _)| *kind))
 }
 
 impl Status {
@@ -29,7 +35,10 @@ impl Status {
     pub fn problem_counts(&self) -> BTreeMap<&'static str, usize> {
         let mut counts: BTreeMap<_, _> = problem_kinds().map(|kind| (kind, 0)).collect();
         let of_nodes = self.nodes.iter().flat_map(|node| &node.problems).map(Problem::kind);
-        for kind in of_nodes.chain(self.warnings.iter().map(Warning::kind)) {
+        for kind in of_nodes
+            .chain(self.warnings.iter().map(Warning::kind))
+            .chain(self.typed_risks().iter().map(Risk::kind))
+        {
             *counts.entry(kind).or_default() += 1;
         }
         counts.extend(DERIVED.iter().map(|(kind, count)| (*kind, count(self))));

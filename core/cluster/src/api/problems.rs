@@ -18,6 +18,16 @@ const fn default_port() -> u16 {
     super::config::PORT
 }
 
+/// `node A`, `nodes A and B`, or `node A and 2 more`.
+pub(super) fn name_nodes(nodes: &[NodeName]) -> String {
+    match nodes {
+        [] => "no node".into(),
+        [only] => format!("node {only}"),
+        [one, other] => format!("nodes {one} and {other}"),
+        [first, more @ ..] => format!("node {first} and {} more", more.len()),
+    }
+}
+
 problems! {
     /// What keeps a node from serving addresses, or some of them.
     #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +65,11 @@ problems! {
         "no_majority" NoMajority => "cannot reach a majority";
         /// Its configuration has fewer addresses than the cluster.
         "fewer_addresses" FewerAddresses => "its file lacks addresses that other nodes have";
+        /// Its heartbeats arrive, but it receives nothing from any node, and so grants no lease.
+        "cannot_vote" CannotVote {
+            /// The port of the nodes.
+            port: u16,
+        } => "cannot vote: it sends, but receives nothing on port {port}";
     }
 
     /// A problem that belongs to no single node or address. Its text includes the remedy.
@@ -227,7 +242,8 @@ problems! {
             addresses: Vec<IpAddr>,
         } => "check {check}, used by {}, is up on no node: repair the service that it tests",
             summarise(addresses.iter().copied()).unwrap_or_default();
-        /// A check that addresses name, and that has `alarm = "any-down"`, is down on a node.
+        /// A check that addresses name, and that has `alarm = "any-down"`, is down on a node. Or it has no `alarm`, marks
+        /// no role, and is down on the node that serves its address.
         "check_down" CheckDown {
             /// The check.
             check: String,
@@ -262,5 +278,36 @@ problems! {
             interface: String,
         } => "node {node} no longer answers on {interface}, so clients may not reach one of the two hosts: check both \
               switch ports. A health check of the gateway lets addresses fail over";
+        /// Heartbeats pass, but TCP connections to a node do not.
+        "tcp_blocked" TcpBlocked {
+            /// The nodes that cannot connect.
+            from: Vec<NodeName>,
+            /// The node that they dial.
+            to: NodeName,
+            /// The port of the nodes.
+            port: u16,
+        } => "{} cannot connect to node {to} by TCP, so commands and client resets fail: open TCP port {port} there",
+            name_nodes(from);
+        /// Two nodes exchange no heartbeats, although a third hears both.
+        "disconnected" Disconnected {
+            /// The two nodes.
+            nodes: [NodeName; 2],
+            /// The port of the nodes.
+            port: u16,
+        } => "nodes {} and {} both run, but have no contact: check the network between them, and port {port} \
+            (UDP and TCP)", nodes[0], nodes[1];
+        /// Other nodes accept this node's connections, but nothing that they send arrives.
+        "nothing_arrives" NothingArrives {
+            /// The port of the nodes.
+            port: u16,
+        } => "other nodes accept connections, but nothing from them arrives: open port {port} (UDP and TCP) on this host";
+        /// A node's interface has no address in the floating addresses' network, and does not reach the nodes that have one.
+        "other_network" OtherNetwork {
+            /// That node.
+            node: NodeName,
+            /// The interface.
+            interface: String,
+        } => "on node {node}, {interface} is in another network than its floating addresses: connect it to theirs, or \
+            make that node a witness";
     }
 }

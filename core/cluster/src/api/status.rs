@@ -124,6 +124,9 @@ pub struct NodeStatus {
     /// Whether its next daemon starts drained.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
     pub drain_persists: bool,
+    /// If it is down after a graceful shutdown: when it was last heard, in microseconds since 1970.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub shut_down_unix_micros: Option<i64>,
 }
 
 impl NodeStatus {
@@ -145,6 +148,7 @@ impl NodeStatus {
             fence_fallback: None,
             paths: Vec::new(),
             drain_persists: false,
+            shut_down_unix_micros: None,
         }
     }
 
@@ -223,6 +227,50 @@ pub struct AddressStatus {
     /// The state of its claim, if it has one.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub claim: Option<ClaimStatus>,
+    /// One of its checks marks a role, such as a primary: another node can take over only once it has that role.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
+    pub follows_role: bool,
+    /// Its required and weighted checks that are down, except those that mark a role.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub failing_checks: Vec<FailingCheck>,
+    /// Its unplanned moves and outages of the last ten minutes.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub recent_failovers: u32,
+    /// Its last move or outage since this node's daemon started.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub last_move: Option<LastMove>,
+}
+
+/// A check of an address that is down on a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct FailingCheck {
+    /// The node.
+    pub node: NodeName,
+    /// The check's name.
+    pub check: String,
+}
+
+/// The last time that an address left a node, or was served again.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct LastMove {
+    /// When it began, in microseconds since 1970.
+    pub unix_micros: i64,
+    /// How long ago that is.
+    pub seconds_ago: u32,
+    /// The node that had the address.
+    pub from: Option<IpAddr>,
+    /// The node that got it; the same after an outage without a move.
+    pub to: Option<IpAddr>,
+    /// The reason in words.
+    pub why: String,
+    /// The reason as the label `cause` of the metric that counts moves.
+    pub cause: String,
+    /// A failure has caused it, and not an operator, a failback or the switchover of a role.
+    pub unplanned: bool,
 }
 
 /// How much a node is preferred for an address.
@@ -251,6 +299,10 @@ impl AddressStatus {
             standby: Vec::new(),
             scores: Vec::new(),
             claim: None,
+            follows_role: false,
+            failing_checks: Vec::new(),
+            recent_failovers: 0,
+            last_move: None,
         }
     }
 
@@ -414,29 +466,6 @@ impl Status {
                 .iter()
                 .all(|one| self.reload_expected && matches!(one, Warning::NotReloaded { .. }))
             && self.nodes.iter().all(|node| node.problems.is_empty())
-    }
-
-    /// What would be down if one more node were lost, a sentence each.
-    #[must_use]
-    pub fn risks(&self) -> Vec<String> {
-        let mut risks = Vec::new();
-        let voters = || self.nodes.iter().filter(|node| node.votes);
-        let (up, all) = (voters().filter(|node| node.answers()).count(), voters().count());
-        if self.majority == Some(true) && all > 2 && up == all / 2 + 1 {
-            risks.push(format!("{up} of {all} nodes are up: if one more is lost, no address is served"));
-        }
-        // With one serving node by design, having no second is no news.
-        if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {
-            for node in &self.nodes {
-                // A standby node takes over once its check is up, as a replica does after its promotion.
-                let has_standby = |one: &AddressStatus| one.standby.iter().any(|other| *other != node.number);
-                let alone =
-                    self.only_on(node.number).filter(|one| !self.address(*one).is_some_and(has_standby));
-                let addresses = summarise(alone);
-                risks.extend(addresses.map(|all| format!("only node {} can serve {all} now", node.name())));
-            }
-        }
-        risks
     }
 }
 

@@ -6,6 +6,7 @@
 mod dead_ports;
 pub(crate) mod frame;
 mod link;
+mod link_reports;
 pub(crate) mod pair_rule;
 mod partner;
 mod rivals;
@@ -26,6 +27,7 @@ use standin_leases::timing::with_drift;
 use self::dead_ports::DeadPorts;
 use self::frame::{Flags, Header, Mark, Sender};
 use self::link::{Link, Occasion};
+use self::link_reports::LinkReports;
 use self::pair_rule::{Heard, PairRule, Steps, Times};
 use self::partner::{Partner, situation};
 use self::rivals::{Rivals, is_rival, is_same_cluster};
@@ -79,6 +81,8 @@ pub(crate) struct Beacons {
     partner: Option<Partner>,
     rivals: Rivals,
     ports: DeadPorts,
+    #[cfg_attr(feature = "serde", serde(default))]
+    reports: LinkReports,
     followed: Followed,
     frames_outdated: bool,
     due: Instant,

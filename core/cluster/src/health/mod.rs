@@ -2,15 +2,18 @@
 
 pub(crate) mod checks;
 pub(crate) mod criteria;
+mod roles;
 
 use standin_leases::lists::CheckResults;
 
-use self::checks::Checks;
+use self::checks::{Checks, FirstRuns};
 use self::criteria::Criteria;
+use self::roles::Roles;
 use crate::api::host::CommandEnd;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::settings::Settings;
+use crate::transport::peers::Peers;
 
 /// This node's checks, and what the addresses require of them.
 #[derive(Clone, Debug, Default)]
@@ -18,16 +21,28 @@ use crate::settings::Settings;
 pub(crate) struct HealthChecks {
     checks: Checks,
     criteria: Criteria,
+    #[cfg_attr(feature = "serde", serde(default))]
+    roles: Roles,
 }
 
 impl HealthChecks {
     /// Follows the configuration. No check is started on a node that `is_exiting`.
-    pub(crate) fn configure(&mut self, cx: &mut Context<'_>, is_exiting: bool, settings: &Settings) {
+    pub(crate) fn configure(
+        &mut self,
+        cx: &mut Context<'_>,
+        is_exiting: bool,
+        settings: &Settings,
+        first_runs: &FirstRuns,
+    ) {
         self.criteria = Criteria::of(&settings.config);
+        self.roles.configure(cx.now, &settings.config, &self.criteria);
         if !is_exiting {
-            self.checks.configure(cx, settings.config.checks_of(settings.endpoint.ip()), |name| {
-                self.criteria.names(name)
-            });
+            self.checks.configure(
+                cx,
+                settings.config.checks_of(settings.endpoint.ip()),
+                first_runs,
+                |name| self.criteria.names(name),
+            );
         }
     }
 
@@ -70,6 +85,15 @@ impl HealthChecks {
     }
 
     #[inline]
+    /// Compares the results of all nodes, to find out which checks mark a role.
+    pub(crate) fn poll_roles(&mut self, cx: &Context<'_>, settings: &Settings, peers: &Peers) -> Changed {
+        self.roles.poll(cx.now, &self.checks, settings, peers)
+    }
+
+    pub(crate) const fn roles(&self) -> &Roles {
+        &self.roles
+    }
+
     pub(crate) const fn criteria(&self) -> &Criteria {
         &self.criteria
     }
@@ -84,7 +108,7 @@ mod tests {
     fn with_one_check(harness: &mut Harness, is_exiting: bool) -> HealthChecks {
         let (mut settings, mut health) = (Settings::new(&startup()), HealthChecks::default());
         settings.config.checks.push(CheckConfig::new("web".into(), Probe::Command("true".into())));
-        health.configure(&mut harness.at(0), is_exiting, &settings);
+        health.configure(&mut harness.at(0), is_exiting, &settings, &FirstRuns::new());
         health.poll(&mut harness.at(0));
         health
     }

@@ -13,6 +13,7 @@ use standin_leases::lists::Lists;
 use standin_leases::{Member, Plant};
 
 use super::Moves;
+use super::recent::is_failure;
 use super::records::log_and_store;
 use crate::context::Context;
 use crate::quorum::Quorum;
@@ -280,6 +281,25 @@ impl Moves {
         work(&mut self.history, &Observer { overview, manual: &self.manual, now })
     }
 
+    /// Records the moves of a peer's shutdown at once, since an operator may ask for them as soon as it has exited.
+    pub(crate) fn record_handovers(&mut self, cx: &mut Context<'_>, overview: &Overview<'_>) {
+        if !self.history.has_moves() {
+            return;
+        }
+        let now = cx.now;
+        for (_, peer) in overview
+            .peers
+            .iter()
+            .filter(|(_, peer)| peer.up && peer.state.stopping && peer.lists.holds.is_empty())
+        {
+            if self.with_history(now, overview, |history, evidence| {
+                history.complete_handover(now, peer.member, evidence)
+            }) {
+                self.record_moves(cx, false, overview);
+            }
+        }
+    }
+
     /// Logs and stores the moves that have completed; with `hurry` also those that have only just arrived.
     pub(crate) fn record_moves(&mut self, cx: &mut Context<'_>, hurry: bool, overview: &Overview<'_>) {
         if !self.history.has_moves() {
@@ -295,7 +315,13 @@ impl Moves {
             let is_member = !overview.quorum.membership().is_removed();
             moves.retain(|one| one.to.is_some() || is_member && configured.contains(&one.address));
         }
-        let entries: Vec<_> = moves.into_iter().map(|one| self.interpret(now, one, overview)).collect();
+        let (is_switching, mut entries) = (overview.health.roles().is_switching(now), Vec::new());
+        for one in moves {
+            let is_failure = is_failure(&one.reason, is_switching);
+            let entry = self.interpret(now, one, overview);
+            self.recent.record(now, &entry, is_failure);
+            entries.push(entry);
+        }
         log_and_store(cx, entries, overview.settings, overview.host);
     }
 }

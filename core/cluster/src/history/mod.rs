@@ -1,8 +1,9 @@
 //! The history of moves. `holders` finds out who serves each address, `outages` what a move meant for the clients, and
-//! `records` logs and stores the result.
+//! `records` logs and stores the result. `recent` keeps what the status shows of it.
 
 mod holders;
 mod outages;
+mod recent;
 mod records;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use standin_leases::lists::{CheckResults, Lists};
 use standin_leases::node_list::NodeList;
 
 use self::outages::Outages;
+use self::recent::Recent;
 use crate::api::config::Config;
 use crate::host_facts::HostFacts;
 use crate::settings::Settings;
@@ -34,6 +36,8 @@ pub(crate) struct Moves {
     /// The hosts that the history names: the number that each last had, and its address.
     hosts: SortedMap<Member, (u32, IpAddr)>,
     outages: Outages,
+    #[cfg_attr(feature = "serde", serde(default))]
+    recent: Recent,
     /// Where an operator last moved each address, and when this node learnt of it.
     manual: BTreeMap<IpAddr, (Member, Instant)>,
     /// The last holder of each address, and until when others' claims may predate that.
@@ -80,6 +84,10 @@ impl Moves {
         self.hosts.get(&member).copied()
     }
 
+    pub(crate) const fn recent(&self) -> &Recent {
+        &self.recent
+    }
+
     pub(crate) fn node_eligible(&mut self, now: Instant, node: Member) {
         self.history.node_eligible(now, node);
     }
@@ -99,7 +107,9 @@ impl Moves {
 
     pub(crate) fn reloaded(&mut self, now: Instant, config: &Config) {
         self.history.reloaded(now);
-        self.outages.keep_only(&config.addresses.iter().map(|one| one.address).collect());
+        let addresses = config.addresses.iter().map(|one| one.address).collect();
+        self.outages.keep_only(&addresses);
+        self.recent.keep_only(&addresses);
     }
 
     pub(crate) fn manual_move(&mut self, now: Instant, address: IpAddr, to: Member) {

@@ -143,6 +143,7 @@ impl Moves {
             event: if from == to { Event::Outage } else { Event::Moved },
             is_move: to.is_some() && from != to,
             is_outage: to.is_none() || from == to,
+            has_left: to.is_some() && from != to && self.history.holder(address) != to,
         };
         if matches!(reason, Reason::Restored { .. } | Reason::OtherInterface { .. }) {
             return Entry { event: Event::Moved, is_move: true, is_outage: false, ..entry };

@@ -40,6 +40,8 @@ pub(super) struct Entry {
     pub(super) event: Event,
     pub(super) is_move: bool,
     pub(super) is_outage: bool,
+    /// The address has left `to` before this entry was complete.
+    pub(super) has_left: bool,
 }
 
 /// What the time from `down_since` to `ended` says of the downtime.
@@ -71,6 +73,7 @@ struct Line {
     why: String,
     event: Event,
     downtime: Downtime,
+    has_left: bool,
 }
 
 pub(super) fn log_and_store(
@@ -82,10 +85,10 @@ pub(super) fn log_and_store(
     let mut lines: BTreeMap<Line, (Vec<IpAddr>, Duration)> = BTreeMap::new();
     let mut records = Vec::new();
     for entry in entries {
-        let Entry { address, from, to, why, event, downtime, .. } = entry;
+        let Entry { address, from, to, why, event, downtime, has_left, .. } = entry;
         let time = (downtime != Downtime::Unknown).then(|| entry.ended.since(entry.down_since));
         let (addresses, longest) =
-            lines.entry(Line { from, to, why: why.clone(), event, downtime }).or_default();
+            lines.entry(Line { from, to, why: why.clone(), event, downtime, has_left }).or_default();
         addresses.push(address);
         *longest = time.unwrap_or_default().max(*longest);
         let ((from, from_address), (to, to_address)) = (from.unzip(), to.unzip());
@@ -115,7 +118,8 @@ pub(super) fn log_and_store(
 
 impl Line {
     fn notice(self, addresses: Vec<IpAddr>, unserved: Duration, name: impl Fn(IpAddr) -> String) -> Notice {
-        let Self { from, to, why, event, downtime } = self;
+        let Self { from, to, why, event, downtime, has_left } = self;
+        let earlier = if has_left { " earlier, and away since" } else { "" };
         let ((from, from_address), (to, to_address)) = (from.unzip(), to.unzip());
         let (all, down) = (list(&addresses), describe_downtime(downtime, unserved));
         let text = match (event, from_address, to_address) {
@@ -133,8 +137,10 @@ impl Line {
             (_, Some(from), Some(to)) if from == to => {
                 format!("{all}: {why}; down for {} ms", unserved.0.div_ceil(1_000))
             }
-            (_, Some(from), Some(to)) => format!("{all} from {} to {}: {why}{down}", name(from), name(to)),
-            (_, None, Some(to)) => format!("{all} to {}: {why}{down}", name(to)),
+            (_, Some(from), Some(to)) => {
+                format!("{all} from {} to {}{earlier}: {why}{down}", name(from), name(to))
+            }
+            (_, None, Some(to)) => format!("{all} to {}{earlier}: {why}{down}", name(to)),
             (_, _, None) => format!("{all}: NOT SERVED any more: {why}"),
         };
         Notice::Moved { addresses, from, to, from_address, to_address, unserved, why, text }

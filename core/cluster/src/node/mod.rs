@@ -47,7 +47,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
-use standin_base::machine::{DatagramPath, Deadline};
+use standin_base::machine::{DatagramPath, Deadline, Level};
 use standin_base::time::{Duration, Instant};
 use standin_leases::timing::Timing;
 
@@ -157,11 +157,19 @@ impl Node {
     }
 
     pub(crate) fn status(&self, now: Instant) -> Status {
-        overview!(self).status(now, &self.transport)
+        let mut status = overview!(self).status(now, &self.transport);
+        self.moves.recent().add_to_status(now, &mut status, &self.host);
+        status
     }
 
-    pub(crate) fn is_expected(&self, notice: &Notice) -> bool {
-        self.alerts.is_expected(notice, &self.settings, &self.peers, &self.quorum)
+    pub(crate) fn log_level(&self, notice: &Notice) -> Level {
+        if self.alerts.is_expected(notice, &self.settings, &self.peers, &self.quorum) {
+            Level::Info
+        } else if self.moves.recent().is_failover(notice) {
+            Level::Warn
+        } else {
+            notice.severity()
+        }
     }
 
     fn details_message(&self, now: Instant) -> Message {
@@ -217,7 +225,7 @@ impl Node {
     }
 
     pub(crate) const fn status_revision(&self) -> u64 {
-        self.changes.revision() + self.addresses.local().held_revision()
+        self.changes.revision() + self.addresses.local().held_revision() + self.moves.recent().revision()
     }
 
     pub(crate) const fn connection_counts(&self) -> ConnectionCounts {

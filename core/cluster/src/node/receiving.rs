@@ -79,6 +79,14 @@ impl Node {
             wire::Message::Serials { serials } => {
                 self.changes.record(self.peers.serials_received(from, serials));
             }
+            wire::Message::StandbyQuery { id } => {
+                let addresses = self.commands.standby_addresses(&overview!(self));
+                self.transport.send(cx, from, &wire::Message::StandbyReply { id, addresses });
+            }
+            wire::Message::StandbyReply { id, addresses } => {
+                self.commands.standby_replied(from, id, addresses);
+                self.poll_reload(cx);
+            }
             wire::Message::Tunnel { bytes } => self.transport.tunnel_received(from, bytes),
             wire::Message::Relay { bytes } => _ = cx.run(Job::Relayed { from, bytes }),
             // The streams have unwrapped it, and no node sends one within another.
@@ -234,7 +242,7 @@ impl Node {
 
     /// Handles a message from a node that uses another list, and may not be a peer.
     fn other_list_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope, fields: &[u8]) {
-        self.changes.record(self.peers.other_list_heard(cx.now, from));
+        self.changes.record(self.peers.other_list_heard(cx.now, from, &said.message));
         let member = self.peers.get(from).map(|peer| peer.member);
         if !self.quorum.concerns_own_addresses(&said.message, fields, &self.settings) {
             return;

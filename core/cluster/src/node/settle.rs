@@ -35,6 +35,10 @@ impl Node {
             self.poll_peers(cx);
             self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
             self.poll_commands(cx);
+            self.changes.record(self.transport.poll_blocked(cx, &self.settings, &self.peers));
+            if !self.shutdown.has_begun() {
+                self.changes.record(self.health.poll_roles(cx, &self.settings, &self.peers));
+            }
             self.alerts.poll_check_alarms(cx, &overview!(self));
             self.alerts.poll_deferred_warnings(
                 cx,
@@ -52,6 +56,7 @@ impl Node {
         if let Some(cut_off) = self.beacons.poll_ports(cx, &beacon_parts!(self), &self.quorum) {
             self.changes.record(self.addresses.set_cut_off(cx, cut_off));
         }
+        self.changes.record(self.beacons.poll_link_reports(cx.now, self.addresses.local()));
         // The second pass sends what the first has changed: an assignment, an offer, a finished move.
         for _ in 0..2 {
             self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
@@ -85,6 +90,7 @@ impl Node {
         // A heartbeat may have reported other lists since, and its beacon must agree with it.
         self.poll_pair(cx);
         self.beacons.send(cx, &beacon_parts!(self), &self.quorum);
+        self.moves.record_handovers(cx, &overview!(self));
         self.addresses.poll_announcements(cx, &self.host, &self.quorum);
         self.clients.poll_resets(
             cx,

@@ -1,6 +1,8 @@
 //! What operators and peers are told: the status, why a node does not serve an address, and which events are warnings.
 
 mod check_alarms;
+mod client_links;
+mod connectivity;
 mod log_levels;
 mod obstacles;
 mod own_state;

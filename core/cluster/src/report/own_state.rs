@@ -49,6 +49,9 @@ impl Overview<'_> {
             silent_paths: transport.silent_paths(self.peers),
             claims: self.addresses.claims().failures(),
             timing_misfit: self.pace.misfit(),
+            blocked_streams: transport.blocked_streams().into(),
+            shared_checks: self.health.roles().shared().cloned().collect(),
+            links: self.beacons.link_reports().into(),
             unrouted: self.addresses.routes().withheld().map(|(address, _)| address).collect(),
             route_problem: self
                 .addresses

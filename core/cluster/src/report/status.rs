@@ -8,9 +8,13 @@ use standin_base::time::Instant;
 use standin_leases::Member;
 
 use super::Overview;
+use super::client_links::add_client_links;
 use super::view::View;
 use crate::api::claim_types::{ClaimState, ClaimStatus};
-use crate::api::status::{AddressStatus, HostList, NodeName, NodeStatus, Problem, Score, Status};
+use crate::api::status::{
+    AddressStatus, FailingCheck, HostList, NodeName, NodeStatus, Problem, Score, Status,
+};
+use crate::health::criteria::result_of;
 use crate::transport::Transport;
 
 impl Overview<'_> {
@@ -25,11 +29,21 @@ impl Overview<'_> {
         for (address, peer) in self.peers.iter().filter(|(_, peer)| !peer.up) {
             let problem = match peer.has_other_list(now) {
                 _ if peer.excluded => Problem::ObsoleteVersion,
+                true if self.cannot_receive_list(address, peer, transport) => {
+                    Problem::CannotVote { port: self.settings.endpoint.port() }
+                }
                 true => Problem::OtherNodeList,
                 false => Problem::Lost,
             };
+            let stopped = peer.heard.filter(|_| problem == Problem::Lost && peer.has_stopped());
+            let shut_down_unix_micros = stopped.map(|at| self.host.unix_micros(at));
             let (witness, problems) = (self.settings.config.witnesses.contains(&address), [problem].into());
-            nodes.push(NodeStatus { witness, problems, ..NodeStatus::new(peer.member.0, address) });
+            nodes.push(NodeStatus {
+                witness,
+                problems,
+                shut_down_unix_micros,
+                ..NodeStatus::new(peer.member.0, address)
+            });
         }
         nodes.sort_by_key(|node| node.number);
         for node in &mut nodes {
@@ -67,6 +81,8 @@ impl Overview<'_> {
         status.warnings.extend(self.maintenance.pause_warning(now, &status));
         self.add_forced_quorum(now, &mut status);
         self.beacons.add_to_status(now, &mut status, self.settings, self.peers);
+        add_client_links(&mut status, &views);
+        self.add_connectivity(now, &mut status, &views, transport);
         transport.add_paths(
             &mut status,
             views.iter().filter_map(|view| Some((view.name.address, view.details()?))),
@@ -130,6 +146,18 @@ impl Overview<'_> {
     fn add_criteria(&self, status: &mut AddressStatus, views: &[View<'_>]) {
         let Some(group) = self.health.criteria().group_of(status.address) else { return };
         status.checks = group.required.iter().cloned().collect();
+        for check in
+            group.required.iter().chain(group.weights.keys().filter(|check| !group.required.contains(*check)))
+        {
+            if self.health.roles().marks_role(check) {
+                status.follows_role = true;
+            } else {
+                let down = views.iter().filter(|view| result_of(&view.lists.checks, check) == Some(false));
+                status
+                    .failing_checks
+                    .extend(down.map(|view| FailingCheck { node: view.name, check: check.clone() }));
+            }
+        }
         for View { name, leased, state, lists, .. } in views.iter().filter(|view| !view.state.witness) {
             if *leased && state.flags.is_empty() && !state.stopping && group.failing(&lists.checks).is_some()
             {

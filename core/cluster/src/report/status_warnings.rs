@@ -12,14 +12,14 @@ use super::log_levels::differing_sections;
 use super::view::View;
 use crate::addresses::reachability::link_problem;
 use crate::api::config::Alarm;
-use crate::api::status::{InterfaceStatus, NodeName, NodeStatus, Status, Warning};
+use crate::api::status::{InterfaceStatus, NodeName, Status, Warning};
 use crate::api::timing_status::Misfit;
 use crate::health::criteria::result_of;
 use crate::transport::wire::Details;
 
 impl Overview<'_> {
     pub(super) fn warnings(&self, status: &Status, views: &[View<'_>]) -> Vec<Warning> {
-        let mut warnings = self.check_warnings(views);
+        let mut warnings = self.check_warnings(status, views);
         for (node, details) in views.iter().filter_map(|view| Some((view.name, view.details()?))) {
             let blocked = views.iter().filter(|from| details.udp_blocked.contains(&from.name.address));
             warnings.extend(blocked.map(|from| Warning::UdpBlocked {
@@ -43,14 +43,6 @@ impl Overview<'_> {
                 warnings.push(Warning::ConfigDiffers { node, sections });
             }
         }
-        let name = |number| status.node(number).map(NodeStatus::name);
-        warnings.extend(self.peers.iter().filter(|(_, peer)| peer.is_deaf()).filter_map(|(_, peer)| {
-            Some(Warning::Unheard {
-                from: name(status.this_node)?,
-                to: name(peer.member.0)?,
-                port: self.settings.endpoint.port(),
-            })
-        }));
         let nodes = &self.settings.config.nodes;
         if status.nodes.len() != nodes.len() || !status.nodes.iter().all(|node| nodes.contains(&node.address))
         {
@@ -76,14 +68,28 @@ impl Overview<'_> {
         warnings
     }
 
-    fn check_warnings(&self, views: &[View<'_>]) -> Vec<Warning> {
+    fn check_warnings(&self, status: &Status, views: &[View<'_>]) -> Vec<Warning> {
         let mut warnings = Vec::new();
         for check in self.checks_with(Alarm::AllDown).filter(|check| passes_nowhere(views, check)) {
             let addresses = self.health.criteria().addresses_with(check);
             warnings.push(Warning::CheckDownEverywhere { check: check.clone(), addresses });
         }
-        for check in self.checks_with(Alarm::AnyDown) {
-            let down = views.iter().filter(|view| result_of(&view.lists.checks, check) == Some(false));
+        // A weight or `serve-last` may leave an address on a node whose service is down.
+        let serves_without = |node: NodeName, check: &String| {
+            status.addresses.iter().any(|one| {
+                one.node == Some(node.number)
+                    && one.failing_checks.iter().any(|it| it.node == node && it.check == *check)
+            })
+        };
+        let services = self
+            .checks_with(Alarm::AllDown)
+            .filter(|check| self.health.roles().is_detected_service(check) && !passes_nowhere(views, check));
+        let on_any_node = self.checks_with(Alarm::AnyDown).map(|check| (check, true));
+        for (check, on_any_node) in on_any_node.chain(services.map(|check| (check, false))) {
+            let down = views.iter().filter(|view| {
+                result_of(&view.lists.checks, check) == Some(false)
+                    && (on_any_node || serves_without(view.name, check))
+            });
             warnings.extend(down.map(|view| Warning::CheckDown {
                 check: check.clone(),
                 node: view.name,
@@ -100,6 +106,18 @@ impl Overview<'_> {
         // An address is served without one of several links, so nothing else would show that.
         let links = self.settings.config.addresses.iter().flat_map(|one| &one.links);
         problems.extend(links.filter_map(|link| link_problem(&link.interfaces, details)));
+        // A node without any link is unhealthy. One that has never had an interface is not meant to serve there.
+        if details.interfaces.iter().any(|one| one.up) && details.interfaces.iter().any(|one| !one.up) {
+            let has_existed =
+                |name: &String| details.links.iter().any(|one| one.interface == *name && one.has_existed);
+            let down = self
+                .settings
+                .config
+                .addresses
+                .iter()
+                .filter_map(|one| link_problem(&one.interfaces, details));
+            problems.extend(down.filter(|(name, _)| has_existed(name)));
+        }
         let warning = |(interface, problem)| Warning::InterfaceUnreachable { node, interface, problem };
         let mut warnings: Vec<Warning> = problems.into_iter().map(warning).collect();
         if !details.unrouted.is_empty() {

@@ -1,8 +1,10 @@
 //! How nodes reach each other: wire formats, heartbeat paths and TCP streams, and what is known of each peer.
 
+mod blocked_streams;
 mod clock_lead;
 pub(crate) mod clones;
 pub(crate) mod datagram;
+mod hearing;
 pub(crate) mod heartbeat;
 pub(crate) mod listeners;
 mod lost_nodes;
@@ -22,11 +24,13 @@ use standin_base::machine::{Datagram, LinkId, LinkInput, PortId, Why};
 use standin_base::time::Instant;
 use standin_leases::Plant;
 
+use self::blocked_streams::BlockedStreams;
 use self::listeners::Listeners;
 use self::paths::Paths;
 use self::peers::Peers;
 use self::streams::{Event, Release, Streams};
-use self::wire::Message;
+use self::wire::{BlockedStream, Message};
+use crate::changes::Changed;
 use crate::context::Context;
 use crate::settings::Settings;
 
@@ -39,6 +43,8 @@ pub(crate) struct Transport {
     paths_revision: u64,
     listeners: Listeners,
     streams: Streams,
+    #[cfg_attr(feature = "serde", serde(default))]
+    blocked: BlockedStreams,
     /// What the adapters of other nodes have sent with this input.
     tunneled: Vec<(IpAddr, Vec<u8>)>,
 }
@@ -50,6 +56,7 @@ impl Transport {
             paths_revision: 0,
             listeners,
             streams: Streams::new(port, incarnation),
+            blocked: BlockedStreams::default(),
             tunneled: Vec::new(),
         }
     }
@@ -165,7 +172,7 @@ impl Transport {
     /// backed off so far that writing would not find that out for minutes.
     #[inline]
     pub(crate) fn peer_appeared(&mut self, cx: &mut Context<'_>, peer: IpAddr) {
-        self.streams.peer_appeared(cx, peer);
+        self.streams.redial_old_links(cx, peer);
     }
 
     /// A peer is lost. Its host may have lost power, which would leave our links open on this side only.
@@ -175,6 +182,20 @@ impl Transport {
     }
 
     #[inline]
+    /// Finds the streams that do not open although their peer is up.
+    pub(crate) fn poll_blocked(
+        &mut self,
+        cx: &mut Context<'_>,
+        settings: &Settings,
+        peers: &Peers,
+    ) -> Changed {
+        self.blocked.poll(cx, settings.endpoint.ip(), peers, &mut self.streams)
+    }
+
+    pub(crate) fn blocked_streams(&self) -> &[BlockedStream] {
+        self.blocked.all()
+    }
+
     pub(crate) const fn streams(&self) -> &Streams {
         &self.streams
     }

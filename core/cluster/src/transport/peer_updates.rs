@@ -6,11 +6,11 @@ use core::net::{IpAddr, SocketAddr};
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
-use standin_leases::message::Report;
+use standin_leases::message::{Message, Report};
 use standin_leases::timing::peer_silence;
 use standin_leases::{Leases, Member, Members};
 
-use super::heartbeat::{Advertised, Trailer};
+use super::heartbeat::{Advertised, NodeState, Trailer};
 use super::peers::{Peer, Peers, Update};
 use super::wire::{AddressSerial, Details};
 use crate::api::notice::Notice;
@@ -57,7 +57,7 @@ impl Peers {
     ) -> Changed {
         let Some(peer) = self.get_mut(from) else { return Changed::NOTHING };
         let is_deaf = !report.hears.contains(me) && me.0 < Members::MAX && leases.voters().contains(&me);
-        let changed = Changed::STATUS.when(peer.is_deaf());
+        let changed = Changed::STATUS.when(peer.hearing.report(now, report.hears) || peer.is_deaf());
         peer.deaf_since = peer.deaf_since.or(Some(now)).filter(|_| is_deaf);
         changed
     }
@@ -86,7 +86,8 @@ impl Peers {
     ) -> Changed {
         let Some(peer) = self.get_mut(at.ip()) else { return Changed::NOTHING };
         let is_newly_blocked = peer.path.by_stream(cx.now, misses_udp);
-        if is_newly_blocked {
+        // With a key, the datagrams of a node that hears nothing cannot be opened, although they arrive.
+        if is_newly_blocked && !peer.is_deaf() {
             cx.notice(Notice::HeartbeatsMissing { node: peer.member.0, at });
         }
         Changed::STATE.when(is_newly_blocked)
@@ -105,10 +106,13 @@ impl Peers {
         self.get_mut(from).is_some_and(|peer| peer.obsolete_message(now))
     }
 
-    pub(crate) fn other_list_heard(&mut self, now: Instant, from: IpAddr) -> Changed {
+    pub(crate) fn other_list_heard(&mut self, now: Instant, from: IpAddr, message: &Message) -> Changed {
         let Some(peer) = self.get_mut(from) else { return Changed::NOTHING };
         let is_news = !peer.has_other_list(now);
         peer.other_list = Some(now);
+        if let Message::Heartbeat { report, .. } = message {
+            peer.alone_with_file = report.hears.is_empty().then(|| NodeState::decode(report.word, None).file);
+        }
         Changed::STATUS.when(is_news)
     }
 

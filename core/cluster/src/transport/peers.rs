@@ -13,6 +13,7 @@ use standin_leases::message::{Lists, Report};
 use standin_leases::node_list::NodeList;
 
 use super::clock_lead::ClockLead;
+use super::hearing::Hearing;
 use super::heartbeat::{Advertised, NodeState, Trailer};
 use super::round_trip::RoundTrip;
 use super::wire::Details;
@@ -88,6 +89,11 @@ pub(crate) struct Peer {
     pub(super) deaf_since: Option<Instant>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) clock_lead: ClockLead,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) hearing: Hearing,
+    /// The digest of the `nodes` in its file, if its last heartbeat under another list said that it hears no node.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) alone_with_file: Option<u32>,
 }
 
 /// The incarnations of a peer that decide whether its loss is reported; 0 for none.
@@ -248,6 +254,17 @@ impl Peer {
     /// Whether its heartbeats have said for a while that it does not hear this node.
     pub(crate) fn is_deaf(&self) -> bool {
         self.deaf_since.zip(self.heard).is_some_and(|(since, last)| last.since(since) >= RECENT)
+    }
+
+    /// Whether its heartbeats have said for a while that it does not hear another peer, whose own have kept arriving here.
+    pub(crate) fn misses(&self, other: &Self) -> bool {
+        other.heard.is_some_and(|last| self.hearing.has_missed(other.member, (other.up_since, last)))
+    }
+
+    /// Whether it still hears a peer that has fallen silent here.
+    pub(crate) fn still_hears(&self, other: &Self) -> bool {
+        self.hearing.of(other.member, other.heard.map_or(Instant::START, |last| last + self.requested))
+            == Some(true)
     }
 
     pub(crate) fn has_other_list(&self, now: Instant) -> bool {

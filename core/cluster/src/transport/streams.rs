@@ -294,9 +294,9 @@ impl Streams {
         }
     }
 
-    /// A peer's daemon has been heard for the first time. An older link may be open on this side only, and TCP may have
+    /// Replaces the links to a peer that are not new. Such a link may be open on this side only, and TCP may have
     /// backed off so far that writing would not find that out for minutes.
-    pub(crate) fn peer_appeared(&mut self, cx: &mut Context<'_>, peer: IpAddr) {
+    pub(super) fn redial_old_links(&mut self, cx: &mut Context<'_>, peer: IpAddr) {
         for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
             if stream.ready_link().is_some() && cx.now.since(stream.opened) > STALE_AFTER {
                 stream.pause = Duration::ZERO;
@@ -337,6 +337,21 @@ impl Streams {
     /// Whether a link to a peer is open, whatever its release.
     pub(crate) fn is_open(&self, peer: IpAddr) -> bool {
         self.to(peer).iter().any(|one| matches!(one.outgoing, Outgoing::Open { .. } | Outgoing::Ready { .. }))
+    }
+
+    /// Whether a link that a peer has dialled is open.
+    pub(crate) fn has_incoming(&self, peer: IpAddr) -> bool {
+        self.to(peer).iter().any(|one| one.incoming.is_some())
+    }
+
+    /// When the oldest open link to a peer was opened.
+    pub(crate) fn open_since(&self, peer: IpAddr) -> Option<Instant> {
+        self.to(peer).iter().filter(|one| one.ready_link().is_some()).map(|one| one.opened).min()
+    }
+
+    /// Whether the last dial has failed on every path to a peer.
+    pub(crate) fn is_unreachable(&self, peer: IpAddr) -> bool {
+        self.to(peer).iter().all(|one| one.failing_since.is_some())
     }
 
     /// Whether messages can be sent to a peer.

@@ -66,6 +66,36 @@ pub(crate) struct Details {
     pub(crate) failed_checks: Vec<FailedCheck>,
     pub(crate) claims: Vec<ClaimFailure>,
     pub(crate) timing_misfit: Option<Misfit>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) blocked_streams: Vec<BlockedStream>,
+    /// The checks of addresses that have passed on several nodes at once, and so mark no role.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) shared_checks: Vec<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) links: Vec<LinkReport>,
+}
+
+/// A stream to or from the reporting node that does not open, although heartbeats arrive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct BlockedStream {
+    pub(crate) from: IpAddr,
+    pub(crate) to: IpAddr,
+}
+
+/// Where one of the reporting node's interfaces for floating addresses leads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct LinkReport {
+    pub(crate) interface: String,
+    /// Whether the host has had the interface since the daemon started.
+    pub(crate) has_existed: bool,
+    /// Whether an address of the host there is in the network of a floating address; none if it has none to compare.
+    pub(crate) in_network: Option<bool>,
+    /// If none is: the nodes that have answered beacons there nevertheless.
+    pub(crate) reached: Vec<IpAddr>,
+    /// The nodes that no longer answer there.
+    pub(crate) lost: Vec<IpAddr>,
 }
 
 /// An address whose claim fails on the reporting node.
@@ -169,6 +199,15 @@ pub(crate) enum Message {
     Serials {
         serials: Vec<AddressSerial>,
     },
+    /// A reload would make the sender ineligible for addresses: it asks which the receiver can serve.
+    StandbyQuery {
+        id: u64,
+    },
+    /// Answers the query with this id, without the addresses that the sender is about to give up itself.
+    StandbyReply {
+        id: u64,
+        addresses: Vec<IpAddr>,
+    },
     /// Bytes between adapters that wrap the machine.
     Tunnel {
         bytes: Vec<u8>,
@@ -213,7 +252,9 @@ layouts! {
     counted in OnStream;
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
-        + timing_misfit }
+        + timing_misfit + blocked_streams + shared_checks + links }
+    BlockedStream { from, to }
+    LinkReport { interface, has_existed, in_network, reached, lost }
     ClaimFailure { address, withheld, problem }
     Misfit { stall, measured_ms, tolerated_ms }
     SilentPath { node, local, remote }
@@ -242,6 +283,8 @@ variants! {
     11 => ClientsWanted { list };
     12 => ClientsReset { list };
     40 => Serials { serials };
+    50 => StandbyQuery { id };
+    51 => StandbyReply { id, addresses };
     100 => Relay { bytes };
 }
 
@@ -427,6 +470,7 @@ mod tests {
             failed_checks: [FailedCheck { name: text(), passed: 1, down: 2 }].into(),
             claims: [ClaimFailure { address, withheld: true, problem: text() }].into(),
             timing_misfit: Some(Misfit { stall: true, measured_ms: 40, tolerated_ms: 13 }),
+            ..Details::default()
         };
         let end = SocketAddr::new(address, 445);
         let (list, client) =
@@ -488,7 +532,13 @@ mod tests {
         for (message, hex) in samples().into_iter().zip(RELEASED) {
             let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
             let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
-            assert_eq!(frame(&message), bytes, "{message:?}");
+            if matches!(message, Message::Details { .. }) {
+                // They have grown at the end, which also changes the two lengths before the fields.
+                let fields = Frames::HEAD + 5;
+                assert_eq!(frame(&message)[fields..bytes.len()], bytes[fields..]);
+            } else {
+                assert_eq!(frame(&message), bytes, "{message:?}");
+            }
             assert_eq!(Message::decode(&bytes), Ok(Some(message)));
         }
     }

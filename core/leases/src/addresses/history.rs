@@ -177,7 +177,10 @@ impl History {
         let obstacle = from.and_then(|from| evidence.obstacle(from, address));
         let new = Pending { unobserved, ..Pending::new(now, from, obstacle) };
         let new = self.parked.remove(&address).unwrap_or(new);
-        self.pending.entry(address).or_insert(new).changed = now;
+        // The new holder may stop asking for the address before the move is complete.
+        let manual = self.account_for_manual_move(address, holder, evidence);
+        let one = self.pending.entry(address).or_insert(new);
+        (one.changed, one.manual) = (now, manual.or(one.manual));
     }
 
     /// The holder that was last observed.
@@ -295,6 +298,22 @@ impl History {
             }
         }
         core::mem::take(&mut self.complete)
+    }
+
+    /// Completes the moves away from a node that shuts down, once all have arrived: no later report can change their
+    /// reason. Returns whether there were any.
+    pub fn complete_handover(&mut self, now: Instant, node: Member, evidence: &dyn Evidence) -> bool {
+        let handed_over = self.pending.iter().rev().filter(|(_, one)| {
+            one.from == Some(node) && one.obstacle == Some(Obstacle::ShuttingDown) && !one.unobserved
+        });
+        let arrivals = handed_over.map(|(address, _)| Some((*address, self.holder(*address)?)));
+        let arrivals: Vec<_> = arrivals.collect::<Option<_>>().unwrap_or_default();
+        for &(address, to) in arrivals.iter().rev() {
+            if let Some(one) = self.pending.remove(&address) {
+                self.finish(now, address, one, Some(to), evidence);
+            }
+        }
+        !arrivals.is_empty()
     }
 
     /// Why the node `here` is acquiring an address right now, or releasing it.

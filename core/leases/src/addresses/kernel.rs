@@ -146,6 +146,11 @@ impl Kernel {
         places
     }
 
+    /// All addresses of the host.
+    pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.addresses.keys().copied()
+    }
+
     /// Whether there is an interface of this name.
     pub fn has_interface(&self, name: &str) -> bool {
         self.blind || self.interfaces.contains_key(name)

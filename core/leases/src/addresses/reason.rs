@@ -165,7 +165,7 @@ impl Obstacle {
             Self::Lost { heard: Some(heard) } => format!("was lost: last heard at {}", time(*heard)),
             Self::Banned => "was banned after errors".into(),
             Self::Stopped => "was stopped by hand".into(),
-            Self::Drained { from: Some(from) } => format!("was drained from {}", node(*from)),
+            Self::Drained { from: Some(from) } => format!("was drained by a command on {}", node(*from)),
             Self::Drained { from: None } => "was drained".into(),
             Self::ShuttingDown => "was shutting down".into(),
             Self::NoQuorum => "had lost the majority".into(),

@@ -70,6 +70,11 @@ pub(super) const CHECK: &[Spec] = &[
             "  all-down  while it is up on no node; for a check that passes on one node only, such as a primary",
             "  any-down  while it is down on any node; for a service that runs on all of them",
             "  never     for a check that may be down everywhere",
+            "If this is not set, and the check has passed on several nodes at once, it is also a risk while it is down",
+            "on the standbys, and a problem while it is down on the node that serves its address.",
         ])
-        .read(|value, parsed| value.one_of(&Alarm::NAMES).map(|alarm| parsed.check_options().alarm = alarm)),
+        .read(|value, parsed| {
+            parsed.check_options().alarm_is_explicit = true;
+            value.one_of(&Alarm::NAMES).map(|alarm| parsed.check_options().alarm = alarm)
+        }),
 ];

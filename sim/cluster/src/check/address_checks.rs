@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use standin_base::sorted::SortedMap;
-use standin_cluster::{Alarm, CheckConfig, Config, Problem, Warning};
+use standin_cluster::{Alarm, CheckConfig, Config, NodeName, Problem, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -138,11 +138,22 @@ pub(super) fn check_alarms(
     let Some((at, status)) = nodes.iter().find_map(|at| Some((at, host::status(world, at)?))) else {
         return Ok(());
     };
+    let is_down_on_holder = |check: &String, node: &NodeName| {
+        file.checks.iter().any(|it| it.name == *check && !it.alarm_is_explicit && it.alarm == Alarm::AllDown)
+            && status.served_by(node.number).next().is_some()
+            && seen
+                .layout
+                .host_at(node.address)
+                .is_some_and(|host| seen.hosts.get(host).eligibility.is_up(check, from) == Some(false))
+    };
     let shown = status.warnings.iter().filter_map(|warning| {
         let (Warning::CheckDownEverywhere { check, .. } | Warning::CheckDown { check, .. }) = warning else {
             return None;
         };
-        Some(check)
+        // Without `alarm` it depends on the check's past whether it may be down on the holder of its address.
+        let is_optional =
+            matches!(warning, Warning::CheckDown { node, .. } if is_down_on_holder(check, node));
+        (!is_optional).then_some(check)
     });
     let shown: BTreeSet<_> = shown.collect();
     let is_blamed = |host: &HostId| {

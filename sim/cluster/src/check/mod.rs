@@ -32,6 +32,7 @@ mod placement;
 mod protection;
 mod reachable;
 mod recovery;
+mod reloads;
 mod requests;
 mod reunion;
 mod serials;
@@ -85,9 +86,14 @@ pub(super) const PROMISES: &[Promise] = &[
     ("highest-score-serves", "placement", "docs/guides/health-checks.md, Priorities and weights"),
     ("alarm-follows-checks", "placement", "docs/guides/health-checks.md, Checks for one address"),
     ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
+    ("reload-leaves-a-server", "reloads", "docs/guides/maintenance.md, New and changed checks"),
+    ("refusal-is-needed", "reloads", "docs/guides/maintenance.md, New and changed checks"),
+    ("untested-check-is-not-up", "reloads", "docs/guides/maintenance.md, New and changed checks"),
+    ("reload-follows-plan", "reloads", "docs/guides/maintenance.md, New addresses"),
     ("paused-address-stays", "maintenance", "docs/guides/maintenance.md, Pause automatic moves"),
     ("pause-lasts-as-ordered", "maintenance", "docs/guides/maintenance.md, Pause automatic moves"),
     ("drain-survives-restart", "maintenance", "docs/guides/maintenance.md, Work on a host"),
+    ("no-false-alarm", "status", "docs/reference/standin-command.md, `status`"),
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
     ("reported-downtime-is-true", "downtime", "docs/reference/standin-command.md, `why`"),
@@ -204,6 +210,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<deaths::Deaths>::boxed(&observer, false),
         RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
         RuleChecker::<beacons::Beacons>::boxed(&observer, false),
+        RuleChecker::<reloads::Reloads>::boxed(&observer, false),
     ]
 }
 

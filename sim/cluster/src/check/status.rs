@@ -2,23 +2,34 @@
 //! it.
 //!
 //! While faults last a node is held only to what it can know: the addresses of itself, and of the nodes that it reports as
-//! up and can talk to.
+//! up and can talk to. In a calm cluster it shows no network problem, and only risks that are real.
 
-use standin_cluster::{Cluster, Status};
+use std::net::IpAddr;
+
+use standin_base::time::Duration;
+use standin_cluster::{Cluster, Config, Problem, Risk, Status, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::super::{host, provider};
+use super::address_checks::Demands;
+use super::host_set::HostSet;
 use super::observer::{Daemon, Observer};
+use super::timeline::before;
 use super::{Rule, Verdict};
 use crate::daemon::{RunsCluster as _, Simulated};
+
+/// Beyond the usual reaction: the time until streams are open again.
+const RECONNECTED: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct TrueStatus {
     /// The last change before the last comparison.
     compared: Moment,
+    /// The same for the last search for false alarms.
+    searched: Moment,
     looked: u64,
 }
 
@@ -75,11 +86,73 @@ fn compare(
     Ok(())
 }
 
+/// A problem or risk that a status must not show if these nodes have been calm since `from`.
+fn false_alarm(
+    seen: &Observer,
+    status: &Status,
+    (nodes, file): (HostSet, &Config),
+    from: Moment,
+) -> Option<String> {
+    let mut problems = status.nodes.iter().flat_map(|node| &node.problems);
+    let problem = problems.find(|it| matches!(it, Problem::CannotVote { .. }));
+    let warning = status.warnings.iter().find(|it| {
+        matches!(it, Warning::TcpBlocked { .. } | Warning::Disconnected { .. } | Warning::Unheard { .. })
+    });
+    let has_standby = |holder: IpAddr, address: &IpAddr| {
+        let demands = Demands::of(seen, file, *address);
+        let mut others = nodes.iter().filter(|host| seen.layout.address(*host) != holder);
+        !provider::has_claim(file, *address)
+            && others.any(|host| seen.is_eligible(host, from) && demands.are_met(host, from))
+    };
+    let is_up = |node: IpAddr, check: &str| {
+        seen.layout
+            .host_at(node)
+            .is_some_and(|host| seen.hosts.get(host).eligibility.is_up(check, from) == Some(true))
+    };
+    let risk = status.typed_risks().into_iter().find(|risk| {
+        if let Risk::NoStandby { node, addresses, failing } = risk {
+            failing.iter().any(|it| is_up(it.node.address, &it.check))
+                || failing.is_empty() && addresses.iter().any(|address| has_standby(node.address, address))
+        } else if let Risk::NoSpareVote { voting, .. } = risk {
+            nodes.iter().count() > *voting as usize
+        } else if let Risk::Flapping { .. } = risk {
+            seen.steps == 0
+        } else {
+            matches!(risk, Risk::QuorumDependsOn { .. })
+        }
+    });
+    problem
+        .map(Problem::to_string)
+        .or_else(|| warning.map(Warning::to_string))
+        .or_else(|| Some(risk?.to_string()))
+}
+
+impl TrueStatus {
+    fn check_alarms(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let is_quiet = |from: &Moment| self.searched < seen.changed && seen.changed <= *from;
+        let from = seen.horizon(world.now()).and_then(|from| before(from, RECONNECTED)).filter(is_quiet);
+        let Some((from, calm)) = from.and_then(|from| Some((from, seen.calm(from)?))) else { return Ok(()) };
+        self.searched = seen.changed;
+        for at in calm.0.iter() {
+            if let Some(alarm) =
+                host::status(world, at).and_then(|status| false_alarm(seen, &status, calm, from))
+            {
+                return Err(Violation::safety(
+                    "no-false-alarm",
+                    format!("the status on {at} wrongly says: {alarm}"),
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
 impl Rule for TrueStatus {
     const NAME: &'static str = "status";
     const PROMISE: &'static str = "`standin status` shows each address on the host that really has it.";
 
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        self.check_alarms(seen, world)?;
         let is_quiet = |from: &Moment| self.compared < seen.changed && seen.changed <= *from;
         let Some(from) = seen.horizon(world.now()).filter(is_quiet) else { return Ok(()) };
         self.compared = seen.changed;

@@ -3,6 +3,7 @@
 //! A link-local address belongs to its interfaces: elsewhere on the host the same bits are the host's own address. It
 //! may be on several links at once, under one lease. An interface that clients cannot reach is used last.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -16,6 +17,15 @@ use crate::api::config::{AddressConfig, LinkConfig};
 use crate::api::host::{Job, RouteSet};
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
+
+/// The length of the common prefix of two addresses; none if their families differ.
+const fn common_bits(one: IpAddr, other: IpAddr) -> Option<u32> {
+    match (one, other) {
+        (IpAddr::V4(one), IpAddr::V4(other)) => Some((one.to_bits() ^ other.to_bits()).leading_zeros()),
+        (IpAddr::V6(one), IpAddr::V6(other)) => Some((one.to_bits() ^ other.to_bits()).leading_zeros()),
+        _ => None,
+    }
+}
 
 impl LocalAddresses {
     /// Adds the configured interfaces to the scopes. Former ones stay until the address has left them.
@@ -199,6 +209,35 @@ impl LocalAddresses {
     /// The interface that has one of the host's own addresses.
     pub(crate) fn interface_of(&self, address: IpAddr) -> Option<String> {
         self.kernel.places_of(address).pop().map(|place| place.interface)
+    }
+
+    pub(crate) fn has_interface(&self, name: &str) -> bool {
+        self.kernel.has_interface(name)
+    }
+
+    /// For each interface with addresses to compare: whether one of the host's own there shares a network with a floating one.
+    pub(crate) fn shares_networks(&self) -> BTreeMap<String, bool> {
+        let is_own = |address: &IpAddr| {
+            !self.configured.contains_key(address)
+                && !self.retired.contains(address)
+                && !is_link_local(*address)
+        };
+        let mut shares = BTreeMap::new();
+        for own in self.kernel.addresses().filter(is_own).flat_map(|address| self.kernel.places_of(address)) {
+            // A provider routes a claimed address to any network.
+            let floating = self.configured.values().filter(|one| {
+                one.claim.is_none() && !is_link_local(one.address) && one.interfaces.contains(&own.interface)
+            });
+            let mut results = floating
+                .filter_map(|one| {
+                    Some(common_bits(own.address, one.address)? >= own.prefix.min(one.prefix).into())
+                })
+                .peekable();
+            if results.peek().is_some() {
+                *shares.entry(own.interface.clone()).or_default() |= results.any(|same| same);
+            }
+        }
+        shares
     }
 
     /// Whether some address may be on either of two interfaces, which are therefore on one link.

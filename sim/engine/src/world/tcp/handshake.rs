@@ -7,7 +7,6 @@ use standin_base::machine::{Endpoint, LinkId, LinkInput, Machine, Why};
 use standin_base::time::Duration;
 
 use super::conn::{Conn, Origin, Piece};
-use super::timeouts::IDLE_MAX;
 use crate::world::endpoint::{ConnId, EndRef, Owner, Side};
 use crate::world::host::{Host, QueuedInput};
 use crate::world::ids::{HostId, Net};
@@ -159,7 +158,7 @@ impl<M: Machine> World<M> {
     }
 
     fn watch_idle(&mut self, end: EndRef) {
-        self.schedule.push(self.now + IDLE_MAX, Event::Idle { end, probes: 0 });
+        self.schedule.push(self.now + self.keepalive(end).idle, Event::Idle { end, probes: 0 });
     }
 
     /// Hands a completed connection to the process that listens.

@@ -4,7 +4,7 @@ use standin_base::machine::{Machine, Why};
 use standin_base::time::Duration;
 
 use super::conn::{Piece, Unacked};
-use crate::world::endpoint::{EndRef, Owner};
+use crate::world::endpoint::{EndRef, Owner, Side};
 use crate::world::{Event, World};
 
 /// Linux: the smallest and largest retransmission time-out, and how often each kind tries.
@@ -15,10 +15,13 @@ const SYN_ACK_TRIES_MAX: u32 = 5;
 pub(in crate::world) const RTO_MAX: Duration = Duration::from_secs(120);
 const TRIES_MAX: u32 = 15;
 const ORPHAN_TRIES_MAX: u32 = 8;
+
 /// `SO_KEEPALIVE`: idle time before the first probe, between probes, and how many.
-pub(super) const IDLE_MAX: Duration = Duration::from_secs(7_200);
-const PROBE_EVERY: Duration = Duration::from_secs(75);
-const PROBES_MAX: u32 = 9;
+pub(super) struct Keepalive {
+    pub(super) idle: Duration,
+    every: Duration,
+    count: u32,
+}
 
 impl<M: Machine> World<M> {
     pub(in crate::world) fn tcp_retransmit(&mut self, at: EndRef, serial: u32) {
@@ -85,32 +88,41 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Two idle hours: is the peer still there?
+    pub(super) fn keepalive(&self, at: EndRef) -> Keepalive {
+        match self.accepted_keepalive.filter(|_| at.side == Side::Acceptor) {
+            Some(idle) => Keepalive { idle, every: Duration(idle.0 / 3), count: 3 },
+            None => Keepalive { idle: Duration::from_secs(7_200), every: Duration::from_secs(75), count: 9 },
+        }
+    }
+
+    /// Probes whether the peer of an idle connection is still there.
     pub(in crate::world) fn tcp_idle(&mut self, at: EndRef, probes: u32) {
-        let now = self.now;
+        let (now, Keepalive { idle, every, count }) = (self.now, self.keepalive(at));
         let Some(conn) = self.conns.get(at.conn) else { return };
         if !matches!(conn.owner(at.side), Owner::Machine(_) | Owner::Scripted(_)) {
             return;
         }
         let heard = conn.way(at.side.other()).heard;
         let way = conn.way(at.side);
+        let from = way.from;
         let (stuck, far_gone) = (way.stuck.is_some(), matches!(way.reader, Owner::Gone | Owner::Kernel));
         let opened = self.conns.origins(at.conn)[at.side as usize].opened;
-        let idle_until = heard.max(opened) + IDLE_MAX;
-        if idle_until > now || stuck {
-            self.schedule.push(idle_until.max(now + PROBE_EVERY), Event::Idle { end: at, probes: 0 });
+        let idle_until = heard.max(opened) + idle;
+        // A sleeping kernel's timers stand still.
+        if idle_until > now || stuck || !self.hosts[from.index()].awake() {
+            self.schedule.push(idle_until.max(now + every), Event::Idle { end: at, probes: 0 });
             return;
         }
         if self.passes(at.conn, at.side) && self.passes(at.conn, at.side.other()) {
             if far_gone {
                 self.end_closed(at, Why::Reset);
             } else {
-                self.schedule.push(now + IDLE_MAX, Event::Idle { end: at, probes: 0 });
+                self.schedule.push(now + idle, Event::Idle { end: at, probes: 0 });
             }
-        } else if probes >= PROBES_MAX {
+        } else if probes >= count {
             self.end_closed(at, Why::TimedOut);
         } else {
-            self.schedule.push(now + PROBE_EVERY, Event::Idle { end: at, probes: probes + 1 });
+            self.schedule.push(now + every, Event::Idle { end: at, probes: probes + 1 });
         }
     }
 }

@@ -1,0 +1,173 @@
+//! Risks: clients are served, but the next failure may end that, or failures keep recurring.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::kinds::problems;
+
+use super::problems::name_nodes;
+use super::status::{AddressStatus, FailingCheck, NodeName, NodeStatus, Problem, Status, Warning, summarise};
+
+/// For so many minutes a failover counts as recent.
+pub(crate) const RECENT_MINUTES: u64 = 10;
+/// An address with so many recent failovers is flapping.
+const FLAPPING: u32 = 3;
+
+problems! {
+    /// What endangers addresses that are served now. A risk alone does not make a [`Status`] unhealthy.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+    #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
+    #[non_exhaustive]
+    pub enum Risk {
+        /// The majority needs every node that can still vote.
+        "no_spare_vote" NoSpareVote {
+            /// How many nodes can vote.
+            voting: u32,
+            /// How many should.
+            voters: u32,
+            /// How many of those are up.
+            up: u32,
+        } => "{voting} of {voters} nodes {}: if one more is lost, no address is served",
+            if voting == up { "are up" } else { "can vote" };
+        /// Enough nodes can vote, but without this one too few of them reach each other.
+        "quorum_depends_on_node" QuorumDependsOn {
+            /// That node.
+            node: NodeName,
+        } => "if node {node} is lost, no majority is left: repair the network between the other nodes";
+        /// No other node could take addresses over, or their service is down on the one that would.
+        "no_standby" NoStandby {
+            /// The node that has them.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// The checks that are the cause, if any.
+            failing: Vec<FailingCheck>,
+        } => "{}", describe_no_standby(node, addresses, failing);
+        /// Addresses have failed over three times or more within ten minutes.
+        "flapping" Flapping {
+            /// The addresses, the one with the most failovers first.
+            addresses: Vec<IpAddr>,
+            /// How many that one has had.
+            failovers: u32,
+            /// The reason for its last move.
+            why: String,
+        } => "flapping: {failovers} failovers of {} in {RECENT_MINUTES} min (last move: {why}); `standin why` lists \
+            the causes", summarise(addresses.iter().copied()).unwrap_or_default();
+    }
+}
+
+fn describe_no_standby(node: &NodeName, addresses: &[IpAddr], failing: &[FailingCheck]) -> String {
+    let addresses = summarise(addresses.iter().copied()).unwrap_or_default();
+    let Some(FailingCheck { check, .. }) = failing.first() else {
+        return format!("only node {node} can serve {addresses} now");
+    };
+    let nodes: Vec<_> = failing.iter().filter(|one| one.check == *check).map(|one| one.node).collect();
+    format!(
+        "{addresses} cannot fail over: check {check} is down on {}; repair the service there",
+        name_nodes(&nodes)
+    )
+}
+
+impl Status {
+    /// The [risks](Self::typed_risks), a sentence each.
+    #[must_use]
+    pub fn risks(&self) -> Vec<String> {
+        self.typed_risks().iter().map(Risk::to_string).collect()
+    }
+
+    /// What would be down if one more node were lost, and what keeps failing over.
+    #[must_use]
+    pub fn typed_risks(&self) -> Vec<Risk> {
+        let mut risks = self.quorum_risks();
+        // With one serving node by design, having no second is no news.
+        if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {
+            risks.extend(self.nodes.iter().flat_map(|node| self.standby_risks(node)));
+        }
+        risks.extend(self.flapping());
+        risks
+    }
+
+    fn quorum_risks(&self) -> Vec<Risk> {
+        let voters = self.nodes.iter().filter(|node| node.votes).count();
+        if self.majority != Some(true) || voters < 2 || voters == 2 && self.pair != Some(false) {
+            return Vec::new();
+        }
+        let mut voting: Vec<_> = self.nodes.iter().filter(|node| node.votes && node.answers()).collect();
+        let (up, majority) = (voting.len() as u32, voters / 2 + 1);
+        voting.retain(|node| !node.problems.iter().any(|one| matches!(one, Problem::CannotVote { .. })));
+        if voting.len() < majority {
+            // The lease is about to end.
+            return Vec::new();
+        }
+        if voting.len() == majority {
+            return [Risk::NoSpareVote { voting: majority as u32, voters: voters as u32, up }].into();
+        }
+        let cuts: BTreeSet<_> = self.warnings.iter().filter_map(cut).flatten().collect();
+        let is_needed = |lost: &&&NodeStatus| {
+            let rest = || voting.iter().map(|node| node.number).filter(|number| *number != lost.number);
+            rest().all(|one| rest().filter(|other| !cuts.contains(&(one, *other))).count() < majority)
+        };
+        voting.iter().filter(is_needed).map(|node| Risk::QuorumDependsOn { node: node.name() }).collect()
+    }
+
+    /// One risk for each check that leaves addresses of a node without a standby, and one for all other causes.
+    fn standby_risks(&self, node: &NodeStatus) -> impl Iterator<Item = Risk> {
+        let mut by_check = BTreeMap::new();
+        for one in self.addresses.iter().filter(|one| one.assigned_to() == Some(node.number)) {
+            if let Some(failing) = one.lacks_standby(node.number) {
+                let check = failing.first().map(|first| first.check.clone());
+                by_check.entry(check).or_insert((Vec::new(), failing)).0.push(one.address);
+            }
+        }
+        by_check.into_values().map(|(addresses, failing)| Risk::NoStandby {
+            node: node.name(),
+            addresses,
+            failing,
+        })
+    }
+
+    fn flapping(&self) -> Option<Risk> {
+        let mut all: Vec<_> = self.addresses.iter().filter(|one| one.recent_failovers >= FLAPPING).collect();
+        all.sort_by_key(|one| core::cmp::Reverse(one.recent_failovers));
+        let worst = all.first()?;
+        Some(Risk::Flapping {
+            addresses: all.iter().map(|one| one.address).collect(),
+            failovers: worst.recent_failovers,
+            why: worst.last_move.as_ref().map(|last| last.why.clone()).unwrap_or_default(),
+        })
+    }
+}
+
+/// The two nodes that cannot grant to each other according to a warning, in both orders.
+const fn cut(warning: &Warning) -> Option<[(u32, u32); 2]> {
+    let (Warning::Unheard { from, to, .. } | Warning::Disconnected { nodes: [from, to], .. }) = warning
+    else {
+        return None;
+    };
+    Some([(from.number, to.number), (to.number, from.number)])
+}
+
+impl AddressStatus {
+    /// If its clients may not be served after the loss of `holder`: the checks that are to blame.
+    fn lacks_standby(&self, holder: u32) -> Option<Vec<FailingCheck>> {
+        let others = |nodes: &[u32]| nodes.iter().copied().filter(|node| *node != holder).collect::<Vec<_>>();
+        let works = |node: &u32| self.failing_checks.iter().all(|one| one.node.number != *node);
+        let score = |node: &u32| self.scores.iter().find(|one| one.node == *node).map(|one| one.score);
+        let mut next = others(&self.eligible);
+        let is_safe = if let Some(best) = next.iter().map(score).max() {
+            next.retain(|node| score(node) == best);
+            next.iter().all(works)
+        } else {
+            // A node that lacks only a role takes over once it has that, as a replica does after its promotion.
+            next = [others(&self.last_resort), others(&self.standby)].concat();
+            next.iter().any(works)
+        };
+        (!is_safe).then(|| {
+            self.failing_checks.iter().filter(|one| next.contains(&one.node.number)).cloned().collect()
+        })
+    }
+}

@@ -1,0 +1,156 @@
+//! Tells a check that marks a role, such as a database's primary, from one of a service that runs on several nodes.
+//!
+//! A check marks a role until it has passed on several nodes at once, in a way that no switchover explains. Nodes tell
+//! each other what they have found, so it is forgotten only if the probe changes or all daemons are down together.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::sorted::{SortedMap, SortedSet};
+use standin_base::time::{Duration, Instant};
+
+use super::checks::Checks;
+use super::criteria::{Criteria, result_of};
+use crate::api::config::{Alarm, CheckConfig, Config};
+use crate::api::status::CheckStatus;
+use crate::changes::Changed;
+use crate::settings::Settings;
+use crate::transport::peers::Peers;
+
+/// For how long two nodes may really have a role during a switchover.
+const OVERLAP: Duration = Duration::from_secs(5);
+/// A longer time between two polls is a stall of this node, after which the results are outdated.
+const STALL: Duration = Duration::from_secs(1);
+
+/// What has been seen of the checks that addresses name.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Roles {
+    checks: SortedMap<String, Observed>,
+    polled: Instant,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Observed {
+    config: CheckConfig,
+    /// Earlier results may be those of the probe that a reload has replaced.
+    valid_from: Instant,
+    /// It has passed on several nodes at once.
+    is_shared: bool,
+    /// Each node's last state.
+    results: SortedMap<IpAddr, bool>,
+    /// The nodes on which it has ever been down.
+    has_failed: SortedSet<IpAddr>,
+    /// When it last went up or down on any node.
+    switched: Option<Instant>,
+    /// The two nodes on which it passes, and since when.
+    overlap: Option<([IpAddr; 2], Instant)>,
+}
+
+/// The longest time until a run of a check shows a change.
+fn lag(check: &CheckConfig) -> Duration {
+    check.every + check.timeout
+}
+
+impl Observed {
+    fn new(config: &CheckConfig, valid_from: Instant) -> Self {
+        let (results, has_failed, switched, overlap) = Default::default();
+        Self { config: config.clone(), valid_from, is_shared: false, results, has_failed, switched, overlap }
+    }
+
+    fn observe<'a>(
+        &mut self,
+        now: Instant,
+        own: IpAddr,
+        all: impl Iterator<Item = (IpAddr, &'a CheckStatus)>,
+    ) {
+        let mut passing = Vec::new();
+        for (node, status) in all {
+            let Some(up) = status.up else { continue };
+            if self.results.insert(node, up) == Some(!up) {
+                self.switched = Some(now);
+            }
+            if !up {
+                self.has_failed.insert(node);
+            } else if status.failures == 0 {
+                passing.push(node);
+            }
+        }
+        let since = self.overlap.filter(|(nodes, _)| passing == nodes).map_or(now, |(_, since)| since);
+        self.overlap = passing[..].try_into().ok().map(|nodes| (nodes, since));
+        // In a switchover the check was down on one of the two. A third node that has just started may have missed that.
+        let from_start = passing.contains(&own) && !passing.iter().any(|node| self.has_failed.contains(node));
+        let tolerated = if from_start { self.config.every } else { lag(&self.config) + OVERLAP };
+        self.is_shared |= passing.len() > 2 || now.since(since) > tolerated;
+    }
+
+    fn is_service(&self) -> bool {
+        self.is_shared || self.config.alarm == Alarm::AnyDown
+    }
+
+    fn has_default_alarm(&self) -> bool {
+        self.config.alarm == Alarm::AllDown && !self.config.alarm_is_explicit
+    }
+}
+
+impl Roles {
+    pub(super) fn configure(&mut self, now: Instant, config: &Config, criteria: &Criteria) {
+        let mut before = core::mem::take(&mut self.checks);
+        for check in config.checks.iter().filter(|check| criteria.names(&check.name)) {
+            let observed = match before.remove(&check.name) {
+                Some(known) if (&known.config.probe, known.config.invert) == (&check.probe, check.invert) => {
+                    Observed { config: check.clone(), ..known }
+                }
+                Some(_) => Observed::new(check, now + check.timeout),
+                None => Observed::new(check, now),
+            };
+            self.checks.insert(check.name.clone(), observed);
+        }
+    }
+
+    pub(super) fn poll(&mut self, now: Instant, own: &Checks, settings: &Settings, peers: &Peers) -> Changed {
+        let has_stalled = now.since(core::mem::replace(&mut self.polled, now)) >= STALL;
+        let (me, mut changed) = (settings.endpoint.ip(), Changed::NOTHING);
+        for (name, one) in self.checks.iter_mut().filter(|(_, one)| !one.is_shared && now >= one.valid_from) {
+            let running = peers.iter().filter(|(_, peer)| peer.up && !peer.state.stopping);
+            let known = running.filter_map(|(at, peer)| Some((at, peer, &peer.details.as_ref()?.0)));
+            // In another file the name may stand for another probe.
+            let alike: Vec<_> =
+                known.filter(|(.., details)| details.sections == settings.config.sections).collect();
+            let others = alike.iter().filter_map(|(at, peer, details)| {
+                let status = details.checks.iter().find(|status| status.name == *name)?;
+                (status.up == result_of(&peer.lists.checks, name)).then_some((*at, status))
+            });
+            let local = own.statuses().find(|status| status.name == *name).map(|status| (me, status));
+            one.overlap.take_if(|_| has_stalled);
+            one.observe(now, me, others.chain(local));
+            one.is_shared |= alike.iter().any(|(.., details)| details.shared_checks.contains(name));
+            changed = changed.and(Changed::STATE.when(one.is_shared));
+        }
+        changed
+    }
+
+    /// The checks that have passed on several nodes at once.
+    pub(crate) fn shared(&self) -> impl Iterator<Item = &String> {
+        self.checks.iter().filter(|(_, one)| one.is_shared).map(|(name, _)| name)
+    }
+
+    /// Whether a check has no `alarm`, and has turned out to be that of a service.
+    pub(crate) fn is_detected_service(&self, check: &str) -> bool {
+        self.checks.get(check).is_some_and(|one| one.is_shared && one.has_default_alarm())
+    }
+
+    /// Whether it is normal that a check is down on the standbys. An explicit `alarm` decides that.
+    pub(crate) fn marks_role(&self, check: &str) -> bool {
+        !self.is_detected_service(check)
+            && self.checks.get(check).is_some_and(|one| one.config.alarm != Alarm::AnyDown)
+    }
+
+    /// Whether a role has just changed hands. The checks of other addresses, such as the replicas', change with it.
+    pub(crate) fn is_switching(&self, now: Instant) -> bool {
+        let mut roles = self.checks.values().filter(|one| !one.is_service());
+        roles.any(|one| one.switched.is_some_and(|at| now.since(at) < lag(&one.config) + OVERLAP))
+    }
+}

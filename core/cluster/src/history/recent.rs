@@ -1,0 +1,119 @@
+//! The last move of each address, and how often failures have moved it lately.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::addresses::reason::{Obstacle, Reason};
+
+use super::records::{Downtime, Entry, Event};
+use crate::api::notice::Notice;
+use crate::api::risks::RECENT_MINUTES;
+use crate::api::status::{LastMove, Status};
+use crate::host_facts::HostFacts;
+
+const WINDOW: Duration = Duration::from_secs(RECENT_MINUTES * 60);
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Recent {
+    addresses: BTreeMap<IpAddr, OfAddress>,
+    revision: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct OfAddress {
+    /// Without its times, which follow from `began`.
+    last: LastMove,
+    began: Instant,
+    failovers: Vec<Instant>,
+}
+
+/// Whether a reason is a failure. While a role `is_switching`, the checks of addresses are expected to change.
+pub(super) const fn is_failure(reason: &Reason, is_switching: bool) -> bool {
+    let Reason::Ineligible(_, obstacle) = reason else { return false };
+    match obstacle {
+        Obstacle::Removed
+        | Obstacle::Stopped
+        | Obstacle::Drained { .. }
+        | Obstacle::ShuttingDown
+        | Obstacle::Unknown => false,
+        Obstacle::CheckDown { .. } => !is_switching,
+        Obstacle::LowerScore { down, .. } => !is_switching && !down.is_empty(),
+        Obstacle::Lost { .. }
+        | Obstacle::Banned
+        | Obstacle::NoQuorum
+        | Obstacle::Unhealthy { .. }
+        | Obstacle::NoLink { .. }
+        | Obstacle::KernelRefused
+        | Obstacle::ScriptFailed
+        | Obstacle::AnnouncementsDropped
+        | Obstacle::RoutesFailed
+        | Obstacle::Unreachable { .. }
+        | Obstacle::Unclaimed
+        | Obstacle::ClaimRefused { .. } => true,
+    }
+}
+
+impl Recent {
+    pub(super) fn record(&mut self, now: Instant, entry: &Entry, is_failure: bool) {
+        let is_first = entry.from.is_none()
+            && entry.downtime == Downtime::Unknown
+            && !self.addresses.contains_key(&entry.address);
+        let has_stayed = entry.from == entry.to && !entry.is_move && !entry.is_outage;
+        if is_first || has_stayed || matches!(entry.event, Event::HolderUnknown | Event::HolderKnown) {
+            return;
+        }
+        // To a node that was cut off, every holder has seemed lost.
+        let unplanned = is_failure && entry.cause != Reason::Unobserved.label();
+        let [from, to] = [entry.from, entry.to].map(|host| host.map(|(_, address)| address));
+        let one = self.addresses.entry(entry.address).or_default();
+        one.last = LastMove {
+            from,
+            to,
+            why: entry.why.clone(),
+            cause: entry.cause.clone(),
+            unplanned,
+            ..LastMove::default()
+        };
+        one.began = entry.began;
+        one.failovers.retain(|at| now.since(*at) < WINDOW);
+        one.failovers.extend(unplanned.then_some(now));
+        self.revision += 1;
+    }
+
+    /// Forgets the addresses that are no longer configured.
+    pub(super) fn keep_only(&mut self, addresses: &BTreeSet<IpAddr>) {
+        self.addresses.retain(|address, _| addresses.contains(address));
+    }
+
+    /// Whether a notice of the last input reports an unplanned move or outage.
+    pub(crate) fn is_failover(&self, notice: &Notice) -> bool {
+        let (Notice::Moved { addresses, why, .. } | Notice::Outage { addresses, why, .. }) = notice else {
+            return false;
+        };
+        addresses
+            .iter()
+            .filter_map(|address| self.addresses.get(address))
+            .any(|one| one.last.unplanned && one.last.why == *why)
+    }
+
+    pub(crate) fn add_to_status(&self, now: Instant, status: &mut Status, host: &HostFacts) {
+        for one in &mut status.addresses {
+            let Some(OfAddress { last, began, failovers }) = self.addresses.get(&one.address) else {
+                continue;
+            };
+            let seconds_ago = u32::try_from(now.since(*began).as_secs()).unwrap_or(u32::MAX);
+            one.last_move =
+                Some(LastMove { unix_micros: host.unix_micros(*began), seconds_ago, ..last.clone() });
+            one.recent_failovers = failovers.iter().filter(|at| now.since(**at) < WINDOW).count() as u32;
+        }
+    }
+
+    /// Grows with each move.
+    pub(crate) const fn revision(&self) -> u64 {
+        self.revision
+    }
+}
