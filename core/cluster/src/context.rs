@@ -32,6 +32,8 @@ pub(super) enum Purpose {
     /// Asking the network before this request forces a quorum.
     FindHolders(RequestId),
     Check(String),
+    /// A check of a file that is not active yet.
+    FirstRun(String),
     /// The hook of an address, or of the whole node.
     Hook(Option<IpAddr>),
     Claim(IpAddr),

@@ -56,6 +56,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::Edit(who, _)
         | Verb::Reconfigure(who, _)
         | Verb::Reload(who)
+        | Verb::ForceReload(who)
         | Verb::Sighup(who)
         | Verb::DeleteNodeList(who)
         | Verb::SaveNodeList(who)
@@ -114,6 +115,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
             ask(world, host, Request::Reload);
         }
         Verb::Reload(_) => ask(world, host, Request::Reload),
+        Verb::ForceReload(_) => ask(world, host, Request::ForceReload),
         Verb::Sighup(_) => world.order(host, Order::Reload),
         Verb::DeleteNodeList(_) => replace_node_list(world, host, None),
         Verb::CopyNodeList(from, _) => replace_node_list(world, host, node_list(world, *from)),
@@ -290,7 +292,12 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         }
         // It may be in the middle of a graceful shutdown.
         world.restart_after_exit(host, true);
-        world.order(host, Order::Reload);
+        // A check that has not recovered yet must not keep the original file out.
+        if able(world, host) && !original.checks.is_empty() {
+            ask(world, host, Request::ForceReload);
+        } else {
+            world.order(host, Order::Reload);
+        }
         for state in [Maintenance::Drained, Maintenance::Stopped, Maintenance::Banned] {
             act_on(
                 layout,

@@ -103,6 +103,7 @@ pub(crate) enum Verb {
     /// An edit and a reload.
     Reconfigure(Target, Edit),
     Reload(Target),
+    ForceReload(Target),
     Sighup(Target),
     DeleteNodeList(Target),
     /// The second host gets the stored node list of the first, as from a cloned disk.
@@ -233,7 +234,10 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         }
         "edit" => Verb::Edit(words.who()?, edit(words)?),
         "reconfigure" => Verb::Reconfigure(words.who()?, edit(words)?),
-        "reload" => Verb::Reload(words.who()?),
+        "reload" => match (words.who()?, words.take_if("force")) {
+            (who, true) => Verb::ForceReload(who),
+            (who, false) => Verb::Reload(who),
+        },
         "sighup" => Verb::Sighup(words.who()?),
         "delete-node-list" => Verb::DeleteNodeList(words.who()?),
         "copy-node-list" => Verb::CopyNodeList(words.host()?, words.host()?),
@@ -466,6 +470,7 @@ impl fmt::Display for Verb {
             Self::Edit(who, edit) => write!(f, "edit {who} {edit}"),
             Self::Reconfigure(who, edit) => write!(f, "reconfigure {who} {edit}"),
             Self::Reload(who) => write!(f, "reload {who}"),
+            Self::ForceReload(who) => write!(f, "reload {who} force"),
             Self::Sighup(who) => write!(f, "sighup {who}"),
             Self::DeleteNodeList(who) => write!(f, "delete-node-list {who}"),
             Self::CopyNodeList(from, to) => write!(f, "copy-node-list {from} {to}"),

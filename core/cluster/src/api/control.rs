@@ -22,7 +22,8 @@ pub struct RequestId(pub u64);
 pub enum Request {
     /// A snapshot of the cluster: [`Response::Status`].
     Status,
-    /// Reload the configuration file on this node: [`Response::Reloaded`].
+    /// Reload the configuration file on this node: [`Response::Reloaded`]. New and changed checks run once first. Refused
+    /// if a check would take an address from the last node that can serve it.
     Reload,
     /// Make a node ineligible for addresses. Answered when the node has accepted that, before its addresses have moved.
     Drain {
@@ -88,6 +89,8 @@ pub enum Request {
         #[cfg_attr(feature = "serde", serde(default))]
         no_probe: bool,
     },
+    /// A [`Request::Reload`] that is not refused because of a check.
+    ForceReload,
 }
 
 impl Request {

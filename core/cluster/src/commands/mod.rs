@@ -3,7 +3,8 @@
 mod force_quorum;
 mod manual_move;
 mod move_refusals;
-mod reload;
+pub(crate) mod reload;
+mod reload_trial;
 
 use alloc::collections::BTreeMap;
 use alloc::format;

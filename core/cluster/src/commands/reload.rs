@@ -1,18 +1,25 @@
-//! Reloads: the file is loaded by a job, and a valid one replaces the configuration as a whole.
+//! Reloads: a job loads the file, its checks are [tried](super::reload_trial), and it replaces the configuration as a whole.
 
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use standin_base::machine::JobId;
 use standin_base::time::Instant;
 
 use super::Commands;
+use super::reload_trial::{Trial, servable};
+use crate::api::config::Config;
 use crate::api::control::{RequestId, Response};
-use crate::api::host::Job;
+use crate::api::host::{CommandEnd, Job};
 use crate::context::{Context, Purpose};
+use crate::health::checks::{Checks, FirstRuns};
 use crate::quorum::disk_stalls::DISK_TIMEOUT;
+use crate::report::Overview;
 use crate::settings::Settings;
+use crate::transport::Transport;
 
 /// The reload in flight, and the one that follows it, each with the requests that wait for it.
 #[derive(Clone, Debug, Default)]
@@ -20,38 +27,99 @@ use crate::settings::Settings;
 pub(super) struct Reloads {
     loading: Option<Loading>,
     next: Option<Vec<RequestId>>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_next_forced: bool,
 }
 
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Loading {
     job: JobId,
+    /// For reading the file.
     deadline: Instant,
     requests: Vec<RequestId>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_forced: bool,
+    /// Once the file has been read.
+    #[cfg_attr(feature = "serde", serde(default))]
+    trial: Option<Trial>,
+}
+
+/// How a reload ends.
+pub(crate) enum Outcome {
+    Accepted(Box<Config>, FirstRuns),
+    /// The file has these errors.
+    Invalid(Vec<String>),
+    /// It would cause an outage.
+    Refused(String),
 }
 
 impl Reloads {
-    /// Has the file loaded. A load in flight does not count: the file may have changed since it began.
-    pub(super) fn request(&mut self, cx: &mut Context<'_>, id: Option<RequestId>) {
-        self.next.get_or_insert_default().extend(id);
-        self.start_next(cx);
-    }
-
     fn start_next(&mut self, cx: &mut Context<'_>) {
         if self.loading.is_none()
             && let Some(requests) = self.next.take()
         {
             let job = cx.start(Purpose::LoadConfig, Job::LoadConfig);
-            self.loading = Some(Loading { job, deadline: cx.now + DISK_TIMEOUT, requests });
+            let is_forced = core::mem::take(&mut self.is_next_forced);
+            self.loading =
+                Some(Loading { job, deadline: cx.now + DISK_TIMEOUT, requests, is_forced, trial: None });
         }
     }
 }
 
 impl Commands {
+    /// Has the file loaded. A load in flight does not count: the file may have changed since it began.
+    pub(crate) fn request_reload(&mut self, cx: &mut Context<'_>, id: Option<RequestId>, force: bool) {
+        self.reloads.next.get_or_insert_default().extend(id);
+        self.reloads.is_next_forced |= force;
+        self.reloads.start_next(cx);
+    }
+
+    /// Starts the new and changed checks of a valid file.
+    pub(crate) fn try_config(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: Box<Config>,
+        settings: &Settings,
+        checks: &Checks,
+    ) {
+        if let Some(loading) = &mut self.reloads.loading {
+            loading.trial = Some(Trial::start(cx, config, settings.endpoint.ip(), checks));
+        }
+    }
+
+    pub(crate) fn first_run_finished(&mut self, name: String, end: &CommandEnd, output: &str) {
+        if let Some(Loading { trial: Some(trial), .. }) = &mut self.reloads.loading {
+            trial.check_finished(name, end, output);
+        }
+    }
+
+    /// The addresses that another node's reload may leave to this one.
+    pub(crate) fn standby_addresses(&self, overview: &Overview<'_>) -> Vec<IpAddr> {
+        let mut addresses = servable(overview);
+        if let Some(Loading { trial: Some(trial), .. }) = &self.reloads.loading {
+            let losses = trial.losses(overview);
+            addresses.retain(|address| !losses.contains_key(address));
+        }
+        addresses.into_iter().collect()
+    }
+
+    pub(crate) fn standby_replied(&mut self, from: IpAddr, id: u64, addresses: Vec<IpAddr>) {
+        if let Some(Loading { job, trial: Some(trial), .. }) = &mut self.reloads.loading
+            && job.0 == id
+        {
+            trial.peer_replied(from, addresses);
+        }
+    }
+
     /// Cancels a reload whose files do not arrive, so that its requests are answered and the next one is tried.
     /// Returns the error.
-    pub(crate) fn poll_reload(&mut self, cx: &mut Context<'_>, settings: &Settings) -> Option<String> {
-        let loading = self.reloads.loading.as_ref().filter(|loading| cx.now >= loading.deadline)?;
+    fn poll_load(&self, cx: &mut Context<'_>, settings: &Settings) -> Option<String> {
+        let loading = self
+            .reloads
+            .loading
+            .as_ref()
+            .filter(|loading| loading.trial.is_none() && cx.now >= loading.deadline)?;
         cx.cancel(loading.job);
         Some(format!(
             "{}: it or its key file could not be read within {DISK_TIMEOUT} (does the file system hang? Reload again \
@@ -60,26 +128,33 @@ impl Commands {
         ))
     }
 
-    /// Answers the requests of the reload in flight, and starts the next.
-    pub(crate) fn finish_reload(
+    /// The outcome of the reload in flight, once it is known.
+    pub(crate) fn poll_reload(
         &mut self,
         cx: &mut Context<'_>,
-        errors: &[String],
-        needs_restart: &[String],
-    ) {
-        for id in self.reloads.loading.take().into_iter().flat_map(|loading| loading.requests) {
-            cx.run(Job::Respond(
-                id,
-                Response::Reloaded { errors: errors.to_vec(), needs_restart: needs_restart.to_vec() },
-            ));
+        overview: &Overview<'_>,
+        transport: &mut Transport,
+    ) -> Option<Outcome> {
+        if let Some(error) = self.poll_load(cx, overview.settings) {
+            return Some(Outcome::Invalid([error].into()));
         }
-        self.reloads.start_next(cx);
+        let loading = self.reloads.loading.as_mut()?;
+        let trial = loading.trial.as_mut().filter(|trial| !trial.is_running())?;
+        if !loading.is_forced
+            && let Err(reason) = trial.judge(cx, loading.job.0, overview, transport)?
+        {
+            return Some(Outcome::Refused(reason));
+        }
+        let Trial { config, first_runs, .. } = loading.trial.take()?;
+        Some(Outcome::Accepted(config, first_runs))
     }
 
-    /// Has the file loaded. A load in flight does not count: the file may have changed since it began.
-    #[inline]
-    pub(crate) fn request_reload(&mut self, cx: &mut Context<'_>, id: Option<RequestId>) {
-        self.reloads.request(cx, id);
+    /// Answers the requests of the reload in flight, and starts the next.
+    pub(crate) fn finish_reload(&mut self, cx: &mut Context<'_>, response: &Response) {
+        for id in self.reloads.loading.take().into_iter().flat_map(|loading| loading.requests) {
+            cx.run(Job::Respond(id, response.clone()));
+        }
+        self.reloads.start_next(cx);
     }
 }
 
@@ -92,10 +167,10 @@ mod tests {
     fn requests_during_a_load_share_the_next_one() {
         let (mut harness, mut commands) = (Harness::default(), Commands::default());
         for id in 1..=3 {
-            commands.request_reload(&mut harness.at(0), Some(RequestId(id)));
+            commands.request_reload(&mut harness.at(0), Some(RequestId(id)), false);
         }
         for answered in [&[1][..], &[2, 3]] {
-            commands.finish_reload(&mut harness.at(1), &[], &[]);
+            commands.finish_reload(&mut harness.at(1), &Response::Done);
             assert_eq!(harness.responses().iter().map(|(id, _)| id.0).collect::<Vec<_>>(), answered);
         }
     }
@@ -104,8 +179,8 @@ mod tests {
     fn a_load_fails_after_ten_seconds() {
         let (mut harness, mut commands) = (Harness::default(), Commands::default());
         let settings = Settings::new(&startup());
-        commands.request_reload(&mut harness.at(0), None);
-        assert_eq!(commands.poll_reload(&mut harness.at(9), &settings), None);
-        assert!(commands.poll_reload(&mut harness.at(10), &settings).unwrap().contains("could not be read"));
+        commands.request_reload(&mut harness.at(0), None, false);
+        assert_eq!(commands.poll_load(&mut harness.at(9), &settings), None);
+        assert!(commands.poll_load(&mut harness.at(10), &settings).unwrap().contains("could not be read"));
     }
 }

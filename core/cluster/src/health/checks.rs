@@ -1,5 +1,6 @@
 //! Health checks: when each runs, how its results are counted, and what they mean for the node.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,6 +17,7 @@ use crate::transport::wire::FailedCheck;
 
 /// What the checks that no address names say of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Health {
     /// Not all have run since the daemon started.
     Starting,
@@ -46,13 +48,27 @@ struct Times {
     failure: Option<FailedCheck>,
 }
 
+/// The run of a new or changed check that precedes a reload.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct FirstRun {
+    pub(crate) started: Instant,
+    pub(crate) failure: Option<String>,
+}
+
+/// By the name of the check.
+pub(crate) type FirstRuns = BTreeMap<String, FirstRun>;
+
 /// The checks of this node, in the order of the file.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Checks {
     all: Vec<Check>,
-    /// Every check has run once. A check that a reload adds later counts as up until its first result.
+    /// Every check has run once since the daemon started.
     started: bool,
+    /// The health before the last change of the checks. It does not improve while one of them lacks a result.
+    #[cfg_attr(feature = "serde", serde(default))]
+    health_before: Option<Health>,
     due: Option<Instant>,
 }
 
@@ -62,8 +78,10 @@ impl Checks {
         &mut self,
         cx: &mut Context<'_>,
         configs: &[CheckConfig],
+        first_runs: &FirstRuns,
         for_addresses: impl Fn(&str) -> bool,
     ) {
+        self.health_before = Some(self.health());
         let mut before = core::mem::take(&mut self.all);
         for config in configs {
             let known = before.iter().position(|check| check.config.name == config.name);
@@ -78,10 +96,38 @@ impl Checks {
                 }
             };
             check.status.for_addresses = for_addresses(&config.name);
+            if let Some(run) = first_runs.get(&config.name) {
+                let was_up = check.status.up;
+                count_first(&mut check.status, config, run);
+                check.times.started = run.started;
+                check.record(cx, was_up);
+                // The process may have exited since, unwatched.
+                if !config.probe.watches_process() {
+                    check.next_start = run.started + config.every;
+                }
+            }
             self.all.push(check);
         }
         before.into_iter().filter_map(|check| check.running).for_each(|job| cx.cancel(job));
         self.schedule(cx);
+    }
+
+    /// Whether the results so far say nothing about a check: it is new, or tests something else.
+    pub(crate) fn is_untested(&self, new: &CheckConfig) -> bool {
+        !self.all.iter().any(|Check { config, .. }| {
+            (&config.name, &config.probe, config.invert, config.timeout)
+                == (&new.name, &new.probe, new.invert, new.timeout)
+        })
+    }
+
+    /// The status that a check would have after [`configure`](Self::configure).
+    pub(crate) fn preview(&self, config: &CheckConfig, first_runs: &FirstRuns) -> CheckStatus {
+        let known = self.statuses().find(|status| status.name == config.name).cloned().unwrap_or_default();
+        let mut status = CheckStatus { name: config.name.clone(), serves_last: config.serve_last, ..known };
+        if let Some(run) = first_runs.get(&config.name) {
+            count_first(&mut status, config, run);
+        }
+        status
     }
 
     /// Kills the checks that are running, and starts no more.
@@ -141,31 +187,9 @@ impl Checks {
         let Some(check) = self.all.iter_mut().find(|check| check.config.name == name) else { return false };
         let before = check.status.clone();
         check.running = None;
-        // A check that cannot be run has no result to invert.
-        let inverts = check.config.invert && !matches!(end, CommandEnd::NotStarted(_));
-        let failure = match end.failure(output) {
-            None if inverts => Some("it succeeds, and has `invert`".into()),
-            failure => failure.filter(|_| !inverts),
-        };
-        count(&mut check.status, &check.config, failure);
-        let times = &mut check.times;
-        if check.status.failures == 0 {
-            times.passed = times.passed.max(times.started);
-        } else if (before.up, check.status.up) == (Some(true), Some(false)) {
-            times.failure = Some(FailedCheck { name: name.into(), passed: times.passed.0, down: cx.now.0 });
-        }
+        count(&mut check.status, &check.config, failure_of(&check.config, end, output));
+        check.record(cx, before.up);
         let changed = check.status != before;
-        if check.status.up != before.up {
-            let may_be_down = check.status.for_addresses && check.config.alarm != Alarm::AnyDown;
-            let CheckStatus { name: check, up, failure, .. } = check.status.clone();
-            cx.notice(if up == Some(true) {
-                Notice::CheckUp { check }
-            } else if may_be_down {
-                Notice::AddressCheckDown { check, failure }
-            } else {
-                Notice::CheckDown { check, failure }
-            });
-        }
         self.schedule(cx);
         changed
     }
@@ -186,13 +210,58 @@ impl Checks {
 
     pub(crate) fn health(&self) -> Health {
         let down = self.statuses().filter(|status| status.makes_unhealthy());
-        match down.map(|status| status.serves_last).min() {
+        let before = self
+            .health_before
+            .filter(|_| self.statuses().any(|status| status.up.is_none() && !status.for_addresses));
+        match (down.map(|status| status.serves_last).min(), before) {
             _ if !self.started => Health::Starting,
-            None => Health::Healthy,
-            Some(true) => Health::Degraded,
-            Some(false) => Health::Unhealthy,
+            (Some(false), _) | (_, Some(Health::Unhealthy)) => Health::Unhealthy,
+            (Some(true), _) | (_, Some(Health::Degraded)) => Health::Degraded,
+            (None, _) => Health::Healthy,
         }
     }
+}
+
+impl Check {
+    /// Notes the times of a run that has just been counted, and logs a change of state.
+    fn record(&mut self, cx: &mut Context<'_>, was_up: Option<bool>) {
+        let times = &mut self.times;
+        if self.status.failures == 0 {
+            times.passed = times.passed.max(times.started);
+        } else if (was_up, self.status.up) == (Some(true), Some(false)) {
+            times.failure =
+                Some(FailedCheck { name: self.config.name.clone(), passed: times.passed.0, down: cx.now.0 });
+        }
+        if self.status.up != was_up {
+            let may_be_down = self.status.for_addresses && self.config.alarm != Alarm::AnyDown;
+            let CheckStatus { name: check, up, failure, .. } = self.status.clone();
+            cx.notice(if up == Some(true) {
+                Notice::CheckUp { check }
+            } else if may_be_down {
+                Notice::AddressCheckDown { check, failure }
+            } else {
+                Notice::CheckDown { check, failure }
+            });
+        }
+    }
+}
+
+/// Why a run counts as failed; none if it has passed.
+pub(crate) fn failure_of(config: &CheckConfig, end: &CommandEnd, output: &str) -> Option<String> {
+    // A check that cannot be run has no result to invert.
+    let inverts = config.invert && !matches!(end, CommandEnd::NotStarted(_));
+    match end.failure(output) {
+        None if inverts => Some("it succeeds, and has `invert`".into()),
+        failure => failure.filter(|_| !inverts),
+    }
+}
+
+/// A failure does not wait for `down-after`: the next node that is reloaded must not rely on this one meanwhile.
+fn count_first(status: &mut CheckStatus, config: &CheckConfig, run: &FirstRun) {
+    if run.failure.is_some() {
+        status.up = None;
+    }
+    count(status, config, run.failure.clone());
 }
 
 /// Counts one result. The first result decides alone.

@@ -15,6 +15,7 @@ use standin_leases::lists::{Addresses, CheckResults, Lists, digest};
 use standin_leases::message::Report;
 
 use crate::api::config::{Config, PRIORITY_DEFAULT, SCORES};
+use crate::api::status::CheckStatus;
 
 /// The criteria of all addresses of a configuration.
 #[derive(Clone, Debug, Default)]
@@ -103,6 +104,18 @@ impl Criteria {
 
     pub(crate) fn group_of(&self, address: IpAddr) -> Option<&Group> {
         self.groups.get(*self.indices.get(&address)?)
+    }
+
+    /// The first of a node's `checks` that keeps it from serving an address, even as a last resort.
+    pub(crate) fn blocking<'c>(
+        &self,
+        address: IpAddr,
+        checks: impl IntoIterator<Item = &'c CheckStatus>,
+    ) -> Option<&'c CheckStatus> {
+        let applies = |name: &str| {
+            !self.names(name) || self.group_of(address).is_some_and(|group| group.required.contains(name))
+        };
+        checks.into_iter().find(|check| check.up == Some(false) && !check.serves_last && applies(&check.name))
     }
 
     /// The addresses that name a check, with the others of their groups.

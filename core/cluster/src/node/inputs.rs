@@ -20,6 +20,7 @@ use crate::clients::Clients;
 use crate::commands::Commands;
 use crate::context::{Context, Purpose};
 use crate::health::HealthChecks;
+use crate::health::checks::FirstRuns;
 use crate::history::Moves;
 use crate::hooks::{Hooks, NodeEvent};
 use crate::host_facts::HostFacts;
@@ -103,7 +104,7 @@ impl Node {
             &mut self.quorum,
         ));
         self.changes.record(self.pace.follow_timing(cx, &self.settings, &self.peers, &mut self.quorum));
-        self.apply_config(cx);
+        self.apply_config(cx, &FirstRuns::new());
         // What an earlier run has left must go before this node reports that it has nothing.
         let left: Vec<IpAddr> = self
             .addresses
@@ -198,8 +199,8 @@ impl Node {
                 ));
             }
             Input::Order(Order::Stop) => self.stop(cx),
-            Input::Order(Order::Reload) => self.commands.request_reload(cx, None),
-            Input::Order(Order::Configure(config)) => self.reconfigure(cx, *config),
+            Input::Order(Order::Reload) => self.commands.request_reload(cx, None, false),
+            Input::Order(Order::Configure(config)) => self.reconfigure(cx, *config, &FirstRuns::new()),
             Input::Order(Order::Relay { to, bytes }) => {
                 _ = self.transport.send(cx, to, &Message::Relay { bytes });
             }
@@ -263,6 +264,10 @@ impl Node {
             }
             (Purpose::Check(name), Done::Command(end, output)) => {
                 self.changes.record(self.health.check_finished(cx, &name, &end, &output));
+            }
+            (Purpose::FirstRun(name), Done::Command(end, output)) => {
+                self.commands.first_run_finished(name, &end, &output);
+                self.poll_reload(cx);
             }
             (Purpose::FlushBeacons, Done::Finished) => self.beacons.flushed(),
             (Purpose::ProbeGateway(interface), Done::Gateway(answers)) => {

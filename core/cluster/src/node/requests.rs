@@ -15,7 +15,9 @@ use crate::api::notice::Notice;
 use crate::api::status::OtherHolder;
 use crate::changes::Changed;
 use crate::commands::check_request;
+use crate::commands::reload::Outcome;
 use crate::context::Context;
+use crate::health::checks::FirstRuns;
 use crate::maintenance::pause::Phase;
 use crate::transport::replies::{Requester, respond};
 use crate::transport::wire::Command;
@@ -29,7 +31,8 @@ impl Node {
             Request::Status => {
                 return respond(cx, id, Response::Status { status: Box::new(self.status(cx.now)) });
             }
-            Request::Reload => return self.commands.request_reload(cx, Some(id)),
+            Request::Reload => return self.commands.request_reload(cx, Some(id), false),
+            Request::ForceReload => return self.commands.request_reload(cx, Some(id), true),
             Request::ForceQuorum { dry_run, no_probe } => {
                 return self.commands.force_requested(cx, id, dry_run, !no_probe, &overview!(self));
             }
@@ -128,8 +131,9 @@ impl Node {
         }
         self.commands.poll_forwarded(cx, &self.peers, &mut self.transport);
         self.maintenance.poll_stored_drain(cx, &mut self.transport);
-        if let Some(error) = self.commands.poll_reload(cx, &self.settings) {
-            self.config_loaded(cx, Err([error].into()));
+        self.poll_reload(cx);
+        if self.assignment.poll_rollout(cx.now, &self.settings.config, &self.peers, &self.quorum) {
+            self.moves.reloaded(cx.now, &self.settings.config);
         }
         while let Some(id) = self.commands.next_force(cx, &overview!(self)) {
             self.decide_force(cx, id, Ok(Vec::new()));
@@ -154,30 +158,55 @@ impl Node {
     }
 
     pub(super) fn config_loaded(&mut self, cx: &mut Context<'_>, result: Result<Box<Config>, Vec<String>>) {
-        let (mut errors, mut needs_restart) = (Vec::new(), Vec::new());
         match result {
+            // No check is started on a node that is exiting.
+            Ok(config) if self.shutdown.is_releasing() => {
+                self.end_reload(cx, Outcome::Accepted(config, FirstRuns::new()));
+            }
             Ok(config) => {
+                self.commands.try_config(cx, config, &self.settings, self.health.checks());
+                self.poll_reload(cx);
+            }
+            Err(errors) => self.end_reload(cx, Outcome::Invalid(errors)),
+        }
+    }
+
+    pub(super) fn poll_reload(&mut self, cx: &mut Context<'_>) {
+        if let Some(outcome) = self.commands.poll_reload(cx, &overview!(self), &mut self.transport) {
+            self.end_reload(cx, outcome);
+        }
+    }
+
+    fn end_reload(&mut self, cx: &mut Context<'_>, outcome: Outcome) {
+        let response = match outcome {
+            Outcome::Accepted(config, first_runs) => {
                 cx.run(Job::ActivateConfig);
                 cx.notice(Notice::Reloaded { file: config.file.clone() });
-                needs_restart =
+                let needs_restart =
                     config.needs_restart_since(self.settings.configured_fence, self.settings.configured_port);
                 needs_restart
                     .iter()
                     .for_each(|change| cx.notice(Notice::RestartNeeded { change: change.clone() }));
-                self.reconfigure(cx, *config);
+                self.assignment.reloading(&config);
+                self.reconfigure(cx, *config, &first_runs);
+                Response::Reloaded { errors: Vec::new(), needs_restart }
             }
-            Err(lines) => {
-                errors = lines;
+            Outcome::Invalid(errors) => {
                 cx.notice(Notice::ReloadFailed { errors: errors.clone() });
+                Response::Reloaded { errors, needs_restart: Vec::new() }
             }
-        }
-        self.commands.finish_reload(cx, &errors, &needs_restart);
+            Outcome::Refused(reason) => {
+                cx.notice(Notice::ReloadFailed { errors: [reason.clone()].into() });
+                Response::Refused { reason }
+            }
+        };
+        self.commands.finish_reload(cx, &response);
     }
 
     /// Uses this configuration from now on. Its `nodes` take effect when the cluster commits them.
-    pub(super) fn reconfigure(&mut self, cx: &mut Context<'_>, config: Config) {
+    pub(super) fn reconfigure(&mut self, cx: &mut Context<'_>, config: Config, first_runs: &FirstRuns) {
         let before = core::mem::replace(&mut self.settings.config, config);
-        let (added, removed) = self.apply_config(cx);
+        let (added, removed) = self.apply_config(cx, first_runs);
         if !before.additional_addresses.is_empty() || !self.settings.config.additional_addresses.is_empty() {
             self.transport.update_paths(cx, &self.settings, self.quorum.membership(), &self.peers);
         }
@@ -210,8 +239,8 @@ impl Node {
     }
 
     /// Passes each part its share of the configuration. Returns how many addresses were added and removed.
-    pub(super) fn apply_config(&mut self, cx: &mut Context<'_>) -> (u32, u32) {
-        self.health.configure(cx, self.shutdown.is_releasing(), &self.settings);
+    pub(super) fn apply_config(&mut self, cx: &mut Context<'_>, first_runs: &FirstRuns) -> (u32, u32) {
+        self.health.configure(cx, self.shutdown.is_releasing(), &self.settings, first_runs);
         self.assignment.configure(&self.settings.config, self.health.criteria());
         let (counts, changed) = self.addresses.configure(cx, &self.settings);
         self.changes.record(changed);

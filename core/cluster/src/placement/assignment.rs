@@ -13,11 +13,14 @@ use standin_leases::message::Report;
 use standin_leases::{Leases, Member};
 
 use super::paused_placement::PausedPlacement;
+use super::rollout::Rollout;
+use super::stages::{forget_holders, place_in_stages};
 use crate::api::config::Config;
 use crate::beacons::Beacons;
 use crate::health::criteria::{Criteria, Ranking};
 use crate::quorum::Quorum;
 use crate::transport::heartbeat::NodeState;
+use crate::transport::peers::Peers;
 
 /// The placement policy, and the inputs of the last placement.
 #[derive(Clone, Debug, Default)]
@@ -28,13 +31,37 @@ pub(crate) struct Assignment {
     /// The revision of all offers, and the number of stable nodes; none if placement is due.
     placed: Option<(u64, usize)>,
     paused: Option<PausedPlacement>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    rollout: Rollout,
 }
 
 impl Assignment {
     pub(crate) fn configure(&mut self, config: &Config, criteria: &Criteria) {
         self.failback.distinguish(criteria.by_required_checks());
         self.preferences = config.preferences();
+        self.rollout.configure(config);
         self.invalidate();
+    }
+
+    /// A reload is about to activate this file.
+    pub(crate) fn reloading(&mut self, config: &Config) {
+        self.rollout.reloading(config);
+    }
+
+    /// Follows a rolling reload. Returns true when it is complete, and the addresses that it has added begin to move.
+    pub(crate) fn poll_rollout(
+        &mut self,
+        now: Instant,
+        config: &Config,
+        peers: &Peers,
+        quorum: &Quorum,
+    ) -> bool {
+        let may_move = self.paused.is_none() && quorum.leases().lease_end().is_some();
+        let has_changed = self.rollout.poll(now, may_move, config, peers);
+        if has_changed {
+            self.invalidate();
+        }
+        has_changed && self.rollout.is_agreed()
     }
 
     /// Has the addresses placed again, if this node leads.
@@ -97,11 +124,6 @@ impl Assignment {
             address_of: &|member| list.get(member).map(|entry| entry.address),
             starting: !self.failback.has_started(),
         };
-        criteria.rank(&mut reports, &ranking);
-        if let Some(paused) = &mut self.paused {
-            let stays = |member| list.get(member).is_some_and(|entry| entry.stays);
-            paused.pin_to_holders(config, &mut reports, &ranking, stays);
-        }
         let policy = Policy {
             preferences: &self.preferences,
             manual: &manual,
@@ -111,7 +133,20 @@ impl Assignment {
             takeover: true,
             failback: config.return_home || !self.failback.has_started(),
         };
-        let mut goal = policy.place(&reports);
+        let new = self.rollout.new_addresses(&offered);
+        let mut goal = if new.is_empty() || self.paused.is_some() {
+            criteria.rank(&mut reports, &ranking);
+            if let Some(paused) = &mut self.paused {
+                let stays = |member| list.get(member).is_some_and(|entry| entry.stays);
+                paused.pin_to_holders(config, &mut reports, &ranking, stays);
+            }
+            policy.place(&reports)
+        } else {
+            if let Some(added) = self.rollout.placed_anew() {
+                forget_holders(added, &mut reports, &offered);
+            }
+            place_in_stages(&reports, &new, criteria, &ranking, &policy)
+        };
         if leases.partner().is_some_and(|partner| !leases.is_live(now, partner)) {
             goal.retain(|address, _| beacons.may_hold_alone(*address));
         }

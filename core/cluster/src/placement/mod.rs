@@ -4,3 +4,5 @@ pub(crate) mod assignment;
 pub(crate) mod offers;
 mod paused_placement;
 pub(crate) mod plan;
+mod rollout;
+mod stages;

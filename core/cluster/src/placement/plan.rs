@@ -10,6 +10,7 @@ use standin_leases::addresses::placement::{Policy, manual_moves};
 use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::{Lists, Report};
 
+use super::stages::{place_in_stages, placed_on};
 use crate::api::config::Config;
 use crate::api::status::{CheckStatus, NodeStatus, Problem, Status};
 use crate::health::criteria::{Criteria, Ranking};
@@ -22,26 +23,32 @@ use crate::health::criteria::{Criteria, Ranking};
 pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>> {
     let running = |address: &IpAddr| status.nodes.iter().find(|node| node.address == *address && node.up);
     let criteria = Criteria::of(config);
-    let mut reports: Vec<_> = (0..)
-        .map(Member)
-        .zip(&config.nodes)
-        .filter_map(|(member, address)| Some((member, report(config, &criteria, status, running(address)?))))
-        .collect();
+    // The nodes' numbers break ties, and need not follow the order of the file.
+    let nodes = config.nodes.iter().filter_map(running);
+    let mut reports: Vec<_> =
+        nodes.map(|node| (Member(node.number), report(config, &criteria, status, node))).collect();
     let (offered, manual) = (reports.clone(), manual_moves(&reports));
-    let address_of = |Member(number)| config.nodes.get(number as usize).copied();
+    let address_of = |Member(number)| status.node(number).map(|node| node.address);
     let ranking = Ranking { offered: &offered, manual: &manual, address_of: &address_of, starting: false };
-    criteria.rank(&mut reports, &ranking);
     let policy = Policy {
         preferences: &config.preferences(),
         manual: &manual,
-        numbers: config.nodes.len(),
-        number_of: &|address| {
-            (0..).map(Member).zip(&config.nodes).find(|(_, node)| **node == address).map(|(at, _)| at)
-        },
+        numbers: reports.iter().map(|(Member(number), _)| *number as usize + 1).max().unwrap_or(0),
+        number_of: &|address| running(&address).map(|node| Member(node.number)),
         algorithm: Algorithm::Lcp2,
         takeover: true,
         failback: config.return_home,
     };
+    let addresses = config.addresses.iter().map(|one| one.address);
+    let new = addresses.filter(|address| status.address(*address).is_none()).collect();
+    let first = place_in_stages(&reports, &new, &criteria, &ranking, &policy);
+    // Afterwards the new addresses count like any other.
+    for (member, report) in &mut reports {
+        if let Some(lists) = report.lists.as_mut().map(Arc::make_mut) {
+            lists.holds = placed_on(&first, *member);
+        }
+    }
+    criteria.rank(&mut reports, &ranking);
     let placed = policy.place(&reports);
     let holder = |address| address_of(*placed.get(&address)?);
     config.addresses.iter().map(|one| (one.address, holder(one.address))).collect()

@@ -14,6 +14,7 @@ use crate::cluster::control::lines::Command;
 
 /// The timeout of a request that changes something: a little longer than the daemon's own.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(35);
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(85);
 /// The longest response in bytes. The status of 250 nodes and 10,000 addresses has a tenth of it.
 const RESPONSE_MAX: u64 = 128 << 20;
 
@@ -60,6 +61,9 @@ impl Backend for Json {
         self.send(&Command::Request(request.clone()));
         match request.is_read_only() {
             true => self.receive(Answers::AtOnce, TIMEOUT),
+            false if matches!(request, Request::Reload | Request::ForceReload) => {
+                self.receive(Answers::Later, RELOAD_TIMEOUT)
+            }
             false => self.receive(Answers::Later, COMMAND_TIMEOUT),
         }
     }

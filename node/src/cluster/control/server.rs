@@ -26,6 +26,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the machine may take to answer.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+/// A reload waits for the file, for a check with the longest timeout, and for the other nodes.
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(80);
 /// The shortest time between two snapshots, and between two connections or requests on the read-only socket.
 const PAUSE: Duration = Duration::from_millis(5);
 /// The shortest and the longest time between two messages of a subscription.
@@ -172,13 +174,16 @@ impl Server {
 
     async fn ask(&self, request: Request) -> Arc<[u8]> {
         let (reply, response) = oneshot::channel();
+        let limit = if matches!(request, Request::Reload | Request::ForceReload) {
+            RELOAD_TIMEOUT
+        } else {
+            RESPONSE_TIMEOUT
+        };
         let _ = self.machine.requests.send((request, reply));
-        match timeout(RESPONSE_TIMEOUT, response).await {
+        match timeout(limit, response).await {
             Ok(Ok(response)) => encode(&response).into(),
             Ok(Err(_)) => refusal("the daemon is exiting".into()),
-            Err(_) => {
-                refusal(format!("no result after {} s: it may still take effect", RESPONSE_TIMEOUT.as_secs()))
-            }
+            Err(_) => refusal(format!("no result after {} s: it may still take effect", limit.as_secs())),
         }
     }
 }

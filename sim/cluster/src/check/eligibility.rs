@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
-use standin_cluster::{CheckConfig, Config};
+use standin_cluster::{CheckConfig, Cluster, Config};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::kernel::Interface;
@@ -14,11 +14,11 @@ use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
-use super::super::options::is_for_addresses;
+use super::super::options::{is_for_addresses, is_mistyped};
 use super::reachable::Reach;
 use super::timeline::{Lingering, Since};
 use crate::compat::leases_only;
-use crate::daemon::Simulated;
+use crate::daemon::{RunsCluster as _, Simulated};
 
 /// The longest pause before an address that the kernel has refused is tried again, if no other node can serve it.
 const RETRY_MAX: Duration = Duration::from_secs(16);
@@ -73,11 +73,12 @@ impl Eligibility {
         checks: &[CheckConfig],
     ) {
         let (now, there, faults) = (world.now(), world.host(host), host::faults(world, host));
-        let fault = |check: &CheckConfig| match faults.stopped.contains(&check.name) {
-            true => Some(ScriptFault::Fails(1)),
-            false => (faults.checks.get(&check.name).copied())
-                .or_else(|| leases_only::check_fault(&there.scripts, checks, &check.name)),
-        };
+        let fault =
+            |check: &CheckConfig| match faults.stopped.contains(&check.name) || is_mistyped(&check.probe) {
+                true => Some(ScriptFault::Fails(1)),
+                false => (faults.checks.get(&check.name).copied())
+                    .or_else(|| leases_only::check_fault(&there.scripts, checks, &check.name)),
+            };
         let recovery = checks.iter().map(|check| check.timeout + check.every.times(check.up_after.into()));
         let recovery = recovery.max().unwrap_or_default();
         // An inverted check passes when it times out.
@@ -144,10 +145,14 @@ impl Eligibility {
         for check in checks {
             let known = before.get(&check.name).copied().unwrap_or_default();
             let (for_addresses, mut may_be_down) = (is_for_addresses(file, &check.name), known.may_be_down);
-            if may_be_down.applies(now) {
+            // A new check has run before the reload, perhaps during a fault that is over by now.
+            let mut results = world.host(host).cluster().into_iter().flat_map(Cluster::checks);
+            let begins_down = !before.contains_key(&check.name)
+                && results.any(|it| it.name == check.name && it.up == Some(false));
+            if may_be_down.applies(now) || begins_down {
                 may_be_down.update(now, true, Duration::ZERO);
                 // A check keeps its state when it begins to count for the host.
-                if known.for_addresses && !for_addresses {
+                if (known.for_addresses || begins_down) && !for_addresses {
                     self.may_be_unhealthy.update(now, true, Duration::ZERO);
                     self.may_be_degraded.update(now, true, Duration::ZERO);
                 }

@@ -66,6 +66,8 @@ pub(super) struct Host {
     /// The file that its last daemon has loaded, and when.
     pub(super) file: Rc<Config>,
     pub(super) loaded: Moment,
+    /// The file before its last reload.
+    pub(super) previous_file: Rc<Config>,
     /// The grant that this file calls for at most, and the longest of all files of that daemon.
     pub(super) grant: Duration,
     pub(super) longest_grant: Duration,
@@ -269,6 +271,7 @@ impl Observer {
             self.changed = world.now();
         } else if matches!(notice, Notice::Reloaded { .. }) {
             let before = Rc::clone(&self.hosts.get(host).file);
+            self.hosts.all[host.index()].previous_file = Rc::clone(&before);
             self.load(world, host);
             if !before.additional_addresses.is_empty()
                 || !self.hosts.get(host).file.additional_addresses.is_empty()

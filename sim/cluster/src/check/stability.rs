@@ -2,7 +2,7 @@
 //! its exit; and without `return-home` an address stays where it is, also when the other node of a pair boots unheard, or
 //! the two have been split.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::rc::Rc;
 
@@ -44,6 +44,8 @@ struct HostState {
 pub(super) struct Stability {
     hosts: Vec<HostState>,
     reunion: Reunion,
+    /// What reloads have added. It is placed anew once the files agree and no pause is in effect.
+    added: BTreeSet<IpAddr>,
     looked: u64,
 }
 
@@ -96,6 +98,7 @@ impl Stability {
         };
         let group = group_of(&it.file, address);
         if group.is_empty()
+            || group.iter().any(|one| self.added.contains(one))
             || !has_served(from)
             || seen.requests.was_moved(&group)
             || world.is_added_by_hand(host, address)
@@ -233,6 +236,14 @@ impl Rule for Stability {
                 }
                 Ok(())
             }
+            Notice::Reloaded { .. } => {
+                let it = seen.hosts.get(host);
+                let known: BTreeSet<_> = it.previous_file.addresses.iter().map(|one| one.address).collect();
+                self.added.extend(
+                    it.file.addresses.iter().map(|one| one.address).filter(|one| !known.contains(one)),
+                );
+                Ok(())
+            }
             Notice::Stopping => {
                 let served = seen.addresses(world).filter(|(address, holders)| {
                     holders.value == Holders::One(host) && !world.is_added_by_hand(host, *address)
@@ -247,6 +258,12 @@ impl Rule for Stability {
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.changed(seen, world)?;
         self.follow_start_up(seen);
+        if !self.added.is_empty()
+            && let Some(from) = seen.horizon(world.now()).and_then(|at| seen.horizon(at))
+            && seen.agreed(from).is_some_and(|(nodes, _)| !seen.may_be_paused(nodes, from))
+        {
+            self.added.clear();
+        }
         seen.hosts.running.iter().try_for_each(|host| self.check_stopping(seen, world, host))
     }
 

@@ -4,7 +4,7 @@ use standin_base::rng::Rng;
 use standin_cluster::Fence;
 
 use super::script::Script;
-use super::{claims, leaders, lost_lists, maintenance, membership, operations, serials, timings};
+use super::{claims, leaders, lost_lists, maintenance, membership, operations, reloads, serials, timings};
 
 const STREAM: u64 = 68;
 
@@ -34,7 +34,7 @@ const ALL: [Row; 12] = [
 
 /// Rows for certain sizes of clusters. They take their share only where they are possible. More than 22 for four
 /// nodes would change seed 42, which the manual shows.
-const BY_SIZE: [Row; 25] = [
+const BY_SIZE: [Row; 27] = [
     (leaders::EXCLUDE, 20, |it| it.nodes.len() == 5, leaders::exclude_node),
     (leaders::SLOW_CANDIDATE, 12, |it| it.nodes.len() == 4, leaders::slow_candidate),
     (leaders::MISS_RESTART, 3, |it| it.nodes.len() == 3, leaders::miss_restart),
@@ -80,6 +80,8 @@ const BY_SIZE: [Row; 25] = [
         membership::start_anew,
     ),
     ("replace-all", 5, |it| it.nodes.len() == 3 && !it.spares().is_empty(), lost_lists::replace_all),
+    (reloads::MISTYPE, 4, |it| it.nodes.len() != 4, reloads::mistype_check),
+    (reloads::ADD, 4, |it| it.nodes.len() != 4, reloads::add_addresses),
 ];
 
 /// Perhaps begins a run with one of the sequences; always if no other is wanted.

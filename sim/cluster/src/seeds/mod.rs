@@ -18,6 +18,7 @@ mod membership;
 mod neighbours;
 mod operations;
 mod paths;
+mod reloads;
 mod restraint;
 mod script;
 mod serials;
@@ -61,7 +62,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 63] = [
+const SEQUENCES: [Sequence; 65] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -170,6 +171,8 @@ const SEQUENCES: [Sequence; 63] = [
     sequence(lost_lists::NEED_UNNAMED, |_| 0, lost_lists::need_unnamed_host),
     sequence(neighbours::UNRELATED, |_| 0, neighbours::unrelated_cluster),
     sequence(neighbours::JOIN_ONLY, |_| 0, neighbours::join_only),
+    sequence(reloads::MISTYPE, |_| 0, reloads::mistype_check),
+    sequence(reloads::ADD, |_| 0, reloads::add_addresses),
     sequence(beacons::APART, |it| when(it.nodes.len() == 2, 30), beacons::pair_apart),
     sequence(beacons::LINK, |_| 0, beacons::fail_link),
     sequence("lose-uplink", |_| 0, operations::lose_uplink),

@@ -1,0 +1,156 @@
+//! Tries the checks of a file before it becomes active, and decides whether they would cause an outage.
+//!
+//! A node that would become ineligible for an address asks its peers what they can serve. Heartbeats would not do: they
+//! are outdated when all nodes reload at once. A peer leaves out what its own trial has put in doubt. So a node relies
+//! only on peers that ask later than itself, if at all, and the last one to ask is refused.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::Addresses;
+
+use crate::api::config::{CheckConfig, Config};
+use crate::api::host::{CommandEnd, Job};
+use crate::api::status::{CheckStatus, summarise};
+use crate::context::{Context, Purpose};
+use crate::health::checks::{Checks, FirstRun, FirstRuns, failure_of};
+use crate::health::criteria::Criteria;
+use crate::report::Overview;
+use crate::transport::Transport;
+use crate::transport::peers::Peer;
+use crate::transport::wire::Message;
+
+/// After this, heartbeats stand in for the replies of peers that have no stream or run an earlier release.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
+/// Each node waits this much longer than the one before it, and so sees what that one has decided.
+const STAGGER: Duration = Duration::from_millis(500);
+const STAGGERED_MAX: usize = 16;
+
+/// A valid file that is not active yet.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Trial {
+    pub(super) config: Box<Config>,
+    pub(super) first_runs: FirstRuns,
+    started: Instant,
+    /// How many checks have not ended yet.
+    running: usize,
+    /// When the peers were asked.
+    asked: Option<Instant>,
+    /// What each peer can serve.
+    replies: BTreeMap<IpAddr, Addresses>,
+}
+
+impl Trial {
+    pub(super) fn start(cx: &mut Context<'_>, config: Box<Config>, own: IpAddr, active: &Checks) -> Self {
+        let mut running = 0;
+        for check in config.checks_of(own).iter().filter(|check| active.is_untested(check)) {
+            let CheckConfig { name, probe, timeout, .. } = check.clone();
+            cx.start(Purpose::FirstRun(name.clone()), Job::Check { name, probe, timeout });
+            running += 1;
+        }
+        Self {
+            config,
+            first_runs: FirstRuns::new(),
+            started: cx.now,
+            running,
+            asked: None,
+            replies: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn check_finished(&mut self, name: String, end: &CommandEnd, output: &str) {
+        self.running = self.running.saturating_sub(1);
+        if let Some(check) = self.config.checks.iter().find(|check| check.name == name) {
+            self.first_runs
+                .insert(name, FirstRun { started: self.started, failure: failure_of(check, end, output) });
+        }
+    }
+
+    pub(super) const fn is_running(&self) -> bool {
+        self.running > 0
+    }
+
+    pub(super) fn peer_replied(&mut self, from: IpAddr, addresses: Vec<IpAddr>) {
+        self.replies.insert(from, addresses.into_iter().collect());
+    }
+
+    /// The addresses for which the file's checks would make this node ineligible, each with the first such check.
+    pub(super) fn losses(&self, overview: &Overview<'_>) -> BTreeMap<IpAddr, CheckStatus> {
+        let checks = self.config.checks_of(overview.settings.endpoint.ip()).iter();
+        let checks = checks.map(|check| overview.health.checks().preview(check, &self.first_runs));
+        let down: Vec<_> = checks.filter(|check| check.up == Some(false)).collect();
+        if down.is_empty() {
+            return BTreeMap::new();
+        }
+        let (criteria, servable) = (Criteria::of(&self.config), servable(overview));
+        let addresses =
+            self.config.addresses.iter().map(|one| one.address).filter(|address| servable.contains(address));
+        addresses.filter_map(|address| Some((address, criteria.blocking(address, &down)?.clone()))).collect()
+    }
+
+    /// Whether the file may become active, or why not; none while replies are missing.
+    pub(super) fn judge(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: u64,
+        overview: &Overview<'_>,
+        transport: &mut Transport,
+    ) -> Option<Result<(), String>> {
+        let mut losses = self.losses(overview);
+        let peers = || {
+            overview
+                .peers
+                .iter()
+                .filter(|(_, peer)| peer.leased && !peer.state.stopping && !peer.state.witness)
+        };
+        let earlier = overview.peers.iter().filter(|(_, peer)| peer.member < overview.quorum.me()).count();
+        let timeout = REPLY_TIMEOUT + STAGGER.times(earlier.min(STAGGERED_MAX) as u64);
+        let is_late = self.asked.is_some_and(|asked| cx.now.since(asked) >= timeout);
+        for (at, peer) in peers() {
+            match self.replies.get(&at) {
+                Some(addresses) => losses.retain(|address, _| !addresses.contains(address)),
+                None if is_late => losses.retain(|address, _| !seems_able(peer, *address)),
+                None => {}
+            }
+        }
+        let Some(CheckStatus { name, failure, .. }) = losses.values().next() else { return Some(Ok(())) };
+        if self.asked.is_none() {
+            self.asked = Some(cx.now);
+            transport.broadcast(cx, &Message::StandbyQuery { id });
+        }
+        if !is_late && peers().any(|(at, _)| !self.replies.contains_key(&at)) {
+            return None;
+        }
+        let failure = if failure.is_empty() { "it is still recovering" } else { failure };
+        Some(Err(format!(
+            "check {name} fails on this host ({failure}), and no other node can serve {} now (correct the check, \
+             or run `standin reload --force`)",
+            summarise(losses.keys().copied())?
+        )))
+    }
+}
+
+/// The addresses that this node serves or could serve, without those that only a pause keeps here.
+pub(super) fn servable(overview: &Overview<'_>) -> Addresses {
+    let (view, health) = (overview.own_view(), overview.health);
+    let lists = &view.lists;
+    let kept = lists.refused.iter().filter(|address| lists.holds.contains(*address));
+    let all = lists.offers.iter().chain(&lists.failed).chain(kept).copied();
+    all.filter(|address| {
+        view.leased && health.criteria().blocking(*address, health.checks().statuses()).is_none()
+    })
+    .collect()
+}
+
+/// Whether a peer offers an address, and has no check on its way down: earlier releases wait for `down-after`.
+fn seems_able(peer: &Peer, address: IpAddr) -> bool {
+    let mut checks = peer.details.iter().flat_map(|(details, _)| &details.checks);
+    (peer.lists.offers.contains(&address) || peer.lists.failed.contains(&address))
+        && !checks.any(|check| check.up.is_none_or(|up| up && check.failures > 0))
+}
