@@ -169,7 +169,7 @@ impl Beacons {
         {
             self.listen(cx.now, parts, |_| true);
         }
-        self.followed.lists = None;
+        (self.followed.links, self.followed.lists) = (None, None);
     }
 
     fn follow_interfaces(&mut self, now: Instant, parts: &Parts<'_>) {
@@ -184,6 +184,12 @@ impl Beacons {
                 local.configured(address).is_some_and(|it| it.interfaces.iter().any(is_back))
             });
             self.rivals.ask(now);
+        }
+        if let Some(partner) = &mut self.partner {
+            let has_carrier = |name| working.contains_key(name);
+            partner.rule.follow_carriers(|address| {
+                parts.local.configured(address).is_some_and(|it| !it.interfaces.iter().any(has_carrier))
+            });
         }
         self.followed.working = working;
     }

@@ -68,6 +68,8 @@ pub struct Steps {
     pub acquire: Vec<IpAddr>,
     /// Release these, although they are assigned.
     pub release: Vec<IpAddr>,
+    /// Those among them that the partner holds or stands by for.
+    pub yielded: Vec<IpAddr>,
     /// Announce these again: the partner has or had them too.
     pub announce: Vec<IpAddr>,
     /// The partner has begun or ceased to serve these.
@@ -116,6 +118,9 @@ struct Slot {
     offer: Offer,
     is_assigned: bool,
     is_leaving: bool,
+    /// None of its interfaces has a carrier, so no beacon defends it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    lacks_carrier: bool,
     /// What this node's beacons say of it.
     mark: Option<Mark<Instant>>,
     /// By when the first beacon that wants it had been sent.
@@ -222,6 +227,15 @@ impl PairRule {
             let slots = self.groups.iter_mut().flatten().filter(|(address, _)| these(*address));
             slots.for_each(|(_, slot)| slot.block(until, until));
             self.due = Instant::START;
+        }
+    }
+
+    /// Follows for which addresses no interface has a carrier.
+    pub(super) fn follow_carriers(&mut self, lacks_carrier: impl Fn(IpAddr) -> bool) {
+        for (address, slot) in self.groups.iter_mut().flatten() {
+            if core::mem::replace(&mut slot.lacks_carrier, lacks_carrier(*address)) != slot.lacks_carrier {
+                (self.is_idle, self.due) = (false, Instant::START);
+            }
         }
     }
 
@@ -367,7 +381,10 @@ impl PairRule {
             groups.iter_mut().for_each(|group| self.poll_group(now, group, it, &mut steps));
             self.groups = groups;
             self.wake_at(now, [doubt, it.apart_at]);
-            self.is_idle = now < doubt && !self.is_waiting;
+            let is_undefended =
+                |(_, slot): &(IpAddr, Slot)| slot.lacks_carrier && slot.held_since().is_some();
+            self.is_idle =
+                now < doubt && !self.is_waiting && !self.groups.iter().flatten().any(is_undefended);
             steps.flush &= self.flushing.is_none();
             self.flushing = self.flushing.or(steps.flush.then_some(now));
         }
@@ -386,12 +403,18 @@ impl PairRule {
         let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
         let (is_apart, works) = (now >= it.apart_at, slots().all(|slot| slot.offer == Offer::Working));
         let is_lost = slots().any(|slot| slot.conflict.is_some_and(|conflict| conflict.is_lost));
-        let yields = is_apart && (is_lost || !works && now < stands_by_until);
+        let gives_way = is_apart && (is_lost || !works && now < stands_by_until);
         let wants_from = notice_begins(it.apart_at.max(defers_until), &it.times);
         let echo = self.echo.filter(|_| self.is_echoed(now, &it.times));
         let has_consent = echo.is_some_and(|(number, _)| number > it.assigned_after);
         let is_vacated = echo.is_some() && self.partner_is_dead;
         self.wake_at(now, [wants_from, stands_by_until]);
+        // Without beacons only echoed heartbeats block the partner, and the kernel answers as soon as the carrier returns.
+        let lacks_carrier = it.times.notice > Duration::ZERO && slots().any(|slot| slot.lacks_carrier);
+        let yields = gives_way || lacks_carrier && echo.is_none();
+        if let Some((_, sent)) = echo.filter(|_| lacks_carrier && slots().any(|slot| slot.is_assigned)) {
+            self.wake_at(now, [sent + it.times.consent]);
+        }
 
         for (address, slot) in group {
             let (before, was_held) = ((slot.mark, slot.is_free), slot.held_since().is_some());
@@ -409,6 +432,7 @@ impl PairRule {
             slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
             if holds != was_held {
                 if holds { &mut steps.acquire } else { &mut steps.release }.push(*address);
+                steps.yielded.extend(gives_way.then_some(*address));
             }
             self.is_waiting |= slot.is_assigned && !holds;
             if wants && !holds && !yields && !slot.is_free {

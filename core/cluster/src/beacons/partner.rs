@@ -111,8 +111,8 @@ impl Partner {
         if steps.flush {
             cx.start(Purpose::FlushBeacons, Job::FlushBeacons);
         }
-        if !steps.release.is_empty() {
-            cx.notice(Notice::Yielding { addresses: steps.release.clone(), at: self.address });
+        if !steps.yielded.is_empty() {
+            cx.notice(Notice::Yielding { addresses: steps.yielded.clone(), at: self.address });
         }
         quorum.admit(now, &steps.acquire, &steps.release);
         if !self.rule.is_waiting() || now >= it.apart_at {
