@@ -74,6 +74,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::Fence(who, _)
         | Verb::Announcements(who, _)
         | Verb::Uplink(who, _)
+        | Verb::Firewall(who, _)
         | Verb::Udp(who, _) => hosts(world, *who),
     }
 }
@@ -169,6 +170,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         }
         Verb::Port(behind, works) => beacons::set_port(layout, world, behind, *works),
         Verb::Beacons(_, dropped) => host::faults_mut(world, host).dropped_beacons = *dropped,
+        Verb::Firewall(_, rule) => world.set_firewall(host, *rule),
         Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
     }
 }
@@ -271,6 +273,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         world.set_service_down(host, false);
         world.set_addresses_without_service(host, Vec::new());
         world.set_guard_killed(host, false);
+        world.set_firewall(host, None);
         act_on(layout, world, host, &Verb::Fence(Target::One(host), true));
         // It may be on its way out.
         world.restart_after_exit(host, true);

@@ -20,6 +20,7 @@ pub mod compat;
 pub mod daemon;
 mod downtime;
 pub(crate) mod facts;
+mod firewall;
 mod first_leader;
 mod host;
 #[doc(hidden, alias = "internal")]

@@ -9,10 +9,12 @@ use standin_cluster::{Config, Connection, Maintenance};
 use standin_sim_engine::kit_helpers::{ip_address, optional, take_rest, usual_address};
 use standin_sim_engine::scenario::words::{Words, unknown, word_of};
 use standin_sim_engine::world::fault::Target;
+use standin_sim_engine::world::firewall::Firewall;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::scripts::ScriptFault;
 
 use super::beacons::Dropped;
+use super::firewall;
 use super::options::{self, HOOKS, OPTIONS, Scope};
 use super::provider::ProviderFault;
 
@@ -77,6 +79,7 @@ pub(super) const VERBS: &[&str] = &[
     "beacons-drop",
     "beacons-pass",
     "udp",
+    "firewall",
     "log-stall",
     "log-resume",
 ];
@@ -173,6 +176,7 @@ pub(crate) enum Verb {
     Port(Vec<HostId>, bool),
     Beacons(Target, Dropped),
     Udp(Target, bool),
+    Firewall(Target, Option<Firewall>),
     /// Whether the log is read.
     Log(Target, bool),
 }
@@ -309,6 +313,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         }
         "beacons-pass" => Verb::Beacons(words.who()?, Dropped::None),
         "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
+        "firewall" => Verb::Firewall(words.who()?, firewall::read(words)?),
         _ => return Err(not_a_verb(first)),
     })
 }
@@ -438,6 +443,7 @@ impl Verb {
             Self::Port(hosts, false) => Self::Port(hosts, true),
             Self::Beacons(who, dropped) if dropped != Dropped::None => Self::Beacons(who, Dropped::None),
             Self::Udp(who, false) => Self::Udp(who, true),
+            Self::Firewall(who, Some(_)) => Self::Firewall(who, None),
             _ => return None,
         })
     }
@@ -546,6 +552,7 @@ impl fmt::Display for Verb {
             Self::Beacons(who, Dropped::Incoming) => write!(f, "beacons-drop {who} in"),
             Self::Beacons(who, Dropped::Outgoing) => write!(f, "beacons-drop {who} out"),
             Self::Beacons(who, Dropped::All) => write!(f, "beacons-drop {who}"),
+            Self::Firewall(who, rule) => write!(f, "firewall {who} {}", firewall::written(*rule)),
             Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
         }
     }

@@ -207,6 +207,7 @@ fn is_heard_by_all(seen: &Observer, world: &World<impl Simulated>, host: HostId)
             && there.kernel.usable(seen.layout.address(peer))
             && there.datagram_fault().is_none()
             && !there.drops_datagrams()
+            && world.firewall(peer).is_none()
             && network.open(Net::Private, host, peer)
             && network.weather(Net::Private, host, peer) == Weather::CALM
     };

@@ -31,7 +31,10 @@ impl Deaths {
         let (survivors, voters) = (nodes.without(dead), seen.membership.settled()?);
         let is_well = |host: HostId| {
             let there = world.host(host);
-            there.awake() && !there.drops_datagrams() && there.datagram_fault().is_none()
+            there.awake()
+                && !there.drops_datagrams()
+                && there.datagram_fault().is_none()
+                && world.firewall(host).is_none()
         };
         let applies = seen.hosts.running == survivors
             && seen.hosts.are_well

@@ -17,6 +17,7 @@ mod deaths;
 mod downtime;
 mod eligibility;
 mod forced;
+mod green_light;
 mod history;
 mod host_set;
 mod lapses;
@@ -89,6 +90,8 @@ pub(super) const PROMISES: &[Promise] = &[
     ("pause-lasts-as-ordered", "maintenance", "docs/guides/maintenance.md, Pause automatic moves"),
     ("drain-survives-restart", "maintenance", "docs/guides/maintenance.md, Work on a host"),
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
+    ("healthy-means-served", "green-light", "docs/reference/leases.md, A healthy status"),
+    ("no-risk-means-redundant", "green-light", "docs/reference/leases.md, A healthy status"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
     ("reported-downtime-is-true", "downtime", "docs/reference/standin-command.md, `why`"),
     ("lost-node-is-silent", "losses", "docs/guides/addresses.md, When another node is lost"),
@@ -204,6 +207,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<deaths::Deaths>::boxed(&observer, false),
         RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
         RuleChecker::<beacons::Beacons>::boxed(&observer, false),
+        RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
     ]
 }
 

@@ -349,6 +349,7 @@ impl Observer {
         };
         let port = match there.datagram_fault() {
             Some(DatagramFault::Damaged) => Link::Impaired,
+            _ if world.firewall(host).is_some() => Link::Impaired,
             Some(DatagramFault::Limit(_)) => Link::Narrow,
             _ if there.drops_datagrams() => Link::Narrow,
             Some(DatagramFault::Twice) | None => Link::Clear,

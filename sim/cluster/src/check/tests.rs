@@ -247,6 +247,18 @@ fn a_status_that_differs_from_the_hosts_is_found() {
     assert_eq!(cluster.broken_within(1), Some("status-matches-kernels"));
 }
 
+#[test]
+fn a_healthy_status_is_found_wrong_if_a_holder_or_all_standbys_do_not_answer() {
+    for (broken, promise) in [(0, "healthy-means-served"), (1, "no-risk-means-redundant")] {
+        let mut cluster = CalmCluster::new(&[]);
+        cluster.act("firewall n2 stateful udp");
+        for host in [broken, 2] {
+            cluster.0.world.set_addresses_without_service(HostId(host), vec![usual_vip4(0)]);
+        }
+        assert_eq!(cluster.broken_within(10), Some(promise));
+    }
+}
+
 /// A report about the first address.
 fn moved(from: Option<u32>, to: Option<u32>, why: &str, unserved: Duration) -> Notice {
     let [from_address, to_address] =

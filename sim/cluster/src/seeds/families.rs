@@ -10,9 +10,9 @@ use standin_sim_engine::plan::{Family, Setup, StepAction};
 use super::super::Action;
 use super::super::options::HOOKS;
 use super::super::settings::Layout;
-use super::claims;
 use super::script::{first_nodes, step};
 use super::settings::draw_edit;
+use super::{claims, green_light};
 
 const AT_ONCE: (Duration, Duration) = (s(0), s(0));
 const A_WHILE: (Duration, Duration) = (s(1), s(60));
@@ -143,4 +143,8 @@ pub(crate) const FAMILIES: &[Family<Action>] = &[
         }
     }),
     Family::new("dead-port", A_WHILE, |rng, setup| on_one(rng, setup, "port-dead", "")),
+    Family::new("firewall", A_WHILE, |rng, setup| {
+        let who = host_or(rng, setup, "all");
+        said(setup, &green_light::firewall(rng, &who))
+    }),
 ];

@@ -11,6 +11,7 @@ mod clones;
 mod families;
 mod first;
 mod force;
+mod green_light;
 mod leaders;
 mod lost_lists;
 mod maintenance;
@@ -61,7 +62,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 63] = [
+const SEQUENCES: [Sequence; 64] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -171,6 +172,7 @@ const SEQUENCES: [Sequence; 63] = [
     sequence(neighbours::UNRELATED, |_| 0, neighbours::unrelated_cluster),
     sequence(neighbours::JOIN_ONLY, |_| 0, neighbours::join_only),
     sequence(beacons::APART, |it| when(it.nodes.len() == 2, 30), beacons::pair_apart),
+    sequence(green_light::NAME, |_| 0, green_light::quiet_faults),
     sequence(beacons::LINK, |_| 0, beacons::fail_link),
     sequence("lose-uplink", |_| 0, operations::lose_uplink),
     // Seed 42 draws the last one.
@@ -208,6 +210,7 @@ pub(super) fn draw_sequences(
         first::draw(&mut script, rng.clone().bits(), &allowed);
     }
     beacons::draw(&mut script, rng.clone().bits(), &allowed);
+    green_light::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

@@ -154,9 +154,12 @@ impl<M: Machine> World<M> {
         if far == host {
             return Ok((far, from, super::network::LOOPBACK));
         }
+        let (has_link, is_blocked) =
+            (here.kernel.usable(ours), here.drops_datagrams || self.host(far).drops_datagrams);
+        let passes = self.filter_datagram(host, far);
         match self.network.datagram(net, host, far, &mut self.datagrams) {
-            _ if !here.kernel.usable(ours) => Err(NO_LINK),
-            _ if here.drops_datagrams || self.host(far).drops_datagrams => Err("a firewall drops it"),
+            _ if !has_link => Err(NO_LINK),
+            _ if is_blocked || !passes => Err("a firewall drops it"),
             _ if !self.network.open(net, host, far) => Err("the way is cut"),
             None => Err("packet loss"),
             Some(delay) => Ok((far, from, delay)),

@@ -10,6 +10,7 @@ use standin_base::time::{Duration, Instant};
 
 use super::disk::Disk;
 use super::endpoint::EndRef;
+use super::firewall::Firewall;
 use super::guard::Guard;
 use super::host_model::Attachment;
 use super::ids::{HostId, Net};
@@ -69,6 +70,9 @@ pub struct Host<M: Machine> {
     pub(super) kernel_due: Option<Moment>,
     /// A firewall drops its datagrams, both ways.
     pub(super) drops_datagrams: bool,
+    pub(super) firewall: Option<Firewall>,
+    /// When a stateful firewall last saw a datagram to each host.
+    pub(super) flows: SortedMap<HostId, Moment>,
     /// What happens to the datagrams that it sends.
     pub(super) datagram_fault: Option<super::datagrams::DatagramFault>,
     /// Whether a daemon has ever asked for a file, and for a lock.
@@ -102,6 +106,8 @@ impl<M: Machine> Host<M> {
             attachment: Attachment::default(),
             kernel_due: None,
             drops_datagrams: false,
+            firewall: None,
+            flows: SortedMap::default(),
             datagram_fault: None,
             uses_disk: false,
             uses_locks: false,

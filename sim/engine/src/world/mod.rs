@@ -12,6 +12,8 @@ mod dispatch;
 mod endpoint;
 pub mod fault;
 mod fault_injection;
+#[doc(hidden, alias = "internal")]
+pub mod firewall;
 mod frames;
 mod guard;
 mod health;

@@ -64,7 +64,7 @@ pub(super) fn healed(cluster: &Cluster, faults: &[Fault]) -> Result<Duration> {
 }
 
 /// Whether a host refuses a connection, through the client's neighbour cache.
-fn reaches(address: &str) -> bool {
+pub(super) fn reaches(address: &str) -> bool {
     let mut address = SocketAddr::new(address.parse().expect("a constant"), 9);
     if let SocketAddr::V6(address) = &mut address {
         address.set_scope_id(if_nametoindex("eth1").expect("the client's interface"));
@@ -120,7 +120,7 @@ fn status(cluster: &Cluster, node: usize) -> Result<Value> {
     Ok(status)
 }
 
-fn items(array: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
 }
 

@@ -96,6 +96,11 @@ impl Journal {
         (entries.holders.clone(), entries.changed.map_or(Duration::MAX, |at| at.elapsed()))
     }
 
+    /// Whether a fault stops a pair's beacons now.
+    pub(super) fn is_divided(&self) -> bool {
+        self.entries().divisions > 0
+    }
+
     pub(super) fn begin_round(&self, round: u64) {
         let mut entries = self.entries();
         entries.round = entries.note(&format!("round {round}")) + "\n";

@@ -1,10 +1,11 @@
 //! `cargo xtask chaos`: random, overlapping faults against real daemons.
 //!
 //! `schedule` draws the faults of a round, and `faults` injects and undoes them on the `hosts`. The `journal` judges what
-//! the client's network shows meanwhile, and `audit` what is left after each round.
+//! the client's network shows meanwhile, and `audit` what is left after each round. `green_light` tests a healthy status.
 
 mod audit;
 mod faults;
+mod green_light;
 mod hosts;
 mod journal;
 mod schedule;
@@ -12,6 +13,7 @@ mod schedule;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::thread::{self, sleep};
+use std::time::Instant;
 use std::{env, fs, process};
 
 use standin_testbed::verdict::LATE;
@@ -133,6 +135,9 @@ fn play(cluster: &Cluster) -> Result<()> {
     let mut samples = Vec::new();
     for (faults, round) in schedule::rounds(args).zip(1..).take_while(|_| !journal.has_failed()) {
         journal.begin_round(round);
+        if round % 5 == 1 && schedule::kinds(args).contains(&Kind::Loss) {
+            green_light::trial(cluster, round)?;
+        }
         cluster.nodes().try_for_each(|node| cluster.change(node, "rm -f /var/log/ctdb/*.ring"))?;
         thread::scope(|scope| {
             for fault in &faults {
@@ -141,7 +146,7 @@ fn play(cluster: &Cluster) -> Result<()> {
                     journal.fail_on(faults::inject(cluster, fault));
                 });
             }
-            sleep(ROUND);
+            journal.fail_on(green_light::watch(cluster, Instant::now() + ROUND));
         });
         if !journal.has_failed() {
             let took = audit::healed(cluster, &faults)?;

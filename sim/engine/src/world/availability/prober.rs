@@ -72,6 +72,13 @@ impl<M: Machine> World<M> {
         self.prober.client.summary(self.now)
     }
 
+    /// The host from which the client gets answers for a watched address.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn client_served_by(&self, address: IpAddr) -> Option<HostId> {
+        self.prober.client.served_by(address)
+    }
+
     /// Which hosts hold a watched address on the public network.
     pub fn public_holders(&self, address: IpAddr) -> impl Iterator<Item = HostId> {
         self.prober.lan.holders(address)

@@ -8,6 +8,7 @@ use standin_base::time::Duration;
 
 use crate::world::clones::is_shadowed;
 use crate::world::endpoint::{ConnId, EndRef, Owner, Side};
+use crate::world::firewall::{self, IpProtocol};
 use crate::world::host::Host;
 use crate::world::ids::{HostId, Net};
 use crate::world::network::Network;
@@ -274,7 +275,9 @@ pub(super) fn open_ways<M: Machine>(
     match conn.net() {
         None => [both; 2],
         Some(net) => [(one, other), (other, one)].map(|(from, to)| {
-            both && network.open(net, from, to) && !is_shadowed(hosts, network, net, from, to)
+            both && network.open(net, from, to)
+                && !is_shadowed(hosts, network, net, from, to)
+                && firewall::passes([from, to].map(|host| hosts[host.index()].firewall), IpProtocol::Tcp)
         }),
     }
 }

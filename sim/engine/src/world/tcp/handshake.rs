@@ -9,6 +9,7 @@ use standin_base::time::Duration;
 use super::conn::{Conn, Origin, Piece};
 use super::timeouts::IDLE_MAX;
 use crate::world::endpoint::{ConnId, EndRef, Owner, Side};
+use crate::world::firewall::{self, Drops, IpProtocol};
 use crate::world::host::{Host, QueuedInput};
 use crate::world::ids::{HostId, Net};
 use crate::world::{Event, World};
@@ -116,8 +117,12 @@ impl<M: Machine> World<M> {
         let process = self.hosts[held.host(Side::Acceptor).index()].process.as_ref();
         let listens =
             process.is_some_and(|process| process.listeners.iter().any(|listener| listener.takes(address)));
+        let is_filtered =
+            firewall::drops(self.firewall(held.host(Side::Acceptor)), Drops::Unsolicited, IpProtocol::Tcp);
         // A local client waits for its turn.
-        if held.net().is_some() && process.is_some_and(|process| process.unaccepted() >= BACKLOG) {
+        if held.net().is_some()
+            && (is_filtered || process.is_some_and(|process| process.unaccepted() >= BACKLOG))
+        {
             return;
         }
         let fresh = matches!(owner, Owner::Gone | Owner::SynReceived);

@@ -1,0 +1,255 @@
+//! A healthy status is true. While a node has shown one for some seconds, the client reaches every address. If it names no
+//! risk either, each node loses power in a copy of the world, and the client must reach every address again.
+
+use std::net::IpAddr;
+
+use standin_base::sorted::SortedMap;
+use standin_base::time::Duration;
+use standin_cluster::{Alarm, CheckConfig, Config};
+use standin_sim_engine::check::Violation;
+use standin_sim_engine::kit_helpers::pass;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::fault::{Fault, Target};
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+
+use super::host_set::HostSet;
+use super::observer::{Daemon, Holders, Observer};
+use super::timeline::{Lingering, Since, before};
+use super::{Rule, TICK, Verdict};
+use crate::daemon::Simulated;
+use crate::options::{is_for_addresses, members_of_group};
+use crate::{beacons, host, provider};
+
+/// Beyond the usual reaction: the time until a status shows a fault.
+const NOTICED: Duration = Duration::from_secs(3);
+/// For how long a client may keep asking a host that does not answer.
+const NEIGHBOUR_CACHE: Duration = Duration::from_secs(60);
+/// For how long a role's check may pass on two nodes, beyond the time that it takes to go down.
+const SWITCHOVER: Duration = Duration::from_secs(5);
+/// Bounds on the cost of copies: trials in a run, and lost nodes in a trial.
+const TRIALS_MAX: u32 = 3;
+const VICTIMS_MAX: usize = 7;
+
+#[derive(Default)]
+pub(super) struct GreenLight {
+    /// For each host: whether its status is healthy, and whether it names no risk either. False while nobody asks.
+    shown: Vec<[Since<bool>; 2]>,
+    /// For each watched address: whether the client gets no answer, and no hidden fault explains that.
+    outages: Vec<Since<bool>>,
+    /// The client may have missed an announcement, or heard a wrong one.
+    misled: Lingering,
+    /// When each check was last surely up on several nodes, so that it marks no role.
+    shared: SortedMap<String, Moment>,
+    /// The number of steps before the last trial, and of trials.
+    tried: (u64, u32),
+    looked: u64,
+}
+
+fn required(file: &Config, address: IpAddr) -> impl Iterator<Item = &CheckConfig> {
+    file.checks
+        .iter()
+        .filter(move |check| members_of_group(file, address).any(|one| one.checks.contains(&check.name)))
+}
+
+/// For how long a status may be out of date.
+fn allowance(seen: &Observer) -> Duration {
+    let checks = seen.hosts.running.iter().flat_map(|host| &seen.hosts.get(host).file.checks);
+    let delays = checks.map(|check| check.every.max(check.timeout).times(u64::from(check.down_after) + 1));
+    seen.hosts.reaction() + NOTICED + delays.max().unwrap_or_default()
+}
+
+/// Whether a fault that no node observes keeps clients from an address on this host.
+fn fails_unseen(seen: &Observer, world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
+    let (faults, file) = (host::faults(world, host), &seen.hosts.get(host).file);
+    let is_watched = |name: &String| {
+        let is_it = |check: &CheckConfig| check.name == *name && check.alarm != Alarm::Never;
+        required(file, address).any(is_it) || !is_for_addresses(file, name) && file.checks.iter().any(is_it)
+    };
+    !beacons::reaches_client(world, host) || !faults.hung.is_empty() || !faults.stopped.iter().all(is_watched)
+}
+
+/// Whether a host has a fault that shows only when it acquires an address.
+fn fails_on_demand(world: &World<impl Simulated>, host: HostId) -> bool {
+    let (faults, there) = (host::faults(world, host), world.host(host));
+    faults.drops_announcements
+        || faults.refuses_routes
+        || faults.provider.is_some()
+        || there.kernel.refuses_addresses
+        || crate::compat::leases_only::refuses_addresses(&there.scripts).is_some()
+}
+
+fn is_reached(world: &World<impl Simulated>, address: IpAddr) -> bool {
+    world.client_served_by(address).is_some_and(|host| !host::faults(world, host).lacks_uplink)
+}
+
+/// The first of `addresses` that the client does not reach within `limit` after a host has lost power.
+fn lost_with(
+    world: &World<impl Simulated>,
+    victim: HostId,
+    mut addresses: Vec<IpAddr>,
+    limit: Duration,
+    grant: Duration,
+) -> Option<IpAddr> {
+    let mut copy = world.clone();
+    copy.inject(&Fault::PowerOff(Target::One(victim)));
+    // The other nodes' leases outlast the loss of a vote that they need.
+    pass(&mut copy, grant);
+    while !addresses.is_empty() && copy.now() < world.now() + limit {
+        pass(&mut copy, TICK);
+
+        addresses.retain(|address| !is_reached(&copy, *address));
+    }
+    // A link that flaps is a second fault.
+    addresses.first().copied().filter(|_| copy.network().revision() == world.network().revision())
+}
+
+impl GreenLight {
+    fn follow_client(&mut self, seen: &Observer, world: &World<impl Simulated>) {
+        let now = world.now();
+        self.outages.resize(world.watched().len(), Since::default());
+        for (address, outage) in world.watched().iter().zip(&mut self.outages) {
+            let is_hidden = |host| self.misled.applies(now) || fails_unseen(seen, world, host, *address);
+            outage.set(now, !is_reached(world, *address) && !world.public_holders(*address).any(is_hidden));
+        }
+    }
+
+    fn follow_checks(&mut self, seen: &Observer, recently: Moment) {
+        let Some((nodes, file)) = seen.agreed(recently) else { return };
+        for CheckConfig { name, every, timeout, down_after, .. } in &file.checks {
+            let overlap = (*every + *timeout).times((*down_after).into()) + SWITCHOVER;
+            let is_up = |host, from| seen.hosts.get(host).eligibility.is_up(name, from) == Some(true);
+            let always = (nodes & seen.hosts.steady(recently)).filter(|host| is_up(host, Moment::START));
+            let from = before(recently, overlap).filter(|from| seen.agreed(*from).is_some());
+            let long = from.map(|from| (nodes & seen.hosts.steady(from)).filter(|host| is_up(host, from)));
+            if always.len() > 1 || long.is_some_and(|hosts| hosts.len() > 1) {
+                self.shared.insert(name.clone(), recently);
+            }
+        }
+    }
+
+    /// Whether a host may take an address for one that follows a role, or is told to be quiet about it.
+    fn may_follow_role(&self, seen: &Observer, host: HostId, address: IpAddr) -> bool {
+        let it = seen.hosts.get(host);
+        required(&it.file, address).any(|check| {
+            check.alarm == Alarm::Never || self.shared.get(&check.name).is_none_or(|at| *at < it.loaded)
+        })
+    }
+
+    fn check_served(
+        &self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        at: HostId,
+        from: Moment,
+    ) -> Verdict {
+        let file = &seen.hosts.get(at).file;
+        for (address, outage) in world.watched().iter().zip(&self.outages).filter(|(_, it)| it.value) {
+            let verifies = provider::recovery_time(file).times(provider::has_claim(file, *address).into());
+            let since = outage.since.max(self.shown[at.index()][0].since).max(seen.hosts.get(at).loaded);
+            if since + verifies <= from && file.addresses.iter().any(|one| one.address == *address) {
+                let what = format!(
+                    "the status on {at} has been healthy for {}, but the client does not reach {address}",
+                    world.now().since(since)
+                );
+                return Err(Violation::safety("healthy-means-served", what));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_redundant(&self, seen: &Observer, world: &World<impl Simulated>, at: HostId) -> Verdict {
+        let it = seen.hosts.get(at);
+        let nodes = it.nodes.value & seen.hosts.everyone();
+        let servers = nodes.filter(|host| !it.file.witnesses.contains(&seen.layout.address(host)));
+        let limit = seen.hosts.reaction() + NOTICED + provider::recovery_time(&it.file);
+        for victim in nodes.iter().take(VICTIMS_MAX) {
+            let rest: HostSet = servers.without(victim);
+            let is_promised = |address: &IpAddr| {
+                let is_hidden =
+                    |host| fails_on_demand(world, host) || fails_unseen(seen, world, host, *address);
+                is_reached(world, *address)
+                    && !rest.is_empty()
+                    && !rest.iter().any(is_hidden)
+                    && !self.may_follow_role(seen, at, *address)
+            };
+            let promised = it.file.addresses.iter().map(|one| one.address).filter(is_promised).collect();
+            if let Some(address) = lost_with(world, victim, promised, limit, it.longest_grant) {
+                let what = format!(
+                    "the status on {at} is healthy and names no risk, but if {victim} lost power now, {address} would be down for over {limit}"
+                );
+                return Err(Violation::safety("no-risk-means-redundant", what));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the situation since the last step deserves a trial: if anything is amiss, and sometimes otherwise.
+    fn wants_trial(&self, seen: &Observer, world: &World<impl Simulated>) -> bool {
+        let is_amiss = |host: HostId| {
+            let (it, faults) = (seen.hosts.get(host), host::faults(world, host));
+            !(it.nodes.value - seen.hosts.running).is_empty()
+                || !faults.stopped.is_empty()
+                || !faults.checks.is_empty()
+                || it.disk_fails.value
+                || it.eligibility.has_no_link(world.now())
+                || faults.lacks_uplink
+        };
+        self.tried.0 != seen.steps
+            && self.tried.1 < TRIALS_MAX
+            && (seen.steps % 8 == 7 || !seen.hosts.are_well || seen.hosts.running.iter().any(is_amiss))
+    }
+}
+
+impl Rule for GreenLight {
+    const NAME: &'static str = "green-light";
+    const PROMISE: &'static str =
+        "A healthy status means that clients are served; without a risk, any node may fail.";
+
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let is_unheard =
+            |host| !beacons::reaches_client(world, host) || host::faults(world, host).drops_announcements;
+        let misleads =
+            world.members().any(is_unheard) || seen.holders.iter().any(|it| it.value == Holders::Several);
+        self.misled.update(world.now(), misleads, NEIGHBOUR_CACHE);
+        Ok(())
+    }
+
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let (now, wants_trial) = (world.now(), self.wants_trial(seen, world));
+        self.changed(seen, world)?;
+        self.follow_client(seen, world);
+        // A status is costly, so only what has lasted for a second is followed.
+        let recently = before(now, TICK.times(4)).unwrap_or(Moment::START);
+        let is_asked =
+            wants_trial && seen.stepped <= recently || self.outages.iter().any(|it| it.was(true, recently));
+        self.shown.resize(seen.layout.hosts.len(), Default::default());
+        for (at, [healthy, riskless]) in world.members().zip(&mut self.shown) {
+            let runs = is_asked && seen.hosts.get(at).daemon.value == Daemon::Running;
+            let status =
+                runs.then(|| host::status(world, at)).flatten().filter(standin_cluster::Status::is_healthy);
+            self.looked += u64::from(runs);
+            healthy.set(now, status.is_some());
+            riskless.set(now, status.is_some_and(|it| it.risks().is_empty()));
+        }
+        self.follow_checks(seen, recently);
+        let Some(from) = before(now, allowance(seen)) else { return Ok(()) };
+        let showing = |which: usize| {
+            world.members().filter(|at| self.shown[at.index()][which].was(true, from)).collect::<HostSet>()
+        };
+        showing(0).iter().try_for_each(|at| self.check_served(seen, world, at, from))?;
+        let Some(at) = showing(1)
+            .iter()
+            .next()
+            .filter(|_| wants_trial && seen.stepped.max(seen.hosts.disturbed) <= from)
+        else {
+            return Ok(());
+        };
+        self.tried = (seen.steps, self.tried.1 + 1);
+        self.check_redundant(seen, world, at)
+    }
+
+    fn looked(&self) -> u64 {
+        self.looked
+    }
+}
