@@ -121,6 +121,9 @@ struct Slot {
     /// None of its interfaces has a carrier, so no beacon defends it.
     #[cfg_attr(feature = "serde", serde(default))]
     lacks_carrier: bool,
+    /// It has been acquired, but does not work yet, so the host tries again and again.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_retried: bool,
     /// What this node's beacons say of it.
     mark: Option<Mark<Instant>>,
     /// By when the first beacon that wants it had been sent.
@@ -249,6 +252,7 @@ impl PairRule {
                 () if lists.refused.contains(address) => Offer::Impaired,
                 () => Offer::None,
             };
+            slot.is_retried = slot.offer == Offer::Impaired && lists.coming.contains(address);
             if serves(*address) != slot.held_since().is_some() {
                 (slot.mark, slot.wanted_since) = (serves(*address).then_some(Mark::Held(now)), None);
             }
@@ -403,7 +407,9 @@ impl PairRule {
         let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
         let (is_apart, works) = (now >= it.apart_at, slots().all(|slot| slot.offer == Offer::Working));
         let is_lost = slots().any(|slot| slot.conflict.is_some_and(|conflict| conflict.is_lost));
-        let gives_way = is_apart && (is_lost || !works && now < stands_by_until);
+        let is_overtaken =
+            now < claimed_until && slots().any(|slot| slot.is_retried && slot.held_since().is_some());
+        let gives_way = is_apart && (is_lost || is_overtaken || !works && now < stands_by_until);
         let wants_from = notice_begins(it.apart_at.max(defers_until), &it.times);
         let echo = self.echo.filter(|_| self.is_echoed(now, &it.times));
         let has_consent = echo.is_some_and(|(number, _)| number > it.assigned_after);
