@@ -12,6 +12,7 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::address_checks::Demands;
+use super::client_link::NOTICE;
 use super::host_set::HostSet;
 use super::lists::share_addresses;
 use super::observer::{Daemon, Holders, Link, Observer};
@@ -41,10 +42,17 @@ fn quorum_of(
     if !steady.contains(server) {
         return None;
     }
+    // The last beacon of a partner that was about to acquire an address blocks it for one grant.
+    let has_just_died = |partner: HostId| {
+        let it = seen.hosts.get(partner);
+        it.file.beacons
+            && it.daemon.value == Daemon::Down
+            && seen.hosts.now < it.daemon.since + it.longest_grant + NOTICE
+    };
     let is_gone = |partner: HostId| {
         partner.index() >= seen.layout.hosts.len()
             || seen.hosts.get(partner).daemon.was(Daemon::Down, from)
-            || seen.hosts.are_apart(server, partner, from)
+            || seen.hosts.are_apart(server, partner, from) && !has_just_died(partner)
     };
     let is_survivor = pair.is_some_and(|pair| {
         pair.len() == 2
