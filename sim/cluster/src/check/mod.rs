@@ -17,6 +17,7 @@ mod deaths;
 mod downtime;
 mod eligibility;
 mod forced;
+mod green_light;
 mod history;
 mod host_set;
 mod lapses;
@@ -95,6 +96,8 @@ pub(super) const PROMISES: &[Promise] = &[
     ("drain-survives-restart", "maintenance", "docs/guides/maintenance.md, Work on a host"),
     ("no-false-alarm", "status", "docs/reference/standin-command.md, `status`"),
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
+    ("healthy-means-served", "green-light", "docs/reference/leases.md, A healthy status"),
+    ("no-risk-means-redundant", "green-light", "docs/reference/leases.md, A healthy status"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
     ("reported-downtime-is-true", "downtime", "docs/reference/standin-command.md, `why`"),
     ("lost-node-is-silent", "losses", "docs/guides/addresses.md, When another node is lost"),
@@ -211,6 +214,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
         RuleChecker::<beacons::Beacons>::boxed(&observer, false),
         RuleChecker::<reloads::Reloads>::boxed(&observer, false),
+        RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
     ]
 }
 
