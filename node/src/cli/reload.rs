@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
-use standin_core::cluster::{Request, Response, Status};
+use standin_core::cluster::{CheckStatus, Request, Response, Status};
 
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
@@ -16,18 +16,20 @@ use crate::cluster::last_reload::pending_renumbering;
 /// How long to wait for the cluster to commit the file's nodes.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
-    let Some(path) = client.status()?.config_file else {
+pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome {
+    let before = client.status()?;
+    let Some(path) = &before.config_file else {
         return Err(Failure::no_daemon(
             "the daemon on this host does not use a standin.toml, or is too old to reload it",
         ));
     };
-    let file = read_config(Path::new(&path))?;
-    let address_warnings = super::preflight::address_warnings(&file, &client.status()?);
+    let file = read_config(Path::new(path))?;
+    let address_warnings = super::preflight::address_warnings(&file, &before);
     if client.is_read_only() {
         return Err(Failure::no_daemon("permission denied: only root may reload"));
     }
-    let Response::Reloaded { errors, needs_restart } = client.request(&Request::Reload, "reloading")? else {
+    let request = if force { Request::ForceReload } else { Request::Reload };
+    let Response::Reloaded { errors, needs_restart } = client.request(&request, "not reloaded")? else {
         return Err(Failure::refused("the daemon does not report the result of the reload"));
     };
     let leaves = Host::read().is_ok_and(|host| file.role_of(&host).node.is_none());
@@ -36,17 +38,23 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
         errors.is_empty() && !leaves && is_committed(&client.wait_until(COMMIT_TIMEOUT, is_committed)?);
     let status = client.status()?;
     let quorum_lost = errors.is_empty() && !leaves && status.quorum_lost;
+    let failing = if errors.is_empty() { newly_failing(&before, &status) } else { Vec::new() };
     if as_json {
         let mut object =
             json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed });
         if quorum_lost {
             object["quorum_lost"] = true.into();
         }
+        if !failing.is_empty() {
+            object["failing_checks"] =
+                failing.iter().map(|check| json!({ "name": check.name, "failure": check.failure })).collect();
+        }
         table::print_json(object);
     } else if errors.is_empty() {
         table::say(format_args!("The daemon now uses {path}."));
         address_warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
         needs_restart.iter().for_each(|change| table::paragraph(&format!("Note: {change}.")));
+        failing.iter().for_each(|check| table::paragraph(&warning(check)));
         if leaves {
             table::say(
                 "This host is not in its `nodes`: it hands its addresses over and leaves the cluster.",
@@ -64,4 +72,32 @@ pub(crate) fn reload(client: &mut Client, as_json: bool) -> Outcome {
         table::say("The reload failed; the daemon keeps its previous configuration.");
     }
     Ok(if errors.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
+}
+
+/// The checks that fail on this host, but for checks of addresses that did so before: on a standby that is normal.
+fn newly_failing(before: &Status, after: &Status) -> Vec<CheckStatus> {
+    let down = |status: &Status| -> Vec<CheckStatus> {
+        let checks = status.node(status.this_node).into_iter().flat_map(|node| &node.checks);
+        checks.filter(|check| check.up == Some(false) && check.failures > 0).cloned().collect()
+    };
+    let ineligible = |status: &Status| {
+        status.addresses.iter().filter(|one| !one.eligible.contains(&status.this_node)).count()
+    };
+    let (known, mut failing) = (down(before), down(after));
+    if ineligible(after) <= ineligible(before) {
+        failing.retain(|check| !check.for_addresses || !known.contains(check));
+    }
+    failing
+}
+
+fn warning(CheckStatus { name, failure, for_addresses, serves_last, .. }: &CheckStatus) -> String {
+    let effect = match (for_addresses, serves_last) {
+        (true, _) => "That affects the addresses that name it",
+        (false, true) => "This host serves only what no other can",
+        (false, false) => "This host serves no address until it passes",
+    };
+    format!(
+        "warning: check {name} fails on this host: {failure}. {effect}. If the check is wrong, correct it before you \
+         reload other hosts."
+    )
 }

@@ -125,7 +125,13 @@ enum Command {
     /// Exits with 1 if a decision differs, and with 65 if a file is damaged, or is of another cluster or build.
     Replay(replay::Replay),
     /// Make the daemon on this host reload its configuration file
-    Reload,
+    ///
+    /// New and changed checks run once first. It refuses if one would leave an address unserved.
+    Reload {
+        /// Reload even if a failing check leaves an address unserved
+        #[arg(long)]
+        force: bool,
+    },
     /// Serve the addresses from the surviving hosts after a majority was lost
     ///
     /// Run it on one surviving host. It refuses while a majority is reachable, or another host answers for an address.
@@ -246,7 +252,7 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Rehearse(args) => rehearse::rehearse(args, arguments.socket.as_deref(), json),
         Command::Incident(what) => incident::incident(what, arguments.socket.as_deref(), json),
         Command::Replay(args) => replay::replay(args, json),
-        Command::Reload => reload::reload(&mut client()?, json),
+        Command::Reload { force } => reload::reload(&mut client()?, *force, json),
         Command::Drain { node, seconds, force, persist } => {
             drain::drain(&mut client()?, node.as_deref(), (*seconds, *force, *persist), json)
         }

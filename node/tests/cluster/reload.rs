@@ -30,7 +30,7 @@ fn a_new_address_goes_to_its_node_and_the_last_node_refuses_a_mistyped_check() {
     write(&bed, &format!("{file}[[check]]\nname = \"proxy\"\ncommand = \"chek-proxy\"\n"));
     for node in [0, 1] {
         let said = reload(node, "");
-        assert!(said.contains("Warning: check proxy fails") && said.contains("status 0"), "{said}");
+        assert!(said.contains("warning: check proxy fails") && said.contains("status 0"), "{said}");
     }
     let said = reload(2, "");
     assert!(said.contains("not reloaded: check proxy fails") && said.trim().ends_with("status 1"), "{said}");
