@@ -25,7 +25,7 @@ use crate::{beacons, host, provider};
 const NOTICED: Duration = Duration::from_secs(3);
 /// For how long a client may keep asking a host that does not answer.
 const NEIGHBOUR_CACHE: Duration = Duration::from_secs(60);
-/// For how long a role's check may pass on two nodes, beyond the time that it takes to go down.
+/// For how long a role's check may pass on two nodes, beyond its next result.
 const SWITCHOVER: Duration = Duration::from_secs(5);
 /// Bounds on the cost of copies: trials in a run, and lost nodes in a trial.
 const TRIALS_MAX: u32 = 3;
@@ -116,8 +116,8 @@ impl GreenLight {
 
     fn follow_checks(&mut self, seen: &Observer, recently: Moment) {
         let Some((nodes, file)) = seen.agreed(recently) else { return };
-        for CheckConfig { name, every, timeout, down_after, .. } in &file.checks {
-            let overlap = (*every + *timeout).times((*down_after).into()) + SWITCHOVER;
+        for CheckConfig { name, every, timeout, .. } in &file.checks {
+            let overlap = *every + *timeout + SWITCHOVER;
             let is_up = |host, from| seen.hosts.get(host).eligibility.is_up(name, from) == Some(true);
             let always = (nodes & seen.hosts.steady(recently)).filter(|host| is_up(host, Moment::START));
             let from = before(recently, overlap).filter(|from| seen.agreed(*from).is_some());
@@ -132,7 +132,9 @@ impl GreenLight {
     fn may_follow_role(&self, seen: &Observer, host: HostId, address: IpAddr) -> bool {
         let it = seen.hosts.get(host);
         required(&it.file, address).any(|check| {
-            check.alarm == Alarm::Never || self.shared.get(&check.name).is_none_or(|at| *at < it.loaded)
+            check.alarm == Alarm::Never
+                || check.alarm_is_explicit && check.alarm == Alarm::AllDown
+                || self.shared.get(&check.name).is_none_or(|at| *at < it.loaded)
         })
     }
 
