@@ -16,7 +16,7 @@ fn prints(bed: &Testbed, command: &str, wanted: &[&str]) {
 
 #[test]
 fn mistakes_are_warnings_and_commands_run_only_on_request() {
-    let Some(bed) = hosts("preflight-checks", 1) else { return };
+    let Some(bed) = hosts("pre-checks", 1) else { return };
     let (address, check) = (bed.addresses()[0], format!("check {FILE}"));
     let base = nodes_line(&[0]) + LONG_LEASES + "reset-clients = false\n" + &section(&address);
     let with =
@@ -63,7 +63,7 @@ fn mistakes_are_warnings_and_commands_run_only_on_request() {
 
 #[test]
 fn each_protocol_is_tried_with_and_without_daemons() {
-    let Some(bed) = hosts("preflight-peers", 2) else { return };
+    let Some(bed) = hosts("pre-peers", 2) else { return };
     let key = bed.make_key().unwrap();
     write(
         &bed,
