@@ -97,4 +97,6 @@ fn each_protocol_is_tried_with_and_without_daemons() {
     assert_eq!(connections(), before, "the probe has displaced the daemon's connection");
     blocked("udp dport 4379 reject", "refuses UDP port");
     blocked("tcp flags == syn drop", "does not answer at TCP port");
+    bed.stop(1).unwrap();
+    prints(&bed, &check, &["no daemon runs on it yet", "exit 0"]);
 }

@@ -93,12 +93,13 @@ fn is_for_addresses(config: &Config, name: &String) -> bool {
     config.addresses.iter().any(|one| one.checks.contains(name) || one.weights.contains_key(name))
 }
 
-/// Whether the check has no alarm, or marks a role that another node has now.
+/// Whether the check has no alarm, or marks a role that other nodes have now.
 fn may_be_down(config: &Config, check: &CheckConfig, running: Option<&Status>) -> bool {
     let is_up = |one: &CheckStatus| one.name == check.name && one.up == Some(true);
     let is_role = |status: &Status| {
         let up: Vec<_> = status.nodes.iter().filter(|node| node.checks.iter().any(is_up)).collect();
-        matches!(up[..], [only] if only.number != status.this_node)
+        !up.is_empty()
+            && up.iter().all(|node| node.number != status.this_node)
             && status
                 .addresses
                 .iter()

@@ -35,6 +35,7 @@ pub(super) fn examine(
         .flat_map(|node| config.paths_between(own, *node))
         .filter(|(local, _)| is_here(local))
         .collect();
+    let mut expected_up = file.nodes.clone();
     let replies = paths.chunks(AT_ONCE).flat_map(|paths| probe(paths, port));
     for (&(local, remote), replies) in paths.iter().zip(replies) {
         let node = file.describe_node(remote);
@@ -43,6 +44,7 @@ pub(super) fn examine(
             // Another daemon of this host, which may use CTDB's protocol: that has no UDP.
             [Reply::Open, Reply::Closed] if remote.is_loopback() => continue,
             [Reply::Closed, Reply::Closed] => {
+                expected_up.retain(|node| *node != remote);
                 peers.not_started.push(format!("node {node} is reachable, but no daemon runs on it yet"));
                 continue;
             }
@@ -64,7 +66,7 @@ pub(super) fn examine(
             .push(format!("node {node} {what}. To open its firewall, run there:{}", remedy(local, port)));
     }
     if let Some(status) = running {
-        for node in status.nodes.iter().filter(|node| !node.up && file.nodes.contains(&node.address)) {
+        for node in status.nodes.iter().filter(|node| !node.up && expected_up.contains(&node.address)) {
             peers.warnings.push(format!("the local daemon has no connection to node {}", node.name()));
         }
         let blocked = status.warnings.iter().filter(|warning| BLOCKED.contains(&warning.kind()));
