@@ -2,20 +2,31 @@
 
 use std::collections::BTreeMap;
 
-use standin_core::cluster::{CheckStatus, NodeStatus, PORT, Problem, Status};
+use standin_core::cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
 
 use super::{beacons, key, nodes};
 use crate::config::words::joined;
 
 /// A sentence for each step. Nodes that need the same step share it.
 pub(super) fn all(status: &Status) -> Vec<String> {
+    let has_other_key = |node: &&NodeStatus| {
+        status.key.as_ref().is_some_and(|key| key.peers.get(&node.address) == Some(&PeerKey::Other))
+    };
+    // If most nodes have another key, it is this host's that needs replacing.
+    let is_odd_one = 2 * status.nodes.iter().filter(has_other_key).count() > status.nodes.len();
     let mut steps: BTreeMap<String, Vec<&NodeStatus>> = BTreeMap::new();
     for node in status.nodes.iter().filter(|_| status.config_file.is_some()) {
         for step in node.problems.iter().filter_map(|problem| step(status, node, problem)) {
+            let own = status.node(status.this_node).filter(|_| is_odd_one && has_other_key(&node));
+            steps.entry(step).or_default().push(own.unwrap_or(node));
+        }
+        for interface in node.interfaces.iter().filter(|one| one.problem.is_some()) {
+            let step = format!("check the configuration of {}, its switch port and its VLAN", interface.name);
             steps.entry(step).or_default().push(node);
         }
     }
-    let sentence = |(step, nodes): (String, Vec<&NodeStatus>)| {
+    let sentence = |(step, mut nodes): (String, Vec<&NodeStatus>)| {
+        nodes.dedup_by_key(|node| node.number);
         let names = joined(nodes.iter().map(|node| node.name()), ", ");
         format!("Next step for node{} {names}: {step}.", if nodes.len() == 1 { "" } else { "s" })
     };
@@ -28,7 +39,7 @@ fn step(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<String>
     }
     let port = status.configured_port.unwrap_or(PORT);
     Some(if *problem == Problem::Lost {
-        for_lost(status, node, port)
+        for_lost(status, node, port)?
     } else if let Problem::CannotVote { port } = problem {
         format!("open port {port} for UDP and TCP in the firewall there")
     } else if matches!(problem, Problem::Unhealthy { .. }) {
@@ -44,10 +55,16 @@ fn step(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<String>
     })
 }
 
-fn for_lost(status: &Status, node: &NodeStatus, port: u16) -> String {
+fn for_lost(status: &Status, node: &NodeStatus, port: u16) -> Option<String> {
+    let has_remedy = |warning: &Warning| {
+        matches!(warning, Warning::NothingArrives { .. })
+            || matches!(warning, Warning::Disconnected { nodes, .. } if nodes.iter().any(|one| one.number == node.number))
+    };
     let sends_beacons = status.beacons.iter().any(|link| link.reaches.contains(&node.number));
-    if node.shut_down_unix_micros.is_some() {
+    Some(if node.shut_down_unix_micros.is_some() {
         "run `systemctl start standin` there".into()
+    } else if status.warnings.iter().any(has_remedy) {
+        return None;
     } else if sends_beacons || beacons::serves_unheard(status, node) {
         format!(
             "beacons show that the daemon runs, so check the network between the nodes' own addresses, \
@@ -55,7 +72,7 @@ fn for_lost(status: &Status, node: &NodeStatus, port: u16) -> String {
         )
     } else {
         format!("check that the host is on, that its daemon runs, and that the network passes port {port}")
-    }
+    })
 }
 
 fn for_unhealthy(node: &NodeStatus) -> String {

@@ -1,13 +1,16 @@
 //! `standin status` and `standin addresses`: views of one [`Status`] for people, programs and monitoring systems.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use serde_json::{Value, json};
 use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Problem, Risk, Status, Warning};
 
 use super::failure::{Outcome, well_if};
+use super::read_timeout::read_within;
 use super::{beacons, force_quorum, key, last_moves, next_steps, node_lists, nodes, pause, table};
-use crate::cluster::last_reload::{LastReload, pending_renumbering};
+use crate::cluster::last_reload::{self, LastReload, pending_renumbering};
+use crate::cluster::sources;
 use crate::config::words::{counted, joined};
 use crate::os::instance;
 
@@ -131,10 +134,21 @@ fn troubles(status: &Status) -> Vec<String> {
     status.warnings.iter().map(describe).collect()
 }
 
-/// Why this daemon has refused its last reload.
+/// Why this daemon has refused its last reload, unless the configuration was edited since.
 fn reload_error(status: &Status) -> Option<String> {
     let file = Path::new(status.config_file.as_ref()?);
-    LastReload::read().ok().filter(|last| last.file == file)?.wrong.into_iter().next()
+    let error = LastReload::read().ok().filter(|last| last.file == file)?.wrong.into_iter().next()?;
+    let refused = changed_at(&instance::run_directory().join(last_reload::NAME));
+    let edited = read_within(file, |file| {
+        let fragments = sources::fragments(&sources::directory(file)).unwrap_or_default();
+        fragments.iter().filter_map(|fragment| changed_at(fragment)).chain(changed_at(file)).max()
+    });
+    (edited.ok()? <= refused).then_some(error)
+}
+
+/// The inode's change time, which copying tools do not preserve.
+fn changed_at(file: &Path) -> Option<(i64, i64)> {
+    file.metadata().ok().map(|inode| (inode.ctime(), inode.ctime_nsec()))
 }
 
 /// Prints only the addresses.
@@ -361,8 +375,8 @@ fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::v
                 .map(|_| "according to its beacons".to_owned()),
             one.moved_by_hand.then(|| "moved manually".to_owned()),
             (!one.checks.is_empty()).then(|| format!("requires {}", one.checks.join(", "))),
-            (one.follows_role && one.node.is_some()).then(|| "follows a role".to_owned()),
             (!one.scores.is_empty()).then(|| format!("scores: {}", joined(scores, ", "))),
+            (one.follows_role && one.node.is_some()).then(|| "follows a role".to_owned()),
             super::claims::note(status, one),
         ];
         [one.address.to_string(), holder, joined(notes.into_iter().flatten(), "; ")]

@@ -18,7 +18,7 @@ use crate::os::run_files;
 use crate::runtime::jobs::files::read_json;
 use crate::runtime::private_files::{WITHHELD, private_path, write_both};
 
-pub(super) const NAME: &str = "reload.json";
+pub(crate) const NAME: &str = "reload.json";
 
 /// The file in the run directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

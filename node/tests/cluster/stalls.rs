@@ -168,7 +168,7 @@ fn addresses_fail_over_while_file_systems_and_name_lookups_hang() {
         sighup(&bed, node);
     }
     let status = || bed.shell(1, &format!("{STANDIN} status")).unwrap().out;
-    wait(LIMIT, || status().matches("check web is down").count() == 2, status);
+    wait(LIMIT, || status().matches("  unhealthy: check web is down").count() == 2, status);
     lose_first_host(&mut bed, &client);
 
     let commands = format!("{STANDIN} reload 2>&1 & {STANDIN} why {} 2>&1; wait", bed.addresses()[0]);
