@@ -15,8 +15,22 @@ use crate::os::realtime::run_in_background;
 /// After this time the remaining records stay without events, which a reader then derives.
 pub(super) const TIME_MAX: Duration = Duration::from_secs(10);
 
+/// One thread, which stays: each further one would fill another of the allocator's arenas, and those do not shrink in locked memory.
+type Replayer = LazyLock<Option<Runtime>>;
+
+/// Saving an incident must not wait for a query.
+pub(super) static FOR_SAVING: Replayer = LazyLock::new(replayer);
+pub(super) static FOR_QUERIES: Replayer = LazyLock::new(replayer);
+
+fn replayer() -> Option<Runtime> {
+    let (mut pool, for_ever) = (Builder::new_current_thread(), Duration::from_secs(u32::MAX.into()));
+    pool.thread_name("events").on_thread_start(run_in_background);
+    pool.max_blocking_threads(1).thread_keep_alive(for_ever).build().ok()
+}
+
 /// A section with its events, if this build has recorded it. Blocks.
 pub(super) fn section_with_events(
+    replayer: &Replayer,
     section: Vec<u8>,
     has_time: impl Fn() -> bool + Send + Sync + 'static,
 ) -> Vec<u8> {
@@ -29,21 +43,17 @@ pub(super) fn section_with_events(
         return section;
     }
     let head = &section[..section.len() - part.frames.len()];
-    [head, &frames_with_events(&[], part.frames, has_time)].concat()
+    [head, &frames_with_events(replayer, &[], part.frames, has_time)].concat()
 }
 
 /// The frames `new` with their events. `earlier` leads up to them from a snapshot. Blocks.
 pub(super) fn frames_with_events(
+    replayer: &Replayer,
     earlier: &[u8],
     new: &[u8],
     has_time: impl Fn() -> bool + Send + Sync + 'static,
 ) -> Vec<u8> {
-    // The threads stay. Each new one would fill another of the allocator's arenas, which do not shrink in locked memory.
-    static POOL: LazyLock<Option<Runtime>> = LazyLock::new(|| {
-        let (mut pool, for_ever) = (Builder::new_current_thread(), Duration::from_secs(u32::MAX.into()));
-        pool.thread_name("events").on_thread_start(run_in_background).thread_keep_alive(for_ever).build().ok()
-    });
-    let Some(pool) = &*POOL else { return new.to_vec() };
+    let Some(pool) = &**replayer else { return new.to_vec() };
     let (all, start, (done, result)) = ([earlier, new].concat(), earlier.len(), mpsc::channel());
     // The recording must survive both panics: that no thread can be started, and that of a state that has crashed a daemon.
     let replay = move || drop(done.send(annotate(&all, start, &has_time)));

@@ -11,7 +11,7 @@ use standin_recording::collection::{Catalogue, Event, Query};
 use standin_recording::file::{Part, SIZE_MAX, parts};
 use standin_recording::ring::Content;
 
-use super::annotation::{TIME_MAX, section_with_events};
+use super::annotation::{FOR_QUERIES, TIME_MAX, section_with_events};
 use crate::os::instance;
 
 /// The ring's name in the run directory.
@@ -107,7 +107,10 @@ impl Archive {
         all.sort_by_key(|(first, ..)| *first);
         let deadline = Instant::now() + TIME_MAX;
         let has_time = move || Instant::now() < deadline;
-        all.into_iter().map(|(.., bytes)| section_with_events(bytes, has_time)).collect::<Vec<_>>().concat()
+        all.into_iter()
+            .map(|(.., bytes)| section_with_events(&FOR_QUERIES, bytes, has_time))
+            .collect::<Vec<_>>()
+            .concat()
     }
 
     /// Skips what cannot be read, and what follows damage.

@@ -18,7 +18,7 @@ use standin_recording::file::parts;
 use standin_recording::ring::Content;
 use standin_recording::utc;
 
-use super::annotation::{TIME_MAX, frames_with_events, section_with_events};
+use super::annotation::{FOR_SAVING, TIME_MAX, frames_with_events, section_with_events};
 use super::archive::{Archive, CRASHED_RING, StoredFile};
 use super::log_event::LogEvent;
 use super::mapping::has_room;
@@ -196,7 +196,7 @@ impl Store {
             && let Ok(stored) = fs::metadata(&*path)
         {
             let earlier = content.leading_to(*position).unwrap_or_default();
-            let bytes = frames_with_events(&earlier, &bytes, self.annotation_limit());
+            let bytes = frames_with_events(&FOR_SAVING, &earlier, &bytes, self.annotation_limit());
             // The incident itself is on disk, and matters more than its aftermath.
             if stored.len() + bytes.len() as u64 <= self.disk_size {
                 self.append(path, &bytes)?;
@@ -233,7 +233,7 @@ impl Store {
         if bytes.len() as u64 > self.disk_size / 2 {
             bytes = part.cut(at.saturating_sub(Duration::from_secs(5).0), u64::MAX);
         }
-        let annotated = section_with_events(bytes.clone(), self.annotation_limit());
+        let annotated = section_with_events(&FOR_SAVING, bytes.clone(), self.annotation_limit());
         if annotated.len() as u64 <= self.disk_size {
             bytes = annotated;
         }
