@@ -180,6 +180,13 @@ groups:
         annotations:
           summary: "A claim of {{ $labels.job }} fails"
           description: "The provider refuses calls or does not answer, so a failover may not work. `standin status` has the host and the error."
+      - alert: StandinUnitFailed
+        expr: max by (job) (max_over_time(standin_problem{kind="unit_failed"}[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "A systemd unit of {{ $labels.job }} has failed, or does not stop"
+          description: "`standin status` or `standin why` has the host. See the unit's journal there."
       - alert: StandinNotReloaded
         expr: standin_problem{kind="not_reloaded"} > 0
         for: 10m
@@ -189,7 +196,7 @@ groups:
           summary: "The configuration on {{ $labels.instance }} was changed and not reloaded"
           description: "Its next start would use the changed files. Run `standin check` and `standin reload` there, or undo the edit."
       - alert: StandinHostDegraded
-        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|disconnected|other_network|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|timing_too_short"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|disconnected|other_network|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|guard_missing|hook_failed|timing_too_short"}) > 0
         for: 5m
         labels:
           severity: warning

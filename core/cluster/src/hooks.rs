@@ -3,24 +3,36 @@
 //! The hooks of one address run one after the other, and so do those of the whole node. An address's hook also waits
 //! for the node's hooks that were queued before it. `node-lost` is queued under the lost node's address. It neither
 //! delays other hooks nor waits for them.
+//!
+//! `at-once` limits the running `address-up` hooks, and separately the `address-down` hooks. So that slow hooks do not hold
+//! up the latter, three things change after [`HookConfig::SLOW`]: a running one no longer counts towards the limit; a waiting
+//! one cancels the `address-up` hooks of its address that cannot start; and it passes node hooks that have a long timeout.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host::Placed;
+use standin_base::time::{Duration, Instant};
 
 use crate::addresses::serials::Serial;
 use crate::api::config::{Config, HookConfig};
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
+use crate::transport::wire::FailedHook;
 
 /// The most hooks in one queue. Beyond that the two oldest that wait are dropped: an event and its opposite.
 const QUEUED_MAX: usize = 64;
 
+/// The longest timeout that fits into an ordinary shutdown, and that an `address-down` waits out for a hook of the node.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
+
 const NODE_LOST: &str = "node-lost";
+/// The names of the hook in `[commands]`, and of an address's own.
+const UP: [&str; 2] = ["address-up", "address.address-up"];
+const DOWN: [&str; 2] = ["address-down", HookConfig::OWN_DOWN];
 
 /// An event of the whole node.
 #[derive(Clone, Copy, Debug)]
@@ -38,11 +50,24 @@ struct Hook {
     name: String,
     /// None once it is running.
     job: Option<Job>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    queued: Option<Instant>,
+}
+
+impl Hook {
+    fn is_down(&self) -> bool {
+        DOWN.contains(&self.name.as_str())
+    }
+
+    fn is_overdue(&self, now: Instant) -> bool {
+        self.is_down() && self.queued.is_some_and(|queued| now.since(queued) >= HookConfig::SLOW)
+    }
 }
 
 /// The hooks that run or wait. The first of each queue runs, or is next.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(default))]
 pub(super) struct Hooks {
     serial: u64,
     node: VecDeque<Hook>,
@@ -50,6 +75,16 @@ pub(super) struct Hooks {
     addresses: BTreeMap<IpAddr, VecDeque<Hook>>,
     /// The reason of each `address-up` that waits for the serial of its address.
     deferred: BTreeMap<IpAddr, String>,
+    /// When the hooks started that count towards the limit: `address-up`, and `address-down`.
+    counted: [BTreeMap<IpAddr, Instant>; 2],
+    /// The [`Job::SetCleanup`] of each address whose own `address-down` is owed, even if a reload removes the address.
+    cleanups: BTreeMap<IpAddr, Job>,
+    /// The addresses for which the host has run that hook by itself.
+    cleaned_up: BTreeSet<IpAddr>,
+    /// The hooks whose last run has failed, oldest first.
+    failed: Vec<FailedHook>,
+    /// Until when a shutdown waits for hooks, beyond its usual limit.
+    awaited_until: Option<Instant>,
 }
 
 impl Hooks {
@@ -67,7 +102,7 @@ impl Hooks {
             NodeEvent::Unfit => ("unfit", &config.unfit),
         };
         if let Some(command) = command {
-            self.queue(cx, None, name, job(config, name, command, [("REASON", reason)]));
+            self.queue(cx, config, None, name, job(config, name, command, [("REASON", reason)]));
         }
     }
 
@@ -80,24 +115,125 @@ impl Hooks {
         (place, up, serial): (&Placed, bool, Option<Serial>),
         reason: impl FnOnce() -> String,
     ) {
-        let (name, command) =
-            if up { ("address-up", &config.address_up) } else { ("address-down", &config.address_down) };
-        self.deferred.remove(&place.address);
-        if let Some(command) = command {
-            let Some(serial) = serial else {
-                return self.deferred.extend(up.then(|| (place.address, reason())));
-            };
-            let [serial, metric] = serial.variables();
-            let variables = [
-                serial,
-                metric,
-                ("ADDRESS", place.address.to_string()),
-                ("PREFIX", place.prefix.to_string()),
-                ("INTERFACE", place.interface.clone()),
-                ("REASON", reason()),
-            ];
-            self.queue(cx, Some(place.address), name, job(config, name, command, variables));
+        let address = place.address;
+        self.deferred.remove(&address);
+        self.cleaned_up.remove(&address);
+        self.failed.retain(|one| one.address != Some(address));
+        if up {
+            return self.address_up(cx, config, (place, serial), [true; 2], reason);
         }
+        let own = if let Some(Job::SetCleanup { command, .. }) = self.cleanups.remove(&address) {
+            command
+        } else {
+            None
+        };
+        let Some(serial) = serial.filter(|_| own.is_some() || config.address_down.is_some()) else { return };
+        let variables = address_variables(place, serial, reason());
+        for (name, command) in [(DOWN[1], &own), (DOWN[0], &config.address_down)] {
+            if let Some(command) = command {
+                self.queue(cx, config, Some(address), name, job(config, name, command, variables.clone()));
+            }
+        }
+    }
+
+    /// Registers the address's cleanup, and queues those of [`UP`] that are `wanted`.
+    fn address_up(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &HookConfig,
+        (place, serial): (&Placed, Option<Serial>),
+        wanted: [bool; 2],
+        reason: impl FnOnce() -> String,
+    ) {
+        let (address, commands) = (place.address, up_commands(config, place.address));
+        let down = config.own_down.get(&address);
+        let has_cleanup = down.is_some() || self.cleanups.contains_key(&address);
+        if commands == [None; 2] && !has_cleanup {
+            return;
+        }
+        let Some(serial) = serial else {
+            self.deferred.entry(address).or_insert_with(reason);
+            return;
+        };
+        if has_cleanup {
+            let environment =
+                environment(address_variables(place, serial, "the daemon has ended or is frozen".into()));
+            let cleanup =
+                Job::SetCleanup { address, command: down.cloned(), environment, timeout: config.timeout };
+            self.cleanups.insert(address, cleanup.clone());
+            cx.run(cleanup);
+        }
+        let variables = address_variables(place, serial, reason());
+        for ((name, command), is_wanted) in UP.into_iter().zip(commands).zip(wanted) {
+            if let Some(command) = command.filter(|_| is_wanted) {
+                self.queue(cx, config, Some(address), name, job(config, name, command, variables.clone()));
+            }
+        }
+    }
+
+    /// Forgets all failures, and runs `address-up` for the `held` addresses if it has changed or had failed.
+    pub(super) fn reloaded<'a>(
+        &mut self,
+        cx: &mut Context<'_>,
+        [before, config]: [&HookConfig; 2],
+        held: impl Iterator<Item = (&'a Placed, Option<Serial>)>,
+    ) {
+        let failed = core::mem::take(&mut self.failed);
+        let failed: BTreeSet<_> = failed.iter().map(|one| (one.address, one.hook.as_str())).collect();
+        for (place, serial) in held {
+            let [old, new] = [before, config].map(|config| up_commands(config, place.address));
+            let wanted =
+                [0, 1].map(|at| old[at] != new[at] || failed.contains(&(Some(place.address), UP[at])));
+            let [old, new] = [before, config]
+                .map(|config| (config.own_down.get(&place.address), config.timeout, config.at_once));
+            if wanted != [false; 2] || old != new {
+                self.address_up(cx, config, (place, serial), wanted, || {
+                    "the configuration was reloaded".into()
+                });
+            }
+        }
+    }
+
+    /// The host has run an address's own `address-down`, because this daemon was frozen.
+    pub(super) fn cleaned_up(&mut self, address: IpAddr) {
+        if self.cleanups.contains_key(&address) {
+            self.cleaned_up.insert(address);
+        }
+    }
+
+    /// Follows the passing of time. `served` describes an address if this node serves it under a lease.
+    pub(super) fn poll<'a>(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &HookConfig,
+        served: impl Fn(IpAddr) -> Option<(&'a Placed, Option<Serial>)>,
+    ) {
+        for held in self.cleaned_up.clone().into_iter().filter_map(served) {
+            self.cleaned_up.remove(&held.0.address);
+            self.address_up(cx, config, held, [false, true], || "the daemon was frozen".into());
+        }
+        self.counted[1].retain(|_, started| cx.now.since(*started) < HookConfig::SLOW);
+        if self.node.is_empty() || config.timeout > SHORT_TIMEOUT {
+            for queue in self.addresses.values_mut() {
+                if let Some(at) = queue.iter().position(Hook::is_down)
+                    && queue[0].job.is_some()
+                    && queue[at].is_overdue(cx.now)
+                {
+                    queue.drain(..at);
+                }
+            }
+        }
+        self.start_waiting(cx, config);
+    }
+
+    /// The oldest failure that still applies.
+    pub(super) fn failure(&self) -> Option<FailedHook> {
+        self.failed.first().map(|first| FailedHook { others: self.failed.len() as u32 - 1, ..first.clone() })
+    }
+
+    /// A shutdown waits for as long as hooks succeed, and waits out a long timeout.
+    pub(super) const fn awaited_until(&self) -> Option<Instant> {
+        self.awaited_until
     }
 
     /// An address that this node holds has got its serial.
@@ -125,11 +261,24 @@ impl Hooks {
                 ("LOST_NODE_ADDRESSES", addresses.join(" ")),
                 ("REASON", alloc::format!("the lease of node {node} has ended")),
             ];
-            self.queue(cx, Some(node), NODE_LOST, job(&config.hooks, NODE_LOST, command, variables));
+            self.queue(
+                cx,
+                &config.hooks,
+                Some(node),
+                NODE_LOST,
+                job(&config.hooks, NODE_LOST, command, variables),
+            );
         }
     }
 
-    fn queue(&mut self, cx: &mut Context<'_>, address: Option<IpAddr>, name: &str, job: Job) {
+    fn queue(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &HookConfig,
+        address: Option<IpAddr>,
+        name: &str,
+        job: Job,
+    ) {
         self.serial += 1;
         let queue = address.map_or(&mut self.node, |address| self.addresses.entry(address).or_default());
         if queue.len() >= QUEUED_MAX {
@@ -141,32 +290,45 @@ impl Hooks {
                 });
             }
         }
-        queue.push_back(Hook { serial: self.serial, name: name.into(), job: Some(job) });
-        self.start_next(cx, address);
+        queue.push_back(Hook {
+            serial: self.serial,
+            name: name.into(),
+            job: Some(job),
+            queued: Some(cx.now),
+        });
+        self.start_next(cx, config, address);
     }
 
     /// The running hook of an address, or of the node, has ended.
     pub(super) fn finished(
         &mut self,
         cx: &mut Context<'_>,
+        config: &HookConfig,
         address: Option<IpAddr>,
         failure: Option<String>,
     ) {
-        let ended = self.queue_of(address).and_then(VecDeque::pop_front);
-        if let Some((Hook { name: hook, .. }, failure)) = ended.zip(failure) {
+        let Some(Hook { name: hook, .. }) = self.queue_of(address).and_then(VecDeque::pop_front) else {
+            return;
+        };
+        self.failed.retain(|one| one.address != address || one.hook != hook);
+        if let Some(failure) = failure {
+            self.failed.push(FailedHook { hook: hook.clone(), address, problem: failure.clone(), others: 0 });
             cx.notice(Notice::HookFailed { hook, address, failure });
+        } else {
+            self.await_next(cx.now, config.timeout);
         }
-        self.start_next(cx, address);
-        match address {
-            Some(address) if self.addresses.get(&address).is_some_and(VecDeque::is_empty) => {
+        if let Some(address) = address {
+            self.counted.iter_mut().for_each(|running| _ = running.remove(&address));
+            if self.addresses.get(&address).is_some_and(VecDeque::is_empty) {
                 self.addresses.remove(&address);
             }
-            Some(_) => {}
-            None => {
-                let waiting: Vec<IpAddr> = self.addresses.keys().copied().collect();
-                waiting.into_iter().for_each(|address| self.start_next(cx, Some(address)));
-            }
         }
+        self.start_next(cx, config, address);
+        self.start_waiting(cx, config);
+    }
+
+    fn await_next(&mut self, now: Instant, timeout: Duration) {
+        self.awaited_until = self.awaited_until.max(Some(now + timeout + HookConfig::SLOW));
     }
 
     /// Logs the hooks that have not ended when the daemon exits.
@@ -188,14 +350,78 @@ impl Hooks {
         address.map_or(Some(&mut self.node), |address| self.addresses.get_mut(&address))
     }
 
-    fn start_next(&mut self, cx: &mut Context<'_>, address: Option<IpAddr>) {
-        let oldest_of_node = self.node.front().map_or(u64::MAX, |hook| hook.serial);
-        let first = self.queue_of(address).and_then(VecDeque::front_mut);
-        let may_start = |hook: &&mut Hook| hook.serial <= oldest_of_node || hook.name == NODE_LOST;
-        if let Some(job) = first.filter(may_start).and_then(|hook| hook.job.take()) {
-            cx.start(Purpose::Hook(address), job);
+    fn start_waiting(&mut self, cx: &mut Context<'_>, config: &HookConfig) {
+        // The lowest of all addresses.
+        let mut from = IpAddr::from([0; 4]);
+        while let Some((&address, _)) =
+            self.addresses.range(from..).find(|(_, queue)| self.may_start(cx.now, config, &queue[0]))
+        {
+            self.start_next(cx, config, Some(address));
+            from = address;
         }
     }
+
+    /// The cleanup of an address that has returned while its own `address-down` was waiting. It may have left again.
+    fn next_cleanup(&self, address: IpAddr) -> Option<Job> {
+        let mut later = self.addresses.get(&address)?.iter().filter(|hook| hook.name == HookConfig::OWN_DOWN);
+        if let Some(Job::Hook { command, environment, timeout, .. }) = later.find_map(|hook| hook.job.clone())
+        {
+            return Some(Job::SetCleanup { address, command: Some(command), environment, timeout });
+        }
+        self.cleanups.get(&address).cloned()
+    }
+
+    /// Whether the first hook of an address's queue may start.
+    fn may_start(&self, now: Instant, config: &HookConfig, hook: &Hook) -> bool {
+        let has_room = self.counted[usize::from(hook.is_down())].len() < config.at_once as usize;
+        let is_next = || {
+            self.node.front().is_none_or(|first| hook.serial < first.serial)
+                || config.timeout > SHORT_TIMEOUT && hook.is_overdue(now)
+        };
+        hook.job.is_some() && (hook.name == NODE_LOST || has_room && is_next())
+    }
+
+    fn start_next(&mut self, cx: &mut Context<'_>, config: &HookConfig, address: Option<IpAddr>) {
+        if address
+            .and_then(|address| self.addresses.get(&address))
+            .is_some_and(|queue| !self.may_start(cx.now, config, &queue[0]))
+        {
+            return;
+        }
+        let Some(hook) = self.queue_of(address).and_then(VecDeque::front_mut) else { return };
+        let Some(job) = hook.job.take() else { return };
+        cx.start(Purpose::Hook(address), job);
+        if let Some(address) = address.filter(|_| hook.name != NODE_LOST) {
+            let (is_down, ends_cleanup) = (hook.is_down(), hook.name == HookConfig::OWN_DOWN);
+            self.counted[usize::from(is_down)].insert(address, cx.now);
+            if ends_cleanup && let Some(cleanup) = self.next_cleanup(address) {
+                cx.run(cleanup);
+            }
+        }
+        if config.timeout > SHORT_TIMEOUT {
+            self.await_next(cx.now, config.timeout);
+        }
+    }
+}
+
+fn up_commands(config: &HookConfig, address: IpAddr) -> [Option<&String>; 2] {
+    [config.address_up.as_ref(), config.own_up.get(&address)]
+}
+
+fn address_variables(place: &Placed, serial: Serial, reason: String) -> [(&'static str, String); 6] {
+    let [serial, metric] = serial.variables();
+    [
+        serial,
+        metric,
+        ("ADDRESS", place.address.to_string()),
+        ("PREFIX", place.prefix.to_string()),
+        ("INTERFACE", place.interface.clone()),
+        ("REASON", reason),
+    ]
+}
+
+fn environment<const N: usize>(variables: [(&str, String); N]) -> Vec<(String, String)> {
+    variables.into_iter().map(|(name, value)| (["STANDIN_", name].concat(), value)).collect()
 }
 
 fn job<const N: usize>(
@@ -204,7 +430,6 @@ fn job<const N: usize>(
     command: &str,
     variables: [(&str, String); N],
 ) -> Job {
-    let environment =
-        variables.into_iter().map(|(name, value)| (["STANDIN_", name].concat(), value)).collect();
+    let environment = environment(variables);
     Job::Hook { name: name.into(), command: command.into(), environment, timeout: config.timeout }
 }

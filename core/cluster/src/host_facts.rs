@@ -11,6 +11,7 @@ use crate::api::notice::Notice;
 use crate::api::status::{KeyStatus, OtherHolder};
 use crate::changes::Changed;
 use crate::context::Context;
+use crate::transport::wire::FailedHook;
 
 /// What the host has reported beside its interfaces and addresses.
 #[derive(Clone, Debug, Default)]
@@ -23,31 +24,46 @@ pub(crate) struct HostFacts {
     pub(crate) log_lines_dropped: u64,
     /// Why the packet fence is not effective.
     pub(crate) fence_failure: Option<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) lacks_guard: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) failed_hook: Option<FailedHook>,
 }
 
 impl HostFacts {
     /// Takes in a fact, if it is of a kind that is kept here.
     pub(crate) fn note(&mut self, cx: &mut Context<'_>, fact: Fact) -> Changed {
-        let changed =
-            Changed::STATE.when(matches!(fact, Fact::OtherHolders(_) | Fact::Key(_) | Fact::PacketFence(_)));
+        let changed = Changed::STATE.when(matches!(
+            fact,
+            Fact::OtherHolders(_) | Fact::Key(_) | Fact::PacketFence(_) | Fact::GuardMissing(_)
+        ));
         match fact {
             Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
             Fact::Host(host::Fact::Woke { slept }) => cx.notice(Notice::Woke { slept }),
             Fact::OtherHolders(all) => self.other_holders = all,
             Fact::Key(key) => self.key = Some(key),
+            Fact::GuardMissing(is_missing) => self.lacks_guard = is_missing,
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::PacketFence(state) => self.fence_failure = state.err(),
             Fact::Host(_)
             | Fact::InterfaceProblems(_)
             | Fact::ProcessExited(_)
             | Fact::RoutesChanged
+            | Fact::AddressCleanedUp(_)
             | Fact::BeaconInterfaces(_)
             | Fact::Beacons(_)
             | Fact::MacChanged(_)
+            | Fact::GuardedUnitsStopped
             | Fact::Connections { .. }
             | Fact::ProvisionalClaimed => {}
         }
         changed
+    }
+
+    pub(crate) fn set_failed_hook(&mut self, hook: Option<FailedHook>) -> Changed {
+        Changed::STATE
+            .and(Changed::STATUS)
+            .when(core::mem::replace(&mut self.failed_hook, hook) != self.failed_hook)
     }
 
     pub(crate) const fn unix_micros(&self, at: Instant) -> i64 {

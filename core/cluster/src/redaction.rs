@@ -48,10 +48,22 @@ impl Redactor {
 
     /// Redacts checks, hooks, claims, and the digests of the file's sections.
     pub fn config(&self, config: &mut Config) {
+        config.holder_checks.iter_mut().for_each(|one| self.probe(&mut one.check.probe));
         config.checks.iter_mut().for_each(|check| self.probe(&mut check.probe));
         config.addresses.iter_mut().flat_map(|one| &mut one.claim).for_each(|claim| self.program(claim));
-        let HookConfig { address_up, address_down, start, fit, unfit, node_lost, timeout: _ } =
-            &mut config.hooks;
+        let HookConfig {
+            address_up,
+            address_down,
+            start,
+            fit,
+            unfit,
+            node_lost,
+            own_up,
+            own_down,
+            timeout: _,
+            at_once: _,
+        } = &mut config.hooks;
+        own_up.values_mut().chain(own_down.values_mut()).for_each(|text| self.text(text));
         let hooks = [address_up, address_down, start, fit, unfit, node_lost];
         hooks.into_iter().flatten().chain(config.sections.values_mut()).for_each(|text| self.text(text));
     }
@@ -142,7 +154,9 @@ impl Redactor {
         };
         if let Message::Details { details } = &mut message {
             details.checks.iter_mut().for_each(|check| self.text(&mut check.failure));
+            details.services.iter_mut().flat_map(|one| &mut one.problem).for_each(|text| self.text(text));
             details.claims.iter_mut().for_each(|claim| self.text(&mut claim.problem));
+            details.failed_hook.iter_mut().for_each(|hook| self.text(&mut hook.problem));
             details.sections.values_mut().for_each(|digest| self.text(digest));
         } else if let Message::CommandResult { error: Some(error), .. } = &mut message {
             self.text(error);

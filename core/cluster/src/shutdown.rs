@@ -17,7 +17,7 @@ use crate::transport::peers::Peers;
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long removing addresses and routes, and releasing claims, may take.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long the whole shutdown may take, with its hooks. The service manager kills the daemon after 30 s.
+/// How long the whole shutdown may take, unless hooks make progress or have a long timeout.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(28);
 /// Datagrams are sent after an input's effects, so the exit needs an input of its own.
 const LINGER: Duration = Duration::from_millis(1);
@@ -120,6 +120,21 @@ impl Shutdown {
             *deadline = (now + RELEASE_TIMEOUT).min(*limit);
         }
         now >= *deadline
+    }
+
+    /// The removal of addresses has not begun, because their units are still stopping.
+    pub(crate) fn extend_release(&mut self, now: Instant) {
+        if let Self::Releasing { deadline, limit } = self {
+            *deadline = now + RELEASE_TIMEOUT;
+            *limit = (now + HANDOVER_TIMEOUT).max(*limit);
+        }
+    }
+
+    /// Lets hooks extend the release until this time.
+    pub(crate) fn extend_limit(&mut self, until: Option<Instant>) {
+        if let (Self::Releasing { limit, .. }, Some(until)) = (self, until) {
+            *limit = until.max(*limit);
+        }
     }
 
     pub(crate) fn linger(&mut self, last_heartbeat: Instant) {

@@ -184,6 +184,9 @@ impl Digest {
             Job::Respond(id, response) => {
                 self.add(5).add(id.0).add(matches!(response, Response::Refused { .. }).into())
             }
+            Job::SetCleanup { address, command, .. } => {
+                self.add(20).address(*address).add(command.is_some().into())
+            }
             Job::Relayed { from, .. } => self.add(6).address(*from),
             Job::Tickle { connections, .. } => {
                 connections.iter().fold(self.add(7), |sum, one| sum.socket(one.client))

@@ -15,7 +15,7 @@ use crate::net::guard;
 use crate::os::instance::{self, Instance};
 use crate::os::log::{self, Form};
 use crate::os::startup_error::{StartupError, system};
-use crate::os::{daemon, process_one, supervisor};
+use crate::os::{daemon, launcher, process_one};
 use crate::runtime::metrics::parse_address;
 use crate::runtime::streams::fd_limit;
 use crate::{cluster, gossip};
@@ -150,9 +150,7 @@ pub fn main() -> ExitCode {
     if guard::is_asked_for() {
         guard::run();
     }
-    if supervisor::is_asked_for() {
-        supervisor::run();
-    }
+    launcher::run_if_asked_for();
     match begin() {
         Ok(status) => ExitCode::from(status),
         Err(StartupError { status, what }) => {

@@ -1,56 +1,63 @@
-//! Runs the shell command of a hook, and describes how a command ended.
+//! Hooks as programs for the launcher, and the launcher's deadlines.
 
-use std::io;
+use std::net::IpAddr;
 
-use standin_core::cluster::CommandEnd;
+use standin_core::cluster::{Cluster, HookConfig};
 use standin_core::time::Duration;
 
-use crate::runtime::jobs::scripts::{Outcome, run_command};
+use crate::clock::Clock;
+use crate::os::launcher::{Kind, Launcher, Program};
 
-/// The most characters that are kept of a command's last line.
-const LINE_MAX: usize = 400;
+/// A daemon that has handled an input within this time is not frozen, and runs its hooks by itself.
+const FROZEN_AFTER: Duration = Duration::from_secs(1);
 
-/// Runs a command with `/bin/sh -c`. Returns how it ended, and the last line that it printed.
-pub(super) async fn run(
-    command: &str,
-    environment: &[(String, String)],
+/// The machine orders its hooks. Their queue also puts them behind a killed hook, a cleanup, and an earlier daemon's hooks.
+pub(super) fn hook(
+    name: &str,
+    command: String,
+    environment: Vec<(String, String)>,
     timeout: Duration,
-) -> (CommandEnd, String) {
-    let environment: Vec<_> =
-        environment.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
-    let timeout = std::time::Duration::from_micros(timeout.as_micros());
-    let (outcome, output) = run_command(command, &environment, timeout).await;
-    describe(outcome, &output)
+) -> Program {
+    let subject =
+        environment.iter().find(|(name, _)| name == "STANDIN_ADDRESS" || name == "STANDIN_LOST_NODE");
+    let mut program = Program::shell(command, std::time::Duration::from_micros(timeout.0))
+        .in_queue(subject.map_or("this node", |(_, address)| address));
+    program.kind = Kind::Hook { replaces_cleanup: name == HookConfig::OWN_DOWN };
+    program.environment.extend(environment);
+    program
 }
 
-/// How a command ended, and the last line that it printed.
-pub(super) fn describe(outcome: Outcome, output: &[u8]) -> (CommandEnd, String) {
-    let end = match outcome {
-        Outcome::Exited(status) => CommandEnd::Exited(status),
-        Outcome::Signalled(signal) => CommandEnd::Signalled(signal.into()),
-        Outcome::TimedOut => CommandEnd::TimedOut,
-        Outcome::Disabled => CommandEnd::NotStarted("not executable".into()),
-        Outcome::NotStarted(errno) => CommandEnd::NotStarted(io::Error::from_raw_os_error(errno).to_string()),
-    };
-    (end, last_line(output))
+/// Sets or cancels the hook that runs for an address if the daemon cannot run it.
+pub(super) fn set_cleanup(
+    launcher: &Launcher,
+    address: IpAddr,
+    mut hook: Option<Program>,
+    at_once: Option<u32>,
+) {
+    if let Some(hook) = &mut hook {
+        hook.at_once = at_once.or(Some(HookConfig::default().at_once));
+    }
+    launcher.set_cleanup(&address.to_string(), hook.into_iter().collect());
 }
 
-/// The last line that is not blank, shortened, with control characters escaped.
-pub(super) fn last_line(output: &[u8]) -> String {
-    let escape = |letter: char| match letter {
-        '\'' | '"' | '\\' => letter.to_string(),
-        _ => letter.escape_debug().to_string(),
-    };
-    let output = String::from_utf8_lossy(output);
-    // Progress bars end their lines with a carriage return.
-    let line = output.split(['\n', '\r']).rfind(|line| !line.trim().is_empty()).unwrap_or_default();
-    let words: Vec<&str> = line.split_whitespace().collect();
-    words.join(" ").chars().take(LINE_MAX).map(escape).collect()
+/// To be called after each input, before its jobs run.
+pub(super) fn follow_lease(launcher: &Launcher, cluster: &Cluster, clock: Clock) {
+    let lease = cluster.lease_end().map(|end| clock.boot_time(end));
+    let lost = lease.map_or(0, |end| end.saturating_add(cluster.keeps_addresses_for().0));
+    launcher.set_deadlines(lease, lost.max(clock.boot_time(clock.now() + FROZEN_AFTER)));
 }
 
 #[cfg(test)]
 mod tests {
+    use standin_core::cluster::CommandEnd;
+
     use super::*;
+
+    async fn run(command: &str, timeout: Duration) -> (CommandEnd, String) {
+        let launcher = Launcher::default();
+        let ended = launcher.run(hook("start", command.into(), Vec::new(), timeout)).await;
+        (ended.end, ended.line)
+    }
 
     /// Hangs, lies about its end, shouts, leaves a child behind, or is no command at all.
     #[tokio::test]
@@ -58,7 +65,7 @@ mod tests {
         // On a busy machine 300 ms may be over before a shell has begun.
         let hang = async |command: &str| {
             for limit in [300, 3_000, 30_000] {
-                let (end, line) = run(command, &[], Duration::from_millis(limit)).await;
+                let (end, line) = run(command, Duration::from_millis(limit)).await;
                 if !line.is_empty() {
                     return (end, line);
                 }
@@ -77,15 +84,16 @@ mod tests {
         ] {
             let (ended, line) = match end == CommandEnd::TimedOut {
                 true => hang(command).await,
-                false => run(command, &[], Duration::from_secs(60)).await,
+                false => run(command, Duration::from_secs(60)).await,
             };
             assert_eq!(ended, end, "{command}");
-            assert!(line.starts_with(wanted) && line.len() <= LINE_MAX, "{command}: {line}");
+            assert!(line.starts_with(wanted) && line.len() <= 400, "{command}: {line}");
         }
         let mark = format!("6{}", std::process::id());
-        // One in its group, one in a session of its own, and one that has lost its parent besides.
-        let command =
-            format!("sleep {mark} & (setsid sleep {mark} &); setsid sleep {mark} & echo begun; wait");
+        // One in its group, one in another group, and one that has lost its parent besides.
+        let command = format!(
+            "sleep {mark} & (timeout 600 sleep {mark} &); timeout 600 sleep {mark} & echo begun; wait"
+        );
         assert_eq!(hang(&command).await.0, CommandEnd::TimedOut);
         let runs = || {
             let found = std::process::Command::new("pgrep").args(["-f", &format!("^sleep {mark}")]).output();

@@ -104,12 +104,20 @@ impl Fencing {
 
     /// Attaches the packet fence of a former witness, before it can acquire an address.
     fn attach_deferred(&mut self, cluster: &Cluster) {
-        let addresses = || cluster.config().addresses_of(cluster.address());
-        if let Some(facts) = self.deferred.take_if(|_| !addresses().is_empty()) {
+        if let Some(facts) = self.deferred.take_if(|_| cluster.guarded_addresses().next().is_some()) {
             self.is_witness = false;
-            let interfaces = addresses().iter().flat_map(|one| &one.interfaces).cloned().collect();
+            let interfaces = cluster
+                .config()
+                .addresses_for(cluster.address())
+                .flat_map(|one| &one.interfaces)
+                .cloned()
+                .collect();
             let _ = facts.send(Fact::PacketFence(self.attach(interfaces, facts.clone())));
         }
+    }
+
+    pub(super) fn lacks_guard(&self) -> bool {
+        self.guard.as_ref().is_some_and(GuardSupervisor::is_missing)
     }
 
     /// How often the packet fence was repaired.
@@ -136,8 +144,8 @@ impl Fencing {
             if let Some(packets) = &mut self.packets {
                 let held = packets.hold(&all);
                 self.completeness.send_if_modified(|known| std::mem::replace(known, held.clone()) != held);
-                let configured = cluster.config().addresses_of(cluster.address());
-                packets.fence.configure(configured.iter().flat_map(|one| &one.interfaces).cloned().collect());
+                let configured = cluster.config().addresses_for(cluster.address());
+                packets.fence.configure(configured.flat_map(|one| &one.interfaces).cloned().collect());
             }
             if let Some(guard) = &self.guard {
                 guard.hold(all);

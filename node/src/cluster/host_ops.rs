@@ -22,7 +22,6 @@ use tokio::task::{AbortHandle, spawn_local};
 
 use super::active::{Active, Loaded};
 use super::beacons::Beacons;
-use super::claims::ClaimRunner;
 use super::connections::Connections;
 use super::control::Control;
 use super::facts::{self, DuplicateWatch, Kernel};
@@ -32,14 +31,16 @@ use super::probes::Probes;
 use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::start::Extension;
+use super::units;
 use super::upkeep::AddressUpkeep;
 use super::views::Views;
-use super::{commands, maintenance_files};
+use super::{claims, commands, maintenance_files};
 use crate::clock::Clock;
 use crate::net::gateways::GatewayProbes;
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::{on_file, within};
 use crate::os::instance;
+use crate::os::launcher::Launcher;
 use crate::os::worker::RUN_FILES;
 use crate::os::{self, realtime};
 use crate::runtime::cluster_key::guard::KeyGuard;
@@ -66,6 +67,7 @@ pub(super) struct ClusterHostOps<E: Extension> {
     pub(super) beacons: Beacons,
     pub(super) duplicates: DuplicateWatch,
     pub(super) probes: Rc<Probes>,
+    pub(super) launcher: Launcher,
     pub(super) connections: Connections,
     pub(super) moves: MovesFile,
     pub(super) control: Control,
@@ -90,7 +92,8 @@ pub(super) struct Work {
     death_notice_revision: Option<u64>,
     /// The number of dropped log lines that the machine knows of.
     log_lines_dropped: u64,
-    claims: ClaimRunner,
+    /// Whether the machine knows the guard to be missing.
+    lacks_guard: bool,
     gateways: GatewayProbes,
     upkeep: AddressUpkeep,
     log: Log,
@@ -132,7 +135,7 @@ impl<E: Extension> ClusterHostOps<E> {
 
     fn activate_config(&mut self) {
         let Some(loaded) = self.work.loaded.take() else { return };
-        self.extension.activated(&loaded.file, loaded.is_witness);
+        self.extension.activated(&loaded.file.own_part(loaded.node), loaded.is_witness);
         self.probes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
         self.probes.configure(&loaded.file);
         self.duplicates.reloaded();
@@ -284,19 +287,28 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     Done::Command(end, line)
                 });
             }
-            Job::Hook { command, mut environment, timeout, .. } => {
+            Job::Hook { name, command, mut environment, timeout } => {
                 self.active.file.add_node_variables(self.address, &mut environment);
-                self.spawn(job, async move {
-                    let (end, line) = commands::run(&command, &environment, timeout).await;
-                    Done::Command(end, line)
-                });
+                let run = self.launcher.run(commands::hook(&name, command, environment, timeout));
+                self.spawn(job, run.map(|ended| Done::Command(ended.end, ended.line)));
+            }
+            Job::SetCleanup { address, command, mut environment, timeout } => {
+                self.active.file.add_node_variables(self.address, &mut environment);
+                let hook = command.map(|command| commands::hook("cleanup", command, environment, timeout));
+                commands::set_cleanup(&self.launcher, address, hook, self.active.file.commands.at_once);
             }
             Job::Claim { action, command, mut environment, timeout, .. } => {
                 self.active.file.add_node_variables(self.address, &mut environment);
                 let calls = &self.views.metrics.claim_calls;
-                let call = self.work.claims.run((command, action), environment, timeout, calls);
+                let call = claims::run(&self.launcher, (command, action), environment, timeout, calls);
                 self.spawn(job, call);
             }
+            Job::StartUnit(unit) => self.spawn(job, units::start(self.launcher.clone(), unit)),
+            Job::StopUnit { unit, is_exiting } => {
+                self.spawn(job, units::stop(self.launcher.clone(), unit, is_exiting));
+            }
+            Job::QueryUnits(all) => self.spawn(job, units::query(self.launcher.clone(), all)),
+            Job::GuardUnits(all) => units::guard(&self.launcher, all),
             Job::FindHolders(places) => self.spawn(job, async move {
                 let found = kernel.net.find_holders(&places).await.map_err(|error| error.to_string());
                 Done::Holders(
@@ -335,6 +347,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             self.active.reload_failed(errors);
         } else if let Notice::Listening { .. } = notice {
             self.active.grant_status_access();
+        } else if let Notice::Stopping = notice {
+            os::systemd::extend_stop_timeout();
         }
     }
 
@@ -402,7 +416,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         if self.work.death_notice_revision.replace(revision) != Some(revision) || has_new_sessions {
             self.fencing.set_death_notice(cluster, self.key.seal_in_advance(machine, cluster.death_notice()));
         }
-        self.work.claims.follow_lease(cluster.lease_end().map(|end| self.clock.boot_time(end)));
+        commands::follow_lease(&self.launcher, cluster, self.clock);
         if let Some(peers) = self.key.take_change() {
             let _ = self.facts.send(facts::of_keys(peers));
         }
@@ -415,6 +429,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             self.views.follow(cluster, &self.active.edits, self.clock.now());
             self.extension.poll(cluster, self.clock.now());
             self.work.upkeep.poll(cluster, &self.kernel.net, self.clock);
+            if std::mem::replace(&mut self.work.lacks_guard, self.fencing.lacks_guard())
+                != self.work.lacks_guard
+            {
+                let _ = self.facts.send(Fact::GuardMissing(self.work.lacks_guard));
+            }
             let dropped = os::log::dropped_lines();
             if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {
                 let _ = self.facts.send(Fact::LogLinesDropped(dropped));

@@ -6,7 +6,7 @@
 //! | `sources`, `address_ranges`, `names` | the files in `standin.d`; ranges of addresses; names of nodes in messages and hooks |
 //! | `timing` | the option `timing`, and what its values tolerate |
 //! | `address_checks` | the checks and scores of single addresses in the file |
-//! | [`host`], `late_network`, `network_warnings` | what the file means on this host |
+//! | [`host`], `own_part`, `late_network`, `network_warnings` | what the file means on this host |
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts`, `beacons` | the machine's jobs and facts |
 //! | `active`, `restart`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
@@ -42,6 +42,7 @@ mod names;
 mod network_warnings;
 mod option_values;
 mod options;
+mod own_part;
 mod probes;
 mod programs;
 mod reader;
@@ -52,6 +53,7 @@ pub(crate) mod sources;
 pub mod start;
 mod status_access;
 mod timing;
+mod units;
 mod upkeep;
 mod views;
 
@@ -145,6 +147,11 @@ pub struct ClusterFile {
     pub commands: Commands,
     /// The checks, priorities and weights of the addresses that have any.
     pub address_checks: BTreeMap<IpAddr, AddressChecks>,
+    /// The nodes of each address that is limited to some, by itself or by its group.
+    pub address_nodes: BTreeMap<IpAddr, Vec<IpAddr>>,
+    /// For each index in `addresses` whose `interface` is a table or unset: the interfaces of the nodes in that table.
+    /// The parser leaves the interfaces of such an address empty.
+    pub node_interfaces: BTreeMap<usize, BTreeMap<IpAddr, Vec<String>>>,
     /// How the results of checks count, by name, where the file specifies it.
     pub check_options: BTreeMap<String, CheckOptions>,
     /// The option `claim` of the addresses that have it.
@@ -240,6 +247,12 @@ pub struct Commands {
     pub node_lost: Option<String>,
     /// When such a command is ended.
     pub timeout: Duration,
+    /// The option `at-once`; none for the default.
+    pub at_once: Option<u32>,
+    /// The option `address-up` of the addresses that have it.
+    pub own_up: BTreeMap<IpAddr, String>,
+    /// The option `address-down` of the addresses that have it.
+    pub own_down: BTreeMap<IpAddr, String>,
 }
 
 /// The port on which nodes with this option `port` listen.
@@ -312,12 +325,27 @@ impl ClusterFile {
         config.reset_clients = self.reset_clients;
         config.checks = self.checks.iter().map(Check::to_config).collect();
         self.add_address_checks(&mut config);
+        self.add_node_limits(&mut config);
         config.addresses.iter_mut().for_each(|one| one.claim = self.claims.get(&one.address).cloned());
         config.claims = self.claim_options;
-        let (hooks, Commands { address_up, address_down, start, unfit, fit, node_lost, timeout }) =
-            (&mut config.hooks, self.commands.clone());
+        let (
+            hooks,
+            Commands {
+                address_up,
+                address_down,
+                start,
+                unfit,
+                fit,
+                node_lost,
+                timeout,
+                at_once,
+                own_up,
+                own_down,
+            },
+        ) = (&mut config.hooks, self.commands.clone());
         (hooks.address_up, hooks.address_down) = (address_up, address_down);
         (hooks.start, hooks.unfit, hooks.fit, hooks.timeout) = (start, unfit, fit, timeout);
+        (hooks.at_once, hooks.own_up, hooks.own_down) = (at_once.unwrap_or(hooks.at_once), own_up, own_down);
         (hooks.node_lost, config.port) = (node_lost, self.port);
         config
     }

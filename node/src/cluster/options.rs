@@ -3,6 +3,7 @@
 
 mod address;
 mod address_checks;
+mod address_places;
 mod check;
 mod claims;
 mod cluster;
@@ -14,6 +15,7 @@ mod probe;
 mod recorder;
 #[cfg(test)]
 mod reference_pages;
+mod services;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -95,7 +97,7 @@ impl Section {
                  for an",
                 "address, STANDIN_ADDRESS, STANDIN_PREFIX (the prefix length) and STANDIN_INTERFACE. Failover does not",
                 "wait for hooks. The hooks of one address run in order, and so do those of the node. A failed hook is",
-                "logged and has no other effect. STANDIN_NODE is this node's address, and STANDIN_NODE_NAME its name, or",
+                "shown by `standin status`, and moves nothing. STANDIN_NODE is this node's address, and STANDIN_NODE_NAME its name, or",
                 "its address if it has none. For an address, STANDIN_SERIAL rises with each of its moves,",
                 "and STANDIN_METRIC falls.",
             ],
@@ -111,6 +113,7 @@ pub(super) struct Parsed {
     pub(super) nodes_are_known: bool,
     /// The names of all checks, known before their sections are read.
     pub(super) check_names: Vec<String>,
+    unit_names: std::collections::BTreeSet<String>,
     /// The main file.
     pub(super) path: PathBuf,
     /// The line of the value that is being read, counted through all files.
@@ -119,6 +122,7 @@ pub(super) struct Parsed {
     address_lines: BTreeMap<IpAddr, usize>,
     /// The line of each check's name.
     check_lines: BTreeMap<String, usize>,
+    common_nodes: address_places::CommonNodes,
     /// The addresses of the current section after its first.
     pub(super) further_addresses: Vec<PublicAddress>,
     /// The current section is being read again, for one of those.
@@ -141,6 +145,7 @@ impl Parsed {
             Section::Address => {
                 let address = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
                 let public = PublicAddress { address, bits: 0, interfaces: Vec::new() };
+                self.file.node_interfaces.insert(self.file.addresses.len(), BTreeMap::new());
                 self.file.addresses.push(Address {
                     public,
                     prefer: Vec::new(),

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, Weak};
 use std::{fs, io};
 
-use standin_core::cluster::{Cluster, Order, Startup};
+use standin_core::cluster::{Cluster, Fact, Order, Startup};
 use standin_core::machine::{Effect, Input, Level};
 use standin_core::time::{Duration, Instant};
 use standin_recording::player::Recordable;
@@ -34,6 +34,7 @@ use crate::net::routes::remove_left_over;
 use crate::net::try_to_listen;
 use crate::os::daemon::{self, PidFile, on_signal};
 use crate::os::instance;
+use crate::os::launcher::Launcher;
 use crate::os::log::{self, Form, LevelControl};
 use crate::os::realtime;
 use crate::os::startup_error::{StartupError, Status, system};
@@ -86,7 +87,8 @@ fn start(
     mut extension: impl Extension,
     pid_file: Weak<Mutex<PidFile>>,
 ) -> Result<u8, StartupError> {
-    let (loaded, config) = Loaded::check(path, file, sources).map_err(StartupError::config)?;
+    let (loaded, config) =
+        Loaded::check(path, file, sources, &ClusterFile::default()).map_err(StartupError::config)?;
     let port = effective_port(loaded.file.port);
     let address = own_address(path, &loaded, port).map_err(StartupError::config)?;
     if !realtime::may_change_addresses() {
@@ -181,6 +183,14 @@ async fn drive<E: Extension>(
         move |order| drop(results.send(HostEvent::Order(order)))
     };
     handle_signals(&order).map_err(system("cannot install signal handlers"))?;
+    let (launcher, cleanups) =
+        (Launcher::spawn().map_err(system("cannot start the launcher"))?, facts.clone());
+    launcher.on_cleanup(move |key| {
+        if key == super::units::CLEANUP {
+            let _ = cleanups.send(Fact::GuardedUnitsStopped);
+        }
+        drop(key.parse().map(|address| cleanups.send(Fact::AddressCleanedUp(address))));
+    });
     let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
     let relay = Relay::open(instance::run_directory(), startup.address, order.clone());
     let control =
@@ -192,7 +202,7 @@ async fn drive<E: Extension>(
     startup.last_holders = last_holders(&records);
     drop(records);
     let is_witness = loaded.is_witness;
-    extension.activated(&loaded.file, is_witness);
+    extension.activated(&loaded.file.own_part(loaded.node), is_witness);
     let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
     let active = Active::new(path, loaded, &kernel, read_only_sockets);
     // Programs that find the daemon running also find its files.
@@ -203,7 +213,8 @@ async fn drive<E: Extension>(
     let mut metrics = NodeMetrics::new(active.metrics.clone(), clock);
     metrics.recorder = Some(recorder.counts.clone());
     let machine = extension.wrap(Cluster::new(startup));
-    let probes = Rc::new(Probes::new(facts.clone(), instance::state_directory()));
+    let probes =
+        Rc::new(Probes::new(facts.clone(), instance::state_directory()).with_launcher(launcher.clone()));
     probes.configure(&active.file);
     let host = ClusterHostOps {
         key: KeyGuard::new(active.key.clone(), instance::run_directory().into()),
@@ -226,6 +237,7 @@ async fn drive<E: Extension>(
         control,
         recorder,
         relay,
+        launcher,
     };
     // Not as a task: heartbeats would queue behind the jobs of thousands of addresses until the lease expired.
     Ok(Driver::new(machine, host, clock, observed, events).run().await)

@@ -23,6 +23,8 @@ use crate::os::blocking;
 
 /// Shortest time between two starts of a guard.
 const RESTART_INTERVAL: Duration = Duration::from_millis(250);
+/// A guard that is not replaced within this time is reported as missing.
+const MISSING_AFTER: Duration = Duration::from_secs(1);
 /// How soon monitoring the guard is tried again after that has failed.
 const MONITOR_RETRY: Duration = Duration::from_secs(1);
 
@@ -52,6 +54,12 @@ impl GuardSupervisor {
         let mut current = self.current.borrow_mut();
         current.public.clone_from(&public);
         current.tell(|guard| guard.hold_addresses(&public));
+    }
+
+    /// Whether the guard has ended, and its replacement fails or hangs.
+    pub(crate) fn is_missing(&self) -> bool {
+        let current = self.current.borrow();
+        current.guard.is_none() && current.lost.is_some_and(|lost| lost.elapsed() >= MISSING_AFTER)
     }
 
     /// Changes the guard's instructions.
@@ -101,6 +109,8 @@ struct Current {
     /// When they are to go, by the steady clock.
     until: Option<u64>,
     instructions: Instructions,
+    /// When the last guard was discarded.
+    lost: Option<Instant>,
     /// When the last restart was.
     restarted: Option<Instant>,
     /// Wakes the task that restarts it, when the guard has not responded.
@@ -120,6 +130,7 @@ impl Current {
     fn discard(&mut self) {
         if let Some(guard) = self.guard.take() {
             guard.end_in_background();
+            self.lost = Some(Instant::now());
         }
     }
 
@@ -200,7 +211,7 @@ async fn restart(supervised: &Weak<RefCell<Current>>) -> io::Result<()> {
         let mut guard = Guard::spawn()?;
         guard.hold_addresses(&public).map(|()| guard)
     };
-    let guard = blocking::spawning(start).await?;
+    let guard = blocking::spawning_helper(start).await?;
     if let Some(now) = supervised.upgrade() {
         now.borrow_mut().adopt(guard);
     }

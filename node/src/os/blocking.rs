@@ -22,6 +22,8 @@ const THREADS_PER_PATH: usize = 4;
 const FILE_THREADS: usize = THREADS_MAX / 2;
 /// Threads that start processes.
 const SPAWN_THREADS: usize = 4;
+/// One more each for the guard and the launcher.
+const HELPER_THREADS: usize = 2;
 
 /// Runs `work`, which uses the file or directory at `path`, on another thread. A caller that stops waiting for a
 /// thread leaves nothing behind.
@@ -57,6 +59,21 @@ pub(crate) async fn spawning<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     static PERMITS: Semaphore = Semaphore::const_new(SPAWN_THREADS);
+    spawn_with(&PERMITS, work).await
+}
+
+/// The same for the guard or the launcher, which never wait behind scripts.
+pub(crate) async fn spawning_helper<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    static PERMITS: Semaphore = Semaphore::const_new(HELPER_THREADS);
+    spawn_with(&PERMITS, work).await
+}
+
+async fn spawn_with<T: Send + 'static>(
+    permits: &'static Semaphore,
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
     static POOL: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
         let mut pool = Builder::new_current_thread();
         if realtime::is_realtime() {
@@ -64,10 +81,13 @@ pub(crate) async fn spawning<T: Send + 'static>(
         }
         // The threads stay: each has a timer for its real-time slices, which ends only with the process.
         let for_ever = Duration::from_secs(u32::MAX.into());
-        pool.thread_name("spawn").max_blocking_threads(SPAWN_THREADS).thread_keep_alive(for_ever).build()
+        pool.thread_name("spawn")
+            .max_blocking_threads(SPAWN_THREADS + HELPER_THREADS)
+            .thread_keep_alive(for_ever)
+            .build()
     });
     let pool = POOL.as_ref().map_err(|error| io::Error::new(error.kind(), error.to_string()))?;
-    let permit = PERMITS.acquire().await.map_err(io::Error::other)?;
+    let permit = permits.acquire().await.map_err(io::Error::other)?;
     let task = pool.spawn_blocking(move || {
         let _permit = permit;
         realtime::resume_realtime();

@@ -10,7 +10,8 @@ use nix::unistd::Pid;
 pub(crate) struct Descendant {
     pub(crate) id: i32,
     pub(crate) parent: i32,
-    group: i32,
+    pub(super) group: i32,
+    session: i32,
     started: u64,
     is_zombie: bool,
 }
@@ -24,12 +25,14 @@ impl Descendant {
         let (parent, group) = (words.get(1)?.parse().ok()?, words.get(2)?.parse().ok()?);
         // The main thread is a zombie while other threads still hang.
         let is_zombie = words[0] == "Z" && *words.get(17)? == "1";
-        Some(Self { id, parent, group, started: words.get(19)?.parse().ok()?, is_zombie })
-    }
-
-    /// Whether any process has its id. Does not block.
-    pub(super) fn may_exist(&self) -> bool {
-        kill(Pid::from_raw(self.id), None).is_ok()
+        Some(Self {
+            id,
+            parent,
+            group,
+            session: words.get(3)?.parse().ok()?,
+            started: words.get(19)?.parse().ok()?,
+            is_zombie,
+        })
     }
 
     /// Whether it has not exited.
@@ -58,10 +61,9 @@ pub(super) fn of(root: Pid) -> Vec<Descendant> {
     found
 }
 
-/// Whether a member of this process group, or one of these processes, has not exited.
-pub(super) fn any_alive(group: Pid, known: &[Descendant]) -> bool {
-    let is_known = |one: &Descendant| known.iter().any(|it| (it.id, it.started) == (one.id, one.started));
-    all().any(|one| !one.is_zombie && (one.group == group.as_raw() || is_known(&one)))
+/// The processes of a session that have not exited.
+pub(crate) fn in_session(session: i32) -> Vec<Descendant> {
+    all().filter(|one| one.session == session && !one.is_zombie).collect()
 }
 
 /// Every process that this one can see.

@@ -11,16 +11,11 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
-use tokio::time::timeout;
 
 use super::blocking;
-use super::descendants::{self, Descendant};
 
 /// What a process gets to tidy up in, between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(2);
-
-/// How long the search for descendants may take: `/proc` blocks on a process that loads its program from a hung disk.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A script that is being written cannot be run (`ETXTBSY`); that is over in a moment.
 const BUSY_TRIES: u32 = 20;
@@ -32,8 +27,7 @@ const BUSY_PAUSE: Duration = Duration::from_millis(10);
 pub(crate) struct Process {
     id: Pid,
     child: Option<Child>,
-    /// What gets the same signals as its group.
-    descendants: Vec<Descendant>,
+
     /// Where it is ended: it may be dropped on the thread that has started it.
     runtime: Handle,
 }
@@ -42,8 +36,7 @@ impl Process {
     /// Starts it in a process group of its own. That takes for ever if the program's file system hangs.
     pub(crate) async fn start(mut command: Command) -> io::Result<Self> {
         command.process_group(0);
-        // What systemd wants to hear it hears from the daemon alone.
-        for name in ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"] {
+        for name in super::systemd::VARIABLES {
             command.env_remove(name);
         }
         // A child that hangs in `exec` would keep the daemon's sockets and locks open. Errors show when it is started.
@@ -65,12 +58,7 @@ impl Process {
             }
         };
         let id = child.id().and_then(|id| id.try_into().ok()).expect("a process just started has an id");
-        Ok(Self {
-            id: Pid::from_raw(id),
-            child: Some(child),
-            descendants: Vec::new(),
-            runtime: runtime.clone(),
-        })
+        Ok(Self { id: Pid::from_raw(id), child: Some(child), runtime: runtime.clone() })
     }
 
     /// Its id, which is its group's too.
@@ -83,15 +71,6 @@ impl Process {
         self.child.as_mut()?.stdout.take()
     }
 
-    /// Ends it with all that it has started, also what has left its group.
-    pub(crate) async fn end_all(mut self) -> Remains {
-        let id = self.id;
-        let search = blocking::on_file(Path::new("/proc"), move |_| descendants::of(id));
-        self.descendants =
-            timeout(SEARCH_TIMEOUT, search).await.ok().and_then(Result::ok).unwrap_or_default();
-        Remains { group: id, descendants: self.descendants.clone() }
-    }
-
     /// Waits for its end. What it has started lives on. May be given up and called again.
     pub(crate) async fn wait(&mut self) -> io::Result<ExitStatus> {
         let child = self.child.as_mut().ok_or_else(|| io::Error::other("its end was seen before"))?;
@@ -99,26 +78,6 @@ impl Process {
         // Its id may be another's from now on: no more signals.
         self.child = None;
         Ok(status)
-    }
-}
-
-/// The processes that [`Process::end_all`] has told to end. One that hangs in the kernel survives even SIGKILL.
-#[derive(Clone, Debug)]
-pub(crate) struct Remains {
-    group: Pid,
-    descendants: Vec<Descendant>,
-}
-
-impl Remains {
-    /// Whether any of them has not exited. True if `/proc` does not answer.
-    pub(crate) async fn are_alive(&self) -> bool {
-        let Self { group, descendants } = self.clone();
-        if killpg(group, None) == Err(Errno::ESRCH) && !descendants.iter().any(Descendant::may_exist) {
-            return false;
-        }
-        let search =
-            blocking::on_file(Path::new("/proc"), move |_| descendants::any_alive(group, &descendants));
-        !matches!(timeout(SEARCH_TIMEOUT, search).await, Ok(Ok(false)))
     }
 }
 
@@ -141,14 +100,12 @@ impl Drop for Process {
     fn drop(&mut self) {
         let Some(child) = self.child.take() else { return };
         let _ = killpg(self.id, Signal::SIGTERM);
-        let mut ending = Ending { id: self.id, child, descendants: std::mem::take(&mut self.descendants) };
+        let ending = Ending { id: self.id, child };
         // The process is not waited for before its group has got the last signal, so the id stays
         // its own; members of the group may outlive their leader.
         self.runtime.spawn(async move {
-            ending.signal_descendants(Signal::SIGTERM).await;
             tokio::time::sleep(GRACE).await;
-            ending.signal_descendants(Signal::SIGKILL).await;
-            ending.descendants.clear();
+            drop(ending);
         });
     }
 }
@@ -157,29 +114,12 @@ impl Drop for Process {
 struct Ending {
     id: Pid,
     child: Child,
-    descendants: Vec<Descendant>,
-}
-
-impl Ending {
-    async fn signal_descendants(&self, signal: Signal) {
-        if !self.descendants.is_empty() {
-            let all = self.descendants.clone();
-            let send = move |_: &Path| all.iter().for_each(|one| one.signal(signal));
-            let _ = timeout(SEARCH_TIMEOUT, blocking::on_file(Path::new("/proc"), send)).await;
-        }
-    }
 }
 
 impl Drop for Ending {
     fn drop(&mut self) {
         let _ = killpg(self.id, Signal::SIGKILL);
-        // Some are left only if the daemon exits.
-        let left = std::mem::take(&mut self.descendants);
-        if !left.is_empty() {
-            let _ = blocking::within(SEARCH_TIMEOUT, move || {
-                left.iter().for_each(|one| one.signal(Signal::SIGKILL));
-            });
-        }
+
         // The rest is the runtime's: it collects what was dropped alive.
         let _ = self.child.start_kill();
     }

@@ -12,6 +12,9 @@ use super::worker::Worker;
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(200);
 
+/// The variables that are meant for the daemon, and not for the programs that it runs.
+pub(super) const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"];
+
 /// Sends the messages: that blocks while systemd does not read its socket.
 static NOTIFIER: Worker = Worker::new("sd-notify");
 
@@ -69,6 +72,16 @@ impl Service {
         NOTIFIER.submit("stopping", || notify(&[NotifyState::Stopping, NotifyState::Status("stopped")]));
         NOTIFIER.flush();
     }
+}
+
+/// Keeps systemd waiting for a shutdown, which has its own limits, for as long as this thread is alive. Within a runtime.
+pub(crate) fn extend_stop_timeout() {
+    tokio::task::spawn_local(async {
+        loop {
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            NOTIFIER.submit("extend", || notify(&[NotifyState::ExtendTimeoutUsec(15_000_000)]));
+        }
+    });
 }
 
 fn notify(states: &[NotifyState<'_>]) {

@@ -59,8 +59,8 @@ fn prints(bed: &Testbed, node: usize, command: &str, expected: &str) {
 #[test]
 fn a_running_take_does_not_outlive_its_lease() {
     let Some(bed) = cloud("claim-kill", 1, "") else { return };
-    // `timeout` leaves the process group.
-    fault(&bed, &ALL, "trap '' TERM; [ $1 != take ] || { sleep 601 & timeout 700 sleep 602 & wait; }");
+    // `setsid` leaves the process group and the session.
+    fault(&bed, &ALL, "trap '' TERM; [ $1 != take ] || { sleep 601 & setsid -f sleep 602; wait; }");
     ALL.iter().for_each(|&node| bed.start(node).unwrap());
     let runs =
         |node: usize, seconds: u32| bed.shell(node, &format!("pgrep -fx 'sleep {seconds}'")).unwrap().ok();
@@ -93,7 +93,7 @@ fn a_running_take_does_not_outlive_its_lease() {
 
     let node = taker();
     bed.kill_all(node).unwrap();
-    wait_until_safe("the end of a take whose supervisor was killed too", || !runs(node, 601));
+    ends(node, "the end of a take whose launcher was killed too");
 }
 
 #[test]

@@ -297,7 +297,7 @@ fn a_stalled_guard_is_gone_before_the_next_daemon_serves() {
     let Some(cluster) = Cluster::new("fence-stall", 1) else { return };
     cluster.start(0, "");
     cluster.served_by(&[0]);
-    let guard = cluster.shell("pgrep -P $(cat /run/standin/standind.pid)");
+    let guard = cluster.shell("pgrep -x standind-guard -P $(cat /run/standin/standind.pid)");
     let guard = guard.trim();
     cluster.shell(&format!("kill -s STOP {guard}; kill -s KILL $(cat /run/standin/standind.pid)"));
     cluster.start(0, "");

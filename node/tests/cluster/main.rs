@@ -2,6 +2,7 @@
 //! its checks, commands and rules hold.
 
 mod address_checks;
+mod address_nodes;
 mod beacons;
 mod bgp;
 mod claims;
@@ -22,6 +23,7 @@ mod incidents;
 mod instances;
 mod interfaces;
 mod key;
+mod launcher;
 mod maintenance;
 mod manual;
 mod membership;
@@ -37,6 +39,7 @@ mod stalls;
 mod surface;
 mod timing;
 mod transcript;
+mod units;
 mod upgrade;
 
 use std::fs;

@@ -71,6 +71,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::FlushRoutes(who)
         | Verb::Provider(who, _)
         | Verb::KillGuard(who)
+        | Verb::Unit(who, ..)
         | Verb::Log(who, _)
         | Verb::Fence(who, _)
         | Verb::Announcements(who, _)
@@ -158,7 +159,11 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::Log(_, is_read) => host::faults_mut(world, host).log_stalled = !is_read,
         Verb::Provider(_, fault) => host::faults_mut(world, host).provider = *fault,
         Verb::PointProvider(address, _) => provider::meddle(world, *address, host),
-        Verb::KillGuard(_) => world.set_guard_killed(host, true),
+        Verb::Unit(_, name, event) => host::systemd::act(world, host, name, *event),
+        Verb::KillGuard(_) => {
+            world.set_guard_killed(host, true);
+            world.report(host, Fact::GuardMissing(true));
+        }
         Verb::Fence(_, works) => {
             if world.set_fence_defeated(host, !works) {
                 world.report(host, Fact::PacketFence(host::packet_fence_state(layout, world, host)));
@@ -274,6 +279,9 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         *host::faults_mut(world, host) = Faults::default();
         world.set_service_down(host, false);
         world.set_addresses_without_service(host, Vec::new());
+        if world.is_guard_killed(host) {
+            world.report(host, Fact::GuardMissing(false));
+        }
         world.set_guard_killed(host, false);
         world.set_firewall(host, None);
         act_on(layout, world, host, &Verb::Fence(Target::One(host), true));

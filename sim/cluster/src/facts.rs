@@ -68,6 +68,7 @@ pub(super) const FACTS: &[&str] = &[
     "log-dropped",
     "response",
     "noticed",
+    "unit-runs",
 ];
 
 /// A test of a value, with its word.
@@ -94,7 +95,10 @@ const RISKS: [Named<Risk>; 4] = [
     (|it| matches!(it, Risk::Flapping { .. }), "flapping"),
 ];
 
-const WARNINGS: [Named<Warning>; 23] = [
+const WARNINGS: [Named<Warning>; 26] = [
+    (|it| matches!(it, Warning::HookFailed { .. }), "hook-failed"),
+    (|it| matches!(it, Warning::GuardMissing { .. }), "guard-missing"),
+    (|it| matches!(it, Warning::UnitFailed { .. }), "unit-failed"),
     (|it| matches!(it, Warning::TcpBlocked { .. }), "tcp-blocked"),
     (|it| matches!(it, Warning::Disconnected { .. }), "disconnected"),
     (|it| matches!(it, Warning::NothingArrives { .. }), "nothing-arrives"),
@@ -152,6 +156,8 @@ pub(crate) enum Claim {
     Routes(HostId, IpAddr),
     Serial(HostId, IpAddr, u32),
     Resets(HostId),
+    /// It has processes, also while it starts or stops.
+    UnitRuns(HostId, String),
     /// Where the provider routes an address.
     Provider(IpAddr, Option<HostId>),
     /// A host has made at least so many calls of a kind.
@@ -242,6 +248,7 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
         "source" => Claim::Source(words.host()?, ip_address(words)?, ip_address(words)?),
         "routes" => Claim::Routes(words.host()?, ip_address(words)?),
         "serial" => Claim::Serial(words.host()?, ip_address(words)?, count(words)?),
+        "unit-runs" => Claim::UnitRuns(words.host()?, words.take("the name of a unit")?.text.to_owned()),
         "resets" => Claim::Resets(words.host()?),
         "provider" => Claim::Provider(
             ip_address(words)?,
@@ -375,6 +382,7 @@ impl<M: Simulated> View<'_, M> {
             Claim::Serial(host, address, serial) => status(host).is_some_and(|it| {
                 it.address(*address).is_some_and(|one| one.serial == Some((*serial).into()))
             }),
+            Claim::UnitRuns(host, unit) => host::systemd::run_of(world, *host, unit).is_some(),
             Claim::Resets(host) => activity(host).is_some_and(|it| it.resets > 0),
             Claim::Provider(address, to) => host::provider(world).routes_to(*address) == *to,
             Claim::Calls(host, action, count) => {

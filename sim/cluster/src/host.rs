@@ -1,5 +1,8 @@
 //! What a simulated host does for its daemon: its files, health checks, hooks, routes and fence.
 
+mod commands;
+pub(super) mod systemd;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -10,8 +13,8 @@ use standin_base::machine::{Datagram, JobId};
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::Duration;
 use standin_cluster::{
-    Cluster, CommandEnd, Config, Done, Fact, Fence, Job, MoveStage, OtherHolder, Probe, Request, RequestId,
-    Response, RouteFailure, RouteSet, Startup, Status,
+    Cluster, Config, Done, Fact, Fence, Job, MoveStage, OtherHolder, Request, RequestId, Response,
+    RouteFailure, RouteSet, Startup, Status,
 };
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
@@ -24,9 +27,10 @@ use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::{News, Translator, World};
 
+use self::commands::{run_check, run_hook};
+use self::systemd::Systemd;
 use super::beacons::{self, Dropped};
 use super::clients::{self, Clients};
-use super::options::{is_inverted, is_mistyped};
 use super::provider::{self, Provider, ProviderFault};
 use super::remedy::Remedy;
 use super::settings::Layout;
@@ -90,6 +94,8 @@ pub(super) struct Faults {
     pub(super) stopped: SortedSet<String>,
     /// The checks whose service runs and does not answer.
     pub(super) hung: SortedSet<String>,
+    /// By the name of the unit.
+    pub(super) units: SortedMap<String, systemd::UnitEvent>,
     pub(super) refuses_routes: bool,
     /// Its log is not read, and the queue before it is full.
     pub(super) log_stalled: bool,
@@ -105,6 +111,7 @@ pub(super) struct Faults {
 pub(super) struct Activity {
     /// The hooks that it has started, the latest last.
     pub(super) hooks: VecDeque<String>,
+    pub(super) hook_log: crate::hooks::HookLog,
     /// The nodes for which it has started `node-lost`, in that order.
     pub(super) lost_nodes: Vec<IpAddr>,
     pub(super) routes: Vec<RouteSet>,
@@ -130,6 +137,7 @@ pub(super) struct Activity {
 struct State {
     faults: Faults,
     activity: Activity,
+    systemd: Systemd,
     /// The start of the daemon that `activity` belongs to.
     life: u32,
     /// Only the first host has these, for all.
@@ -355,10 +363,25 @@ impl<M: Simulated> HostModel<M> for Layout {
                 let lost = environment.iter().filter(|(variable, _)| variable == "STANDIN_LOST_NODE");
                 let lost = lost.filter_map(|(_, node)| node.parse::<IpAddr>().ok());
                 activity_mut(world, host).lost_nodes.extend(lost);
-                Some(run_hook(world, host, name, timeout))
+                // Faults and facts do not distinguish an address's own hooks.
+                let (now, (takes, done)) =
+                    (world.now(), run_hook(world, host, name.trim_start_matches("address.").into(), timeout));
+                activity_mut(world, host).hook_log.record(name, &environment, now..now + takes, &done);
+                Some((takes, done))
+            }
+            Job::SetCleanup { address, command, .. } => {
+                activity_mut(world, host).hook_log.set_cleanup(address, command.is_some());
+                None
             }
             Job::Claim { address, action, timeout, .. } => {
                 Some(provider::call(world, (host, job), (address, action), timeout))
+            }
+            Job::StartUnit(unit) => Some(systemd::start(world, host, unit)),
+            Job::StopUnit { unit, .. } => Some(systemd::stop(world, host, &unit, Duration::ZERO)),
+            Job::QueryUnits(units) => Some(systemd::query(world, host, units)),
+            Job::GuardUnits(units) => {
+                systemd::guard(world, host, units);
+                None
             }
             Job::AttachPacketFence { .. } => {
                 Some((world.draw_effort(QUICK), Done::PacketFence(packet_fence_state(self, world, host))))
@@ -443,6 +466,7 @@ impl<M: Simulated> HostModel<M> for Layout {
 
     fn wake(&self, world: &mut World<M>) {
         provider::apply_calls(world, world.now());
+        world.members().for_each(|host| systemd::poll_guard(world, host));
     }
 
     fn fence<'m>(&self, daemon: &'m M) -> Fencing<'m> {
@@ -513,70 +537,6 @@ fn load_config(files: &Files) -> Done {
         true => Err(vec![format!("{}:1:1: this is not TOML", files.config.file)]),
         false => Ok(Box::new(Config::clone(&files.config))),
     })
-}
-
-fn run_check(
-    world: &mut World<impl Simulated>,
-    host: HostId,
-    name: &str,
-    probe: &Probe,
-    timeout: Duration,
-) -> (Duration, Done) {
-    let is_process = probe.watches_process();
-    let takes = world.draw_effort(if is_process { QUICK } else { COMMAND });
-    if is_mistyped(probe) {
-        return (takes, Done::Command(CommandEnd::NotStarted("no such file".to_owned()), String::new()));
-    }
-    let (faults, checks) = (faults(world, host), &active_config(world, host).checks);
-    let (takes, done) = if faults.stopped.contains(name) {
-        let end = if is_process { CommandEnd::NoProcess } else { CommandEnd::Exited(1) };
-        (takes, Done::Command(end, String::new()))
-    } else {
-        let fault = faults.checks.get(name).copied();
-        command(
-            takes,
-            fault.or_else(|| leases_only::check_fault(&world.host(host).scripts, checks, name)),
-            timeout,
-        )
-    };
-    // An inverted check looks for something that a healthy host does not have, such as a maintenance flag.
-    if let Done::Command(end, _) = &done
-        && is_inverted(checks, name, probe)
-        && *end != CommandEnd::TimedOut
-    {
-        return (
-            takes,
-            Done::Command(CommandEnd::Exited((*end == CommandEnd::Exited(0)).into()), String::new()),
-        );
-    }
-    (takes, done)
-}
-
-fn run_hook(
-    world: &mut World<impl Simulated>,
-    host: HostId,
-    name: String,
-    timeout: Duration,
-) -> (Duration, Done) {
-    let fault = faults(world, host).hooks.get(&name).copied();
-    let fault = fault.or_else(|| leases_only::hook_fault(&world.host(host).scripts, &name));
-    let hooks = &mut activity_mut(world, host).hooks;
-    hooks.drain(..(hooks.len() + 1).saturating_sub(HOOKS_KEPT));
-    hooks.push_back(name);
-    world.news.push(News::Changed);
-    command(world.draw_effort(COMMAND), fault, timeout)
-}
-
-/// When and how a command ends. That is decided when it starts.
-fn command(takes: Duration, fault: Option<ScriptFault>, timeout: Duration) -> (Duration, Done) {
-    let (takes, status) = match fault {
-        None => (takes, 0),
-        Some(ScriptFault::Slow(longer)) => (takes + longer, 0),
-        Some(ScriptFault::Fails(status) | ScriptFault::FailsLate(status)) => (takes, status),
-        Some(ScriptFault::Hangs) => (timeout, 0),
-    };
-    let end = if takes < timeout { CommandEnd::Exited(status) } else { CommandEnd::TimedOut };
-    (takes.min(timeout), Done::Command(end, String::new()))
 }
 
 /// Routes that are installed stay. New ones fail on an interface that is down, and while the kernel refuses them.

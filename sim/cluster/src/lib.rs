@@ -22,6 +22,7 @@ mod downtime;
 pub(crate) mod facts;
 mod firewall;
 mod first_leader;
+mod hooks;
 mod host;
 #[doc(hidden, alias = "internal")]
 pub mod options;

@@ -8,8 +8,8 @@ use std::ops::RangeInclusive;
 use standin_base::text::parse_duration;
 use standin_base::time::Duration;
 use standin_cluster::{
-    AddressConfig, Alarm, CheckConfig, Config, Fence, FileProbe, HookConfig, Probe, ProgramProbe,
-    TimingProfile,
+    AddressConfig, Alarm, CheckConfig, Config, Fence, FileProbe, HolderCheckConfig, HookConfig, Probe,
+    ProgramProbe, TimingProfile,
 };
 use standin_leases::lists::digest;
 use standin_leases::timing::Timing;
@@ -38,6 +38,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("add-vip", "an address with its prefix length: `10.1.0.77/16`"),
     ("remove-vip", "an address: `10.1.0.10`"),
     ("prefer", "`10.1.0.10@0+1` with commas between them, or `none`"),
+    ("address-nodes", "`10.1.0.10@0+1` with commas between them, or `none`"),
     ("groups", "`10.1.0.10+10.1.0.11` with commas between them, or `none`"),
     ("routes", "`10.1.0.10 default via 10.1.0.1` with commas between them, or `none`"),
     ("rules", "`10.1.0.10 from 10.1.0.10 table 100` with commas between them, or `none`"),
@@ -69,9 +70,15 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ),
     ("claim-timeout", "a time from `1s` to `300s`"),
     ("claim-verify-every", "a time from `2s` to `1h`"),
+    ("claim-verify-after-move", "a time from `1500ms` to `60s`"),
     ("claims-at-once", "a number from 1 to 64"),
+    ("units", "an address and one of its units, `10.1.0.10 db.service`, with commas between them, or `none`"),
+    ("stop-timeout", "a time from `1s` to `10m`"),
+    ("holder-checks", "as `checks`; they count on the holders of all addresses"),
     ("reset-clients", "`true` or `false`"),
-    ("hook-timeout", "a time from `100ms` to `20s`"),
+    ("hook-timeout", "a time from `100ms` to `1h`"),
+    ("hooks-at-once", "a number from 1 to 1024"),
+    ("address-hooks", "`all`, `none`, or addresses with commas between them"),
 ];
 
 pub(crate) const HOOKS: [&str; 6] = HookConfig::NAMES;
@@ -139,14 +146,8 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             let address: IpAddr = value.parse().ok()?;
             config.addresses.retain(|one| one.address != address);
         }
-        "prefer" => {
-            config.addresses.iter_mut().for_each(|one| one.prefer.clear());
-            for item in items(value) {
-                let (address, hosts) = item.split_once('@')?;
-                let hosts = scope.nodes(&hosts.replace('+', ","))?;
-                entry(config, address)?.into_iter().for_each(|one| one.prefer.clone_from(&hosts));
-            }
-        }
+        "prefer" => set_hosts(config, scope, value, |one| &mut one.prefer)?,
+        "address-nodes" => set_hosts(config, scope, value, |one| &mut one.nodes)?,
         "groups" => {
             config.addresses.iter_mut().for_each(|one| one.group = None);
             for (place, group) in items(value).enumerate() {
@@ -210,14 +211,38 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             let all: Vec<IpAddr> = items(value).map(|word| word.parse().ok()).collect::<Option<_>>()?;
             config.addresses.iter_mut().for_each(|one| one.preempt = !all.contains(&one.address));
         }
+        "units" => set_lines(config, value, |one| &mut one.units)?,
+        "stop-timeout" => {
+            let limit = time(value, Duration::from_secs(1)..=Duration::from_secs(600))?;
+            config.addresses.iter_mut().for_each(|one| one.stop_timeout = limit);
+        }
+        "holder-checks" => {
+            config.holder_checks =
+                items(value).map(|text| check(text).map(HolderCheckConfig::new)).collect::<Option<_>>()?;
+            let names: Vec<_> = config.holder_checks.iter().map(|one| one.check.name.clone()).collect();
+            config.addresses.iter_mut().for_each(|one| one.holder_checks.clone_from(&names));
+        }
         "claims" => set_claims(config, value)?,
         "claim-timeout" => {
             config.claims.timeout = time(value, Duration::from_secs(1)..=Duration::from_secs(300))?;
         }
         "claim-verify-every" => config.claims.verify_every = time(value, Duration::from_secs(2)..=HOUR)?,
+        "claim-verify-after-move" => {
+            let range = Duration::from_millis(1_500)..=Duration::from_secs(60);
+            config.claims.verify_after_move = time(value, range)?;
+        }
         "claims-at-once" => config.claims.at_once = number(value, 1..=64)?,
         "hooks" => set_hooks(&mut config.hooks, value)?,
-        "hook-timeout" => config.hooks.timeout = time(value, SHORTEST..=Duration::from_secs(20))?,
+        "hook-timeout" => config.hooks.timeout = time(value, SHORTEST..=HOUR)?,
+        "hooks-at-once" => config.hooks.at_once = number(value, 1..=1024)?,
+        "address-hooks" => {
+            let all: Vec<IpAddr> = match value {
+                "all" => config.addresses.iter().map(|one| one.address).collect(),
+                _ => items(value).map(|word| word.parse().ok()).collect::<Option<_>>()?,
+            };
+            [config.hooks.own_up, config.hooks.own_down] =
+                ["up", "down"].map(|command| all.iter().map(|address| (*address, command.into())).collect());
+        }
         _ => return None,
     }
     for AddressConfig { links, routes, rules, .. } in &mut config.addresses {
@@ -274,6 +299,21 @@ pub(super) fn members_of_group(config: &Config, address: IpAddr) -> impl Iterato
         .addresses
         .iter()
         .filter(move |one| one.address == address || group.is_some() && one.group.as_ref() == group)
+}
+
+/// Whether any address has `nodes`.
+pub(super) fn limits_nodes(config: &Config) -> bool {
+    config.addresses.iter().any(|one| !one.nodes.is_empty())
+}
+
+/// Whether the `nodes` of an address and of its group leave it to a node.
+pub(super) fn permits(config: &Config, address: IpAddr, node: IpAddr) -> bool {
+    members_of_group(config, address).all(|one| one.nodes.is_empty() || one.nodes.contains(&node))
+}
+
+/// The units of an address and the others of its group.
+pub(super) fn units_of(config: &Config, address: IpAddr) -> impl Iterator<Item = &String> {
+    members_of_group(config, address).flat_map(|one| &one.units)
 }
 
 /// `10.1.0.10/16`.
@@ -346,6 +386,21 @@ fn items(value: &str) -> impl Iterator<Item = &str> {
 fn entry<'c>(config: &'c mut Config, word: &str) -> Option<Option<&'c mut AddressConfig>> {
     let address: IpAddr = word.parse().ok()?;
     Some(config.addresses.iter_mut().find(|one| one.address == address))
+}
+
+fn set_hosts(
+    config: &mut Config,
+    scope: Scope<'_>,
+    value: &str,
+    list: fn(&mut AddressConfig) -> &mut Vec<IpAddr>,
+) -> Option<()> {
+    config.addresses.iter_mut().for_each(|one| list(one).clear());
+    for item in items(value) {
+        let (address, hosts) = item.split_once('@')?;
+        let hosts = scope.nodes(&hosts.replace('+', ","))?;
+        entry(config, address)?.into_iter().for_each(|one| list(one).clone_from(&hosts));
+    }
+    Some(())
 }
 
 fn set_lines(

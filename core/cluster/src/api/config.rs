@@ -19,6 +19,7 @@ use standin_leases::timing::Timing;
 use super::claim_types::ClaimOptions;
 use super::host_name::HostName;
 use super::probe::{FileProbe, HttpProbe, ProgramProbe};
+use super::service_types::HolderCheckConfig;
 
 /// The default port, TCP and UDP, on which nodes reach each other.
 pub const PORT: u16 = 4379;
@@ -77,6 +78,9 @@ pub struct Config {
     pub file: String,
     /// A digest of each section of the file, by name. Nodes compare theirs.
     pub sections: BTreeMap<String, String>,
+    /// The checks that count only on the holder of an address. They are not in `checks`.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub holder_checks: Vec<HolderCheckConfig>,
 }
 
 #[cfg(feature = "serde")]
@@ -101,6 +105,7 @@ impl Default for Config {
             return_home_after: Duration::from_secs(40),
             reset_clients: true,
             checks: Vec::new(),
+            holder_checks: Vec::new(),
             hooks: HookConfig::default(),
             claims: ClaimOptions::default(),
             file: String::new(),
@@ -116,13 +121,13 @@ impl Config {
         [(one, other)].into_iter().chain(additional(one).zip(additional(other))).take(PATHS_MAX)
     }
 
-    /// The addresses that a node may serve: none for a witness.
+    /// All addresses, or none for a witness. [`addresses_for`](Self::addresses_for) applies their `nodes` too.
     #[must_use]
     pub fn addresses_of(&self, node: IpAddr) -> &[AddressConfig] {
         if self.witnesses.contains(&node) { &[] } else { &self.addresses }
     }
 
-    /// The checks that a node runs: none for a witness.
+    /// All checks, or none for a witness. [`checks_for`](Self::checks_for) has those that the node runs.
     #[must_use]
     pub fn checks_of(&self, node: IpAddr) -> &[CheckConfig] {
         if self.witnesses.contains(&node) { &[] } else { &self.checks }
@@ -269,6 +274,12 @@ pub struct AddressConfig {
     pub interfaces: Vec<String>,
     /// The nodes that it prefers, the best first.
     pub prefer: Vec<IpAddr>,
+    /// The nodes that may serve it; any if this is empty. A group goes only where all of its addresses may.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub nodes: Vec<IpAddr>,
+    /// `interfaces` are those of this host, and other nodes may use others.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub interfaces_differ: bool,
     /// Addresses of one group are served by one node.
     pub group: Option<String>,
     /// Routes that follow the address, in the syntax of `ip route`.
@@ -290,6 +301,15 @@ pub struct AddressConfig {
     /// The command that makes a provider route the address to this host. It gets a [`ClaimAction`](crate::ClaimAction).
     #[cfg_attr(feature = "serde", serde(default))]
     pub claim: Option<ProgramProbe>,
+    /// The systemd units that run on the node of its group, in the order of their starts.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub units: Vec<String>,
+    /// How long a release waits for them to stop.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub stop_timeout: Duration,
+    /// The names of the [`Config::holder_checks`] that apply to its group.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub holder_checks: Vec<String>,
 }
 
 impl AddressConfig {
@@ -301,6 +321,8 @@ impl AddressConfig {
             prefix,
             interfaces,
             prefer: Vec::new(),
+            nodes: Vec::new(),
+            interfaces_differ: false,
             group: None,
             routes: Vec::new(),
             rules: Vec::new(),
@@ -310,6 +332,9 @@ impl AddressConfig {
             weights: BTreeMap::new(),
             preempt: true,
             claim: None,
+            units: Vec::new(),
+            stop_timeout: Duration::from_secs(10),
+            holder_checks: Vec::new(),
         }
     }
 
@@ -438,10 +463,11 @@ impl Probe {
     }
 }
 
-/// The shell commands of the section `[commands]`.
+/// The shell commands of the section `[commands]`, and those of single addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
+#[cfg_attr(feature = "serde", serde(default))]
 pub struct HookConfig {
     /// Runs when this node has acquired an address.
     pub address_up: Option<String>,
@@ -457,6 +483,20 @@ pub struct HookConfig {
     pub node_lost: Option<String>,
     /// After this a command is killed.
     pub timeout: Duration,
+    /// The most `address-up` hooks that run at a time, and the most `address-down` hooks.
+    pub at_once: u32,
+    /// The addresses' own `address-up` hooks, which run after the common one.
+    pub own_up: BTreeMap<IpAddr, String>,
+    /// Their own `address-down` hooks, which run before the common one, and also if the daemon is killed or frozen.
+    pub own_down: BTreeMap<IpAddr, String>,
+}
+
+impl HookConfig {
+    /// For how long a hook may keep the `address-down` of another address waiting.
+    #[doc(hidden, alias = "internal")]
+    pub const SLOW: Duration = Duration::from_secs(5);
+    /// The name of an address's own `address-down` in [`Job::Hook`](crate::Job::Hook).
+    pub const OWN_DOWN: &'static str = "address.address-down";
 }
 
 impl Default for HookConfig {
@@ -470,6 +510,9 @@ impl Default for HookConfig {
             unfit: None,
             node_lost: None,
             timeout,
+            at_once: 32,
+            own_up: BTreeMap::new(),
+            own_down: BTreeMap::new(),
         }
     }
 }

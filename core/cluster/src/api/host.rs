@@ -16,6 +16,7 @@ use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
 use super::probe::ProgramProbe;
+use super::service_types::UnitState;
 use super::status::{KeyStatus, OtherHolder};
 
 pub use standin_leases::addresses::history::MoveStage;
@@ -143,6 +144,32 @@ pub enum Job {
         /// The interface on that link.
         interface: String,
     },
+    /// Reset a systemd unit's failures and restart counter, and start it: [`Done::Command`].
+    StartUnit(String),
+    /// Stop a unit, or abort its start: [`Done::Command`].
+    StopUnit {
+        /// Its name.
+        unit: String,
+        /// The daemon is being stopped, so this must not wait for the daemon's own stop job.
+        is_exiting: bool,
+    },
+    /// Ask systemd about these units: [`Done::Units`].
+    QueryUnits(Vec<String>),
+    /// Stop these units if the daemon dies, or hangs until its addresses are lost: in this order, waiting at most so long for
+    /// each. This replaces the previous list, and must take effect before the starts of the same input.
+    GuardUnits(Vec<(String, Duration)>),
+    /// Set the hook that the host runs by itself if the daemon ends, or is frozen for longer than it can keep the address.
+    /// Starting the hook [`OWN_DOWN`](crate::HookConfig::OWN_DOWN) of that address cancels it. No result.
+    SetCleanup {
+        /// The address.
+        address: IpAddr,
+        /// The command; none cancels it.
+        command: Option<String>,
+        /// Variables to add to its environment.
+        environment: Vec<(String, String)>,
+        /// When to kill it.
+        timeout: Duration,
+    },
 }
 
 /// The result of a [`Job`].
@@ -172,6 +199,8 @@ pub enum Done {
     Finished,
     /// Whether a gateway has answered; false if there is none.
     Gateway(bool),
+    /// The units whose state is known, in the order of the query.
+    Units(Vec<(String, UnitState)>),
 }
 
 /// How a check or hook ended.
@@ -263,6 +292,12 @@ pub enum Fact {
     Beacons(Vec<Beacon>),
     /// The interface of this name has another MAC address, so its neighbours' caches are wrong.
     MacChanged(String),
+    /// The host is stopping the units of [`Job::GuardUnits`], and has forgotten that list.
+    GuardedUnitsStopped,
+    /// The host has run the hook of [`Job::SetCleanup`] for this address.
+    AddressCleanedUp(IpAddr),
+    /// Whether the guard process has ended and could not be replaced.
+    GuardMissing(bool),
 }
 
 /// What the operator asks for.

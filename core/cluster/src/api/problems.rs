@@ -194,6 +194,26 @@ problems! {
             problem: String,
         } => "the claim of {} fails on node {node} ({problem}): repair that, then run `standin reload` there",
             summarise(addresses.iter().copied()).unwrap_or_default();
+        /// The last run of a hook has failed on a node.
+        "hook_failed" HookFailed {
+            /// That node.
+            node: NodeName,
+            /// The option that configures the hook.
+            hook: String,
+            /// The address that it ran for.
+            address: Option<IpAddr>,
+            /// How it ended, and the last line that it printed.
+            problem: String,
+            /// How many more hooks have failed there.
+            others: u32,
+        } => "the hook {hook}{} failed on node {node} ({problem}){}: repair that, then run `standin reload` there",
+            address.map(|address| format!(" for {address}")).unwrap_or_default(),
+            if *others > 0 { format!(", and so did {others} more") } else { String::new() };
+        /// A node's guard process has ended, and could not be replaced.
+        "guard_missing" GuardMissing {
+            /// That node.
+            node: NodeName,
+        } => "node {node} has no guard process, so its addresses stay if its daemon is killed: see its log";
         /// Clients cannot reach an interface of a node, so it serves addresses there only if no other node can.
         "interface_unreachable" InterfaceUnreachable {
             /// That node.
@@ -308,6 +328,15 @@ problems! {
             /// The interface.
             interface: String,
         } => "on node {node}, {interface} is in another network than its floating addresses: connect it to theirs, or \
-            make that node a witness";
+            limit them to the other nodes with `nodes` in their [[address]]";
+        /// A unit has failed on a node lately, so that node leaves its addresses to others; or it does not stop there.
+        "unit_failed" UnitFailed {
+            /// That node.
+            node: NodeName,
+            /// The unit.
+            unit: String,
+            /// How it has failed.
+            problem: String,
+        } => "unit {unit} has failed on node {node} ({problem}): see `systemctl status {unit}` there";
     }
 }

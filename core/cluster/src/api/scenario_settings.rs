@@ -58,6 +58,7 @@ impl Config {
                 "vips",
                 if addresses.is_empty() { "0".into() } else { each("/", &|one| one.prefix.to_string()) },
             ),
+            ("address-nodes", each("@", &|one| numbers(&one.nodes, "+"))),
             ("prefer", each("@", &|one| numbers(&one.prefer, "+"))),
             ("groups", joined(groups.values().map(|members| joined(members, "+")), ",")),
             ("return-home", self.return_home.to_string()),
@@ -94,9 +95,26 @@ impl Config {
                 ),
             ),
             ("beacons", only_if(!self.beacons, "false".into())),
+            (
+                "address-hooks",
+                those(&|one| {
+                    hooks.own_up.contains_key(&one.address) || hooks.own_down.contains_key(&one.address)
+                }),
+            ),
+            (
+                "hooks-at-once",
+                only_if(hooks.at_once != HookConfig::default().at_once, hooks.at_once.to_string()),
+            ),
             ("claims", claims),
             ("claim-timeout", only_if(has_claims, self.claims.timeout.to_string())),
             ("claim-verify-every", only_if(has_claims, self.claims.verify_every.to_string())),
+            (
+                "claim-verify-after-move",
+                only_if(
+                    has_claims && self.claims.spacing().is_some(),
+                    self.claims.verify_after_move.to_string(),
+                ),
+            ),
             ("claims-at-once", only_if(has_claims, self.claims.at_once.to_string())),
         ];
         all.into_iter().filter(|(_, value)| !value.is_empty()).collect()

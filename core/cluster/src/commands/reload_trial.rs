@@ -14,11 +14,11 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Addresses;
 
-use crate::api::config::{CheckConfig, Config};
+use crate::api::config::{AddressConfig, CheckConfig, Config};
 use crate::api::host::{CommandEnd, Job};
 use crate::api::status::{CheckStatus, summarise};
 use crate::context::{Context, Purpose};
-use crate::health::checks::{Checks, FirstRun, FirstRuns, failure_of};
+use crate::health::checks::{FirstRun, FirstRuns, failure_of};
 use crate::health::criteria::Criteria;
 use crate::report::Overview;
 use crate::transport::Transport;
@@ -47,9 +47,15 @@ pub(super) struct Trial {
 }
 
 impl Trial {
-    pub(super) fn start(cx: &mut Context<'_>, config: Box<Config>, own: IpAddr, active: &Checks) -> Self {
+    pub(super) fn start(cx: &mut Context<'_>, config: Box<Config>, overview: &Overview<'_>) -> Self {
+        let (own, active) = (overview.settings.endpoint.ip(), overview.health.checks());
         let mut running = 0;
-        for check in config.checks_of(own).iter().filter(|check| active.is_untested(check)) {
+        for check in config
+            .checks_for(own)
+            .iter()
+            .filter(|check| active.is_untested(check))
+            .chain(holder_checks_to_try(&config, overview))
+        {
             let CheckConfig { name, probe, timeout, .. } = check.clone();
             cx.start(Purpose::FirstRun(name.clone()), Job::Check { name, probe, timeout });
             running += 1;
@@ -66,7 +72,13 @@ impl Trial {
 
     pub(super) fn check_finished(&mut self, name: String, end: &CommandEnd, output: &str) {
         self.running = self.running.saturating_sub(1);
-        if let Some(check) = self.config.checks.iter().find(|check| check.name == name) {
+        if let Some(check) = self
+            .config
+            .checks
+            .iter()
+            .chain(self.config.holder_checks.iter().map(|one| &one.check))
+            .find(|check| check.name == name)
+        {
             self.first_runs
                 .insert(name, FirstRun { started: self.started, failure: failure_of(check, end, output) });
         }
@@ -82,15 +94,18 @@ impl Trial {
 
     /// The addresses for which the file's checks would make this node ineligible, each with the first such check.
     pub(super) fn losses(&self, overview: &Overview<'_>) -> BTreeMap<IpAddr, CheckStatus> {
-        let checks = self.config.checks_of(overview.settings.endpoint.ip()).iter();
-        let checks = checks.map(|check| overview.health.checks().preview(check, &self.first_runs));
+        let checks = self.config.checks_for(overview.settings.endpoint.ip());
+        let checks = checks.iter().map(|check| overview.health.checks().preview(check, &self.first_runs));
         let down: Vec<_> = checks.filter(|check| check.up == Some(false)).collect();
         if down.is_empty() {
             return BTreeMap::new();
         }
         let (criteria, servable) = (Criteria::of(&self.config), servable(overview));
-        let addresses =
-            self.config.addresses.iter().map(|one| one.address).filter(|address| servable.contains(address));
+        let addresses = self
+            .config
+            .addresses_for(overview.settings.endpoint.ip())
+            .map(|one| one.address)
+            .filter(|address| servable.contains(address));
         addresses.filter_map(|address| Some((address, criteria.blocking(address, &down)?.clone()))).collect()
     }
 
@@ -102,6 +117,15 @@ impl Trial {
         overview: &Overview<'_>,
         transport: &mut Transport,
     ) -> Option<Result<(), String>> {
+        // No standby can tell whether such a check would pass there.
+        for name in self.config.holder_checks.iter().map(|one| &one.check.name) {
+            if let Some(FirstRun { failure: Some(failure), .. }) = self.first_runs.get(name) {
+                return Some(Err(format!(
+                    "check {name} fails on this host, which holds its address ({failure}): correct the check, or run \
+                     `standin reload --force`"
+                )));
+            }
+        }
         let mut losses = self.losses(overview);
         let peers = || {
             overview
@@ -134,6 +158,28 @@ impl Trial {
             summarise(losses.keys().copied())?
         )))
     }
+}
+
+/// The new or changed holder's checks of services that run here, and that the file starts in the same way.
+fn holder_checks_to_try<'a>(
+    new: &'a Config,
+    overview: &Overview<'_>,
+) -> impl Iterator<Item = &'a CheckConfig> {
+    let (active, local) = (&overview.settings.config, overview.addresses.local());
+    let is_unchanged = move |one: &AddressConfig| {
+        local.configured(one.address).is_some_and(|old| old.units == one.units)
+            && active.hooks.own_up.get(&one.address) == new.hooks.own_up.get(&one.address)
+    };
+    let held = move || new.addresses.iter().filter(move |one| local.holds(one.address));
+    new.holder_checks.iter().map(|one| &one.check).filter(move |check| {
+        !active
+            .holder_checks
+            .iter()
+            .any(|old| (&old.check.probe, old.check.invert) == (&check.probe, check.invert))
+            && (&active.hooks.address_up, &active.hooks.own_up) == (&new.hooks.address_up, &new.hooks.own_up)
+            && held().all(is_unchanged)
+            && held().any(|one| one.holder_checks.contains(&check.name))
+    })
 }
 
 /// The addresses that this node serves or could serve, without those that only a pause keeps here.

@@ -163,7 +163,11 @@ impl Node {
                     self.job_finished(cx, purpose, done);
                 }
             }
-            Input::Fact(Fact::ProcessExited(check)) => self.health.process_exited(cx, &check),
+            Input::Fact(Fact::ProcessExited(check)) => {
+                self.health.process_exited(cx, &check);
+                self.addresses.services_mut().process_exited(cx.now, &check);
+            }
+            Input::Fact(Fact::GuardedUnitsStopped) => self.addresses.services_mut().guard_acted(cx),
             Input::Fact(Fact::Connections { address, opened, closed }) => {
                 self.clients.connections_changed(cx, address, (&opened, &closed), &mut self.transport);
             }
@@ -178,6 +182,8 @@ impl Node {
                 self.beacons.mac_changed(&interface);
             }
             Input::Fact(Fact::ProvisionalClaimed) => self.addresses.partner_answered(cx),
+            Input::Fact(Fact::AddressCleanedUp(address)) => self.hooks.cleaned_up(address),
+            Input::Fact(fact @ Fact::GuardMissing(_)) => self.note_fact(cx, fact),
             Input::Fact(Fact::RoutesChanged) => self.addresses.mark_routes(),
             Input::Fact(fact @ (Fact::Host(_) | Fact::InterfaceProblems(_) | Fact::LogLinesDropped(_))) => {
                 self.note_fact(cx, fact);
@@ -251,7 +257,7 @@ impl Node {
                 self.changes.record(self.addresses.routes_finished(cx, &failures));
             }
             (Purpose::Hook(address), Done::Command(end, output)) => {
-                self.hooks.finished(cx, address, end.failure(&output));
+                self.hooks.finished(cx, &self.settings.config.hooks, address, end.failure(&output));
             }
             (Purpose::Claim(address), Done::Command(end, line)) => {
                 self.addresses.claim_finished(
@@ -268,6 +274,15 @@ impl Node {
             (Purpose::FirstRun(name), Done::Command(end, output)) => {
                 self.commands.first_run_finished(name, &end, &output);
                 self.poll_reload(cx);
+            }
+            (Purpose::Unit(unit), Done::Command(end, output)) => {
+                self.addresses.services_mut().unit_job_finished(cx, unit, end.failure(&output));
+            }
+            (Purpose::QueryUnits, Done::Units(states)) => {
+                self.addresses.services_mut().units_observed(cx, states);
+            }
+            (Purpose::HolderCheck(name), Done::Command(end, output)) => {
+                self.addresses.services_mut().check_finished(cx, name, &end, &output);
             }
             (Purpose::FlushBeacons, Done::Finished) => self.beacons.flushed(),
             (Purpose::ProbeGateway(interface), Done::Gateway(answers)) => {

@@ -18,8 +18,15 @@ use crate::transport::wire::Message;
 impl Node {
     /// Takes the next step for each address whose assignment or kernel state has changed.
     pub(super) fn reconcile(&mut self, cx: &mut Context<'_>) {
-        while let Some(address) = self.addresses.next_marked() {
+        while let Some(address) = self
+            .addresses
+            .next_marked()
+            .or_else(|| self.addresses.next_aborted_wait(cx, &self.peers, &self.quorum, &self.pace))
+        {
             let is_assigned = is_assigned(address, &self.quorum, &self.shutdown);
+            if self.addresses.delays_release(cx, address, is_assigned, &self.quorum) {
+                continue;
+            }
             self.clients.before_reconcile(
                 cx,
                 (address, is_assigned),
@@ -127,6 +134,16 @@ impl Node {
         if is_exclusive {
             self.moves.acquired_exclusively(cx.now, address, &self.quorum, &self.pace);
         }
+    }
+
+    pub(super) fn poll_hooks(&mut self, cx: &mut Context<'_>) {
+        let has_lease = self.quorum.leases().lease_end().is_some_and(|end| cx.now < end);
+        self.hooks.poll(cx, &self.settings.config.hooks, |address| {
+            (has_lease && is_assigned(address, &self.quorum, &self.shutdown)).then_some(())?;
+            let place = self.addresses.local().held().find(|place| place.address == address)?;
+            Some((place, self.addresses.serials().current(address)))
+        });
+        self.changes.record(self.host.set_failed_hook(self.hooks.failure()));
     }
 
     fn address_hook(&mut self, cx: &mut Context<'_>, place: &Placed, up: bool) {

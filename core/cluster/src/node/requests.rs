@@ -164,7 +164,7 @@ impl Node {
                 self.end_reload(cx, Outcome::Accepted(config, FirstRuns::new()));
             }
             Ok(config) => {
-                self.commands.try_config(cx, config, &self.settings, self.health.checks());
+                self.commands.try_config(cx, config, &overview!(self));
                 self.poll_reload(cx);
             }
             Err(errors) => self.end_reload(cx, Outcome::Invalid(errors)),
@@ -227,15 +227,11 @@ impl Node {
             &mut self.transport,
             &self.addresses,
         );
-        if before.hooks.address_up != self.settings.config.hooks.address_up {
-            let local = self.addresses.local();
-            for place in local.held().filter(|place| local.configured(place.address).is_some()) {
-                let serial = self.addresses.serials().current(place.address);
-                self.hooks.address_event(cx, &self.settings.config.hooks, (place, true, serial), || {
-                    "the configuration was reloaded".into()
-                });
-            }
-        }
+        let (local, serials) = (self.addresses.local(), self.addresses.serials());
+        let held = local.held().filter(|place| local.configured(place.address).is_some());
+        let held = held.map(|place| (place, serials.current(place.address)));
+        self.hooks.reloaded(cx, [&before.hooks, &self.settings.config.hooks], held);
+        self.changes.record(self.host.set_failed_hook(None));
     }
 
     /// Passes each part its share of the configuration. Returns how many addresses were added and removed.

@@ -35,6 +35,7 @@ impl Node {
             self.poll_peers(cx);
             self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
             self.poll_commands(cx);
+            self.poll_hooks(cx);
             self.changes.record(self.transport.poll_blocked(cx, &self.settings, &self.peers));
             if !self.shutdown.has_begun() {
                 self.changes.record(self.health.poll_roles(cx, &self.settings, &self.peers));
@@ -81,6 +82,11 @@ impl Node {
             self.lease_changes(cx);
             self.reconcile(cx);
             self.poll_serials_and_claims(cx);
+            self.changes.record(self.addresses.poll_services(
+                cx,
+                self.maintenance.is_paused(),
+                &self.shutdown,
+            ));
             self.poll_shutdown(cx);
             let is_due = self.has_news() || cx.now >= self.quorum.leases().next_deadline();
             if !is_due && self.progress() == before && !self.shutdown.has_begun() {
@@ -227,7 +233,11 @@ impl Node {
                     self.release_all(cx);
                 }
             }
+            Shutdown::Releasing { .. } if self.addresses.services().is_waiting() => {
+                self.shutdown.extend_release(cx.now);
+            }
             Shutdown::Releasing { .. } => {
+                self.shutdown.extend_limit(self.hooks.awaited_until());
                 let is_late = self.shutdown.is_release_late(cx.now, !self.hooks.is_idle());
                 self.addresses.poll_routes(cx);
                 let is_idle = self.hooks.is_idle()

@@ -10,12 +10,12 @@ use super::Overview;
 use super::check_alarms::passes_nowhere;
 use super::log_levels::differing_sections;
 use super::view::View;
-use crate::addresses::reachability::link_problem;
+use crate::addresses::reachability::{link_problem, with_interfaces_of};
 use crate::api::config::Alarm;
 use crate::api::status::{InterfaceStatus, NodeName, Status, Warning};
 use crate::api::timing_status::Misfit;
 use crate::health::criteria::result_of;
-use crate::transport::wire::Details;
+use crate::transport::wire::{Details, FailedHook};
 
 impl Overview<'_> {
     pub(super) fn warnings(&self, status: &Status, views: &[View<'_>]) -> Vec<Warning> {
@@ -38,6 +38,17 @@ impl Overview<'_> {
             }
             warnings.extend(self.reachability_warnings(node, details));
             warnings.extend(claim_warning(node, details));
+            warnings.extend(details.services.iter().filter_map(|one| {
+                let (name, problem) = (one.name.clone(), one.problem.clone()?);
+                Some(match one.is_check {
+                    true => Warning::CheckDown { check: name, node, failure: Some(problem) },
+                    false => Warning::UnitFailed { node, unit: name, problem },
+                })
+            }));
+            if let Some(FailedHook { hook, address, problem, others }) = details.failed_hook.clone() {
+                warnings.push(Warning::HookFailed { node, hook, address, problem, others });
+            }
+            warnings.extend(details.lacks_guard.then_some(Warning::GuardMissing { node }));
             let sections = differing_sections(&self.settings.config, details);
             if !sections.is_empty() {
                 warnings.push(Warning::ConfigDiffers { node, sections });
@@ -104,18 +115,18 @@ impl Overview<'_> {
         let problem = |one: &InterfaceStatus| Some((one.name.clone(), one.problem.clone()?));
         let mut problems: BTreeSet<_> = details.interfaces.iter().filter_map(problem).collect();
         // An address is served without one of several links, so nothing else would show that.
-        let links = self.settings.config.addresses.iter().flat_map(|one| &one.links);
-        problems.extend(links.filter_map(|link| link_problem(&link.interfaces, details)));
+        let addresses = || self.settings.config.addresses_for(node.address);
+        for one in
+            addresses().filter(|one| !one.links.is_empty()).map(|one| with_interfaces_of(one, Some(details)))
+        {
+            problems.extend(one.links.iter().filter_map(|link| link_problem(&link.interfaces, details)));
+        }
         // A node without any link is unhealthy. One that has never had an interface is not meant to serve there.
         if details.interfaces.iter().any(|one| one.up) && details.interfaces.iter().any(|one| !one.up) {
             let has_existed =
                 |name: &String| details.links.iter().any(|one| one.interface == *name && one.has_existed);
-            let down = self
-                .settings
-                .config
-                .addresses
-                .iter()
-                .filter_map(|one| link_problem(&one.interfaces, details));
+            let down = addresses()
+                .filter_map(|one| link_problem(&with_interfaces_of(one, Some(details)).interfaces, details));
             problems.extend(down.filter(|(name, _)| has_existed(name)));
         }
         let warning = |(interface, problem)| Warning::InterfaceUnreachable { node, interface, problem };

@@ -15,6 +15,7 @@ use standin_base::bytes::{DecodeError, Framing, Reader, Writer};
 use crate::api::config::Fence;
 use crate::api::control::Maintenance;
 use crate::api::host::Connection;
+use crate::api::service_types::{ServiceState, ServiceStatus};
 use crate::api::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::api::timing_status::Misfit;
 
@@ -73,6 +74,23 @@ pub(crate) struct Details {
     pub(crate) shared_checks: Vec<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) links: Vec<LinkReport>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) services: Vec<ServiceStatus>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) failed_hook: Option<FailedHook>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) lacks_guard: bool,
+}
+
+/// A hook whose last run has failed on the reporting node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct FailedHook {
+    pub(crate) hook: String,
+    pub(crate) address: Option<IpAddr>,
+    pub(crate) problem: String,
+    /// How many more have failed.
+    pub(crate) others: u32,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.
@@ -96,6 +114,9 @@ pub(crate) struct LinkReport {
     pub(crate) reached: Vec<IpAddr>,
     /// The nodes that no longer answer there.
     pub(crate) lost: Vec<IpAddr>,
+    /// Its floating addresses that not every node has on an interface of this name, in ascending order.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) addresses: Vec<IpAddr>,
 }
 
 /// An address whose claim fails on the reporting node.
@@ -252,9 +273,11 @@ layouts! {
     counted in OnStream;
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
-        + timing_misfit + blocked_streams + shared_checks + links }
+        + timing_misfit + blocked_streams + shared_checks + links + services + failed_hook + lacks_guard }
+    FailedHook { hook, address, problem, others }
     BlockedStream { from, to }
-    LinkReport { interface, has_existed, in_network, reached, lost }
+    ServiceStatus { name, is_check, state, problem; node }
+    LinkReport { interface, has_existed, in_network, reached, lost, addresses }
     ClaimFailure { address, withheld, problem }
     Misfit { stall, measured_ms, tolerated_ms }
     SilentPath { node, local, remote }
@@ -308,6 +331,14 @@ variants! {
     1 => Drained {};
     2 => Stopped {};
     3 => Banned {};
+}
+
+variants! {
+    impl OnStream for ServiceState by "variant" as u8, fields OnStream;
+    1 => Starting {};
+    2 => Up {};
+    3 => Stopping {};
+    4 => Failed {};
 }
 
 numbers! { in OnStream; u8: u8, u16: u16_le, u32: u32_le, u64: u64_le }

@@ -3,12 +3,12 @@
 use std::net::IpAddr;
 
 use standin_core::address_options::is_link_local;
-use standin_core::address_syntax::{PublicAddress, interface};
+use standin_core::address_syntax::PublicAddress;
 
 use super::super::address_ranges::{ADDRESSES_MAX, AddressRange};
 use super::super::ip_words;
-use super::super::option_values::{label, name, one_line, word};
-use super::{Parsed, Spec, address_checks, nodes};
+use super::super::option_values::{label, name};
+use super::{Parsed, Spec, address_checks, address_places, nodes};
 use crate::config::toml_value::{InvalidValue, Value};
 
 pub(super) const ADDRESS: &[Spec] = &[
@@ -22,22 +22,13 @@ pub(super) const ADDRESS: &[Spec] = &[
         ])
         .read(add),
     Spec::new("interface")
-        .takes_list("an interface name, or a list of them: \"eth0\", [\"eth0\", \"eth1\"]")
-        .required("\"eth0\"")
+        .takes("an interface name, a list of them, or a table by node: \"eth0\", [\"eth0\", \"eth1\"], { web1 = \"eth0\" }")
+        .unset("the one interface of each host that is in the address's network", "\"eth0\"")
         .says(&[
-            "The interface to add the address to. From a list, one that is up is used; each host needs at least one.",
+            "The interface to add the address to. From a list, one that is up is used; each host that may serve the address",
+            "needs at least one. A node that a table omits uses the default. A link-local address has no default.",
         ])
-        .read(|value, parsed| {
-            for name in value.text()?.split(',') {
-                let name = word(one_line(value, name.trim())?, interface)?;
-                let interfaces = &mut parsed.address().public.interfaces;
-                if interfaces.iter().any(|other| other == name) {
-                    return Err(InvalidValue::says(format!("`{name}` is listed twice")));
-                }
-                interfaces.push(name.into());
-            }
-            Ok(())
-        }),
+        .read(address_places::interface),
     Spec::new("prefer")
         .takes_list("names or addresses from `nodes`, in order of preference")
         .unset("any node: addresses are spread evenly", "[\"10.0.0.1\"]")
@@ -85,6 +76,16 @@ pub(super) const ADDRESS: &[Spec] = &[
             "the next node, and the first while the cluster starts.",
         ])
         .read(address_checks::preempt),
+    Spec::new("nodes")
+        .takes("a list of names or addresses from the cluster's `nodes`")
+        .unset("all nodes except witnesses", "[\"10.0.0.1\", \"10.0.0.2\"]")
+        .says(&[
+            "The only nodes that may serve the address, even if all of them are down. Other hosts need neither its interface",
+            "nor its checks. A group goes only to the nodes that its addresses have in common.",
+        ])
+        .read(address_places::limit),
+    super::services::UNITS,
+    super::services::STOP_TIMEOUT,
     Spec::new("claim")
         .takes("a command for `/bin/sh`, or a list of a program and its arguments")
         .unset("none: ARP and neighbour advertisements move the address", "\"/usr/lib/standin/claim-aws route rtb-0example\"")
@@ -94,6 +95,19 @@ pub(super) const ADDRESS: &[Spec] = &[
             "served only once it is verified. See docs/guides/clouds.md.",
         ])
         .read(super::claims::claim),
+    Spec::new("address-up")
+        .takes("a command for `/bin/sh -c`")
+        .unset("nothing is run", "\"/usr/local/bin/start-app\"")
+        .says(&["A hook for this address alone. It runs after the one in `[commands]`, with the same variables and limits."])
+        .read(|value, parsed| super::commands::own_hook(value, parsed, true)),
+    Spec::new("address-down")
+        .takes("a command for `/bin/sh -c`")
+        .unset("nothing is run", "\"/usr/local/bin/stop-app\"")
+        .says(&[
+            "A hook for this address alone. It runs before the one in `[commands]`. Unlike that, it also runs if the daemon",
+            "is killed, or is frozen until the address is lost. The next holder does not wait for it.",
+        ])
+        .read(|value, parsed| super::commands::own_hook(value, parsed, false)),
     Spec::new("label")
         .takes("at most 15 characters, starting with the interface name")
         .unset("none", "\"eth0:web\"")

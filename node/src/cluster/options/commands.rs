@@ -1,9 +1,10 @@
-//! Options of `[commands]`.
+//! Options of `[commands]`, and the hooks of `[[address]]`.
 
 use standin_core::time::Duration;
 
 use super::super::option_values::{command, duration};
-use super::Spec;
+use super::{Parsed, Spec};
+use crate::config::toml_value::{InvalidValue, Value};
 
 pub(super) const COMMANDS: &[Spec] = &[
     Spec::new("address-up")
@@ -45,11 +46,34 @@ pub(super) const COMMANDS: &[Spec] = &[
         ])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.node_lost = Some(command))),
     Spec::new("timeout")
-        .takes("a duration from \"100ms\" to \"20s\"")
+        .takes("a duration from \"100ms\" to \"1h\"")
         .default("\"10s\"")
-        .says(&["A hook that takes longer is killed, like a check."])
+        .says(&["A hook that takes longer is killed, like a check. The time counts from its start. A shutdown waits for hooks."])
         .read(|value, parsed| {
-            let range = Duration::from_millis(100)..=Duration::from_secs(20);
+            let range = Duration::from_millis(100)..=Duration::from_secs(3_600);
             duration(value, range).map(|time| parsed.file.commands.timeout = time)
         }),
+    Spec::new("at-once")
+        .takes("a number from 1 to 1024")
+        .default("32")
+        .says(&[
+            "The most `address-up` hooks that run at a time; others wait. `address-down` hooks have the same limit among",
+            "themselves, but count only for their first 5 s.",
+        ])
+        .read(|value, parsed| value.number(1..=1024).map(|count| parsed.file.commands.at_once = Some(count as u32))),
 ];
+
+/// Reads `address-up` or `address-down` of the current address.
+pub(super) fn own_hook(value: &Value<'_>, parsed: &mut Parsed, is_up: bool) -> Result<(), InvalidValue> {
+    let (address, command) = (parsed.address().public.address, command(value)?);
+    let all = if is_up { &mut parsed.file.commands.own_up } else { &mut parsed.file.commands.own_down };
+    // A link-local address may have several sections.
+    if all.insert(address, command.clone()).is_some_and(|other| other != command) && !address.is_unspecified()
+    {
+        let see = parsed.see_address(address);
+        return Err(InvalidValue::says(format!(
+            "{address} has another such hook in an earlier section{see}"
+        )));
+    }
+    Ok(())
+}

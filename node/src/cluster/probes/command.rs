@@ -6,15 +6,13 @@ use std::pin::pin;
 use std::time::Duration;
 
 use standin_core::cluster::{CommandEnd, Probe, ProgramProbe};
-use tokio::process::Command;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout};
 
-use super::super::commands::describe;
 use super::user::Account;
 use super::{not_started, within};
-use crate::os::process::Remains;
-use crate::runtime::jobs::scripts::{run_program, shell};
+use crate::os::launcher::{Ended, Launcher, Program};
+use crate::os::{blocking, descendants};
 
 /// With so many killed runs of a check still alive, new runs wait.
 const STUCK_MAX: usize = 3;
@@ -29,8 +27,9 @@ const OTHER_TURN: Duration = Duration::from_millis(250);
 /// Runs the commands of all checks.
 #[derive(Debug, Default)]
 pub(super) struct CommandRunner {
-    /// The runs of each check that were killed and may still be alive, oldest first.
-    killed: RefCell<BTreeMap<String, Vec<(Instant, Remains)>>>,
+    pub(super) launcher: Launcher,
+    /// The sessions of each check that were killed and may still be alive, oldest first.
+    killed: RefCell<BTreeMap<String, Vec<(Instant, i32)>>>,
     /// Checks start at the same moment, so `pgrep -f x` would find every other check that mentions `x`. It runs alone.
     turn: RwLock<()>,
     /// The working directory, if it is not this process's.
@@ -52,17 +51,17 @@ impl CommandRunner {
             true => ((Some(self.turn.write().await), None), SEARCH_TURN),
             false => ((None, Some(self.turn.read().await)), OTHER_TURN),
         };
-        let mut run = pin!(run_program(command, limit));
+        let mut run = pin!(self.launcher.run(command));
         let in_turn = timeout(turn, &mut run).await;
         drop(guard);
-        let (outcome, output, remains) = match in_turn {
+        let Ended { end, line, killed_session, .. } = match in_turn {
             Ok(ended) => ended,
             Err(_) => run.await,
         };
-        if let Some(remains) = remains {
-            self.killed.borrow_mut().entry(check).or_default().push((Instant::now(), remains));
+        if let Some(session) = killed_session {
+            self.killed.borrow_mut().entry(check).or_default().push((Instant::now(), session));
         }
-        describe(outcome, &output)
+        (end, line)
     }
 
     /// Lets every check run again: the operator may have replaced what hung.
@@ -75,20 +74,17 @@ impl CommandRunner {
         check: &str,
         program: &ProgramProbe,
         limit: Duration,
-    ) -> Result<Command, CommandEnd> {
+    ) -> Result<Program, CommandEnd> {
         self.limit_stuck_runs(check).await?;
         let mut command = if program.shell {
-            shell(&program.words.concat())
+            Program::shell(program.words.concat(), limit)
         } else {
-            // The shell interprets nothing. It searches `PATH` and loads the program in a process that can be killed.
-            let mut command = Command::new("/bin/sh");
-            command.args(["-c", "exec \"$@\"", "sh"]).args(&program.words);
-            command
+            // The shell interprets nothing. It searches `PATH`, and reports a program that is missing.
+            let words = program.words.iter().map(String::as_str);
+            Program::new(["/bin/sh", "-c", "exec \"$@\"", "sh"].into_iter().chain(words), limit)
         };
-        command.env("STANDIN_CHECK", check);
-        if let Some(directory) = self.directory {
-            command.current_dir(directory);
-        }
+        command.environment.push(("STANDIN_CHECK".into(), check.into()));
+        command.directory = self.directory.map(Into::into);
         if let Some(user) = &program.user {
             let account = within(limit, async { Account::find(user.clone()).await.map_err(not_started) });
             account.await?.apply(&mut command);
@@ -100,9 +96,9 @@ impl CommandRunner {
     async fn limit_stuck_runs(&self, check: &str) -> Result<(), CommandEnd> {
         let Some(killed) = self.killed.borrow().get(check).cloned() else { return Ok(()) };
         let mut stuck = Vec::new();
-        for (when, remains) in killed {
-            if remains.are_alive().await {
-                stuck.push((when, remains));
+        for (when, session) in killed {
+            if is_alive(session).await {
+                stuck.push((when, session));
             }
         }
         let (count, newest) = (stuck.len(), stuck.last().map(|(when, _)| when.elapsed()));
@@ -114,6 +110,12 @@ impl CommandRunner {
             _ => Ok(()),
         }
     }
+}
+
+/// Also true if `/proc` does not answer: it blocks on a process that loads its program from a hung disk.
+async fn is_alive(session: i32) -> bool {
+    let search = blocking::on_file("/proc".as_ref(), move |_| descendants::in_session(session).is_empty());
+    !matches!(timeout(Duration::from_secs(1), search).await, Ok(Ok(true)))
 }
 
 pub(super) fn of_shell(text: String) -> ProgramProbe {

@@ -37,6 +37,7 @@ pub(super) use self::network::Server;
 use self::process::Processes;
 pub(crate) use self::requirements::check_requirements;
 use super::ClusterFile;
+use crate::os::launcher::{Launcher, last_line};
 
 /// The result of a built-in probe: it passes, or ends like this.
 type Verdict = Result<(), CommandEnd>;
@@ -52,6 +53,12 @@ impl Probes {
     /// Reads from the `state` directory. Blocks.
     pub(super) fn new(facts: UnboundedSender<Fact>, state: &Path) -> Self {
         Self { commands: CommandRunner::default(), processes: Processes::new(facts, state) }
+    }
+
+    /// Runs commands through the daemon's launcher.
+    pub(super) fn with_launcher(mut self, launcher: Launcher) -> Self {
+        self.commands.launcher = launcher;
+        self
     }
 
     /// Applies the options that are no part of a [`Probe`].
@@ -91,7 +98,7 @@ async fn within<T>(
 
 /// The probe got a negative answer. The reason may quote a server, so it is shortened and escaped.
 fn failed(why: impl ToString) -> CommandEnd {
-    CommandEnd::Failed(super::commands::last_line(why.to_string().as_bytes()))
+    CommandEnd::Failed(last_line(why.to_string().as_bytes()))
 }
 
 /// The probe could not ask.

@@ -1,15 +1,12 @@
 //! The account that a check's command runs as.
 
 use std::ffi::CString;
-use std::io;
 use std::path::Path;
 
-use nix::libc;
-use nix::sys::resource::{Resource, setrlimit};
-use nix::unistd::{Gid, Group, Uid, User, getgrouplist, setgid, setgroups, setuid};
-use tokio::process::Command;
+use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 
 use crate::os::blocking::on_file;
+use crate::os::launcher::{Program, UserIds};
 
 /// A user with its groups.
 #[derive(Debug)]
@@ -46,23 +43,15 @@ impl Account {
     }
 
     /// Makes a command run as this account.
-    pub(super) fn apply(self, command: &mut Command) {
+    pub(super) fn apply(self, command: &mut Program) {
         let Self { user: User { name, uid, gid, dir, .. }, groups } = self;
-        command.env("USER", &name).env("LOGNAME", &name).env("HOME", dir).current_dir("/");
-        let switch = move || {
-            // SAFETY: both calls take only numbers.
-            unsafe {
-                // The output pipe is the daemon's, so the user could not open `/dev/stdout`.
-                libc::fchown(libc::STDOUT_FILENO, uid.as_raw(), gid.as_raw());
-                // A daemon that is not root would pass its capabilities on.
-                let (clear, zero) = (libc::PR_CAP_AMBIENT_CLEAR_ALL as libc::c_ulong, 0 as libc::c_ulong);
-                libc::prctl(libc::PR_CAP_AMBIENT, clear, zero, zero, zero);
-            }
-            // With the daemon's limit the user could run at a higher priority than heartbeats.
-            setrlimit(Resource::RLIMIT_RTPRIO, 0, 0)?;
-            setgroups(&groups).and_then(|()| setgid(gid)).and_then(|()| setuid(uid)).map_err(io::Error::from)
-        };
-        // SAFETY: it makes only system calls, and allocates nothing.
-        unsafe { command.pre_exec(switch) };
+        let variables = [("USER", name.clone()), ("LOGNAME", name), ("HOME", dir.display().to_string())];
+        command.environment.extend(variables.map(|(name, value)| (name.into(), value)));
+        command.directory = Some("/".into());
+        command.user = Some(UserIds {
+            user: uid.as_raw(),
+            group: gid.as_raw(),
+            groups: groups.into_iter().map(Gid::as_raw).collect(),
+        });
     }
 }

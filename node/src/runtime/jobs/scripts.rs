@@ -19,8 +19,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
 use nix::errno::Errno;
-use nix::sys::prctl::set_child_subreaper;
 use nix::unistd::Pid;
+use standin_core::cluster::CommandEnd;
 use standin_core::host::{FileError, Script, ScriptEnd};
 use standin_core::machine::Level;
 use tokio::process::Command;
@@ -30,7 +30,7 @@ use tracing::warn;
 
 use self::event_history::EventHistory;
 use self::output::Followed;
-use crate::os::process::Remains;
+use crate::os::launcher::{Launcher, Program};
 use crate::os::{blocking, log};
 
 pub use self::event_history::{Outcome, Ran, Run};
@@ -387,42 +387,24 @@ impl Scripts {
 }
 
 /// Runs a user's command by `/bin/sh -c`, with these variables beside the daemon's own, and says what it
-/// printed. When the limit has passed it is ended with all that it has started; if this is dropped, with its process
-/// group.
+/// printed. When the limit has passed, or if this is dropped, it is ended like a hook: with all processes of its session.
 pub async fn run_command(
     command: &str,
     environment: &[(&str, String)],
     limit: Duration,
 ) -> (Outcome, Vec<u8>) {
-    let mut shell = shell(command);
-    shell.envs(environment.iter().map(|(name, value)| (name, value)));
-    let (outcome, output, _) = run_program(shell, limit).await;
-    (outcome, output)
-}
-
-/// A shell that runs this text. The text is not on its command line, where `pgrep -f` would find it.
-pub(crate) fn shell(text: &str) -> Command {
-    let mut shell = Command::new("/bin/sh");
-    shell.args(["-c", "eval \"unset _0; $_0\""]).env("_0", text);
-    shell
-}
-
-/// [`run_command`] for any program. After a timeout it also returns the processes that are being killed.
-pub(crate) async fn run_program(
-    mut command: Command,
-    limit: Duration,
-) -> (Outcome, Vec<u8>, Option<Remains>) {
-    // What loses its parent stays the program's, and is found when the time is over.
-    let adopts = || set_child_subreaper(true).map_err(io::Error::from);
-    // SAFETY: it makes one system call, and touches no memory of ours.
-    unsafe { command.pre_exec(adopts) };
-    let mut program = match Followed::start(command, limit).await {
-        Ok(program) => program,
-        Err(error) => return (Outcome::not_started(&error), Vec::new(), None),
+    let mut shell = Program::shell(command.into(), limit).with_output();
+    shell.environment.extend(environment.iter().map(|(name, value)| ((*name).into(), value.clone())));
+    let ended = Launcher::default().run(shell).await;
+    let outcome = match ended.end {
+        CommandEnd::Exited(status) => Outcome::Exited(status),
+        CommandEnd::Signalled(signal) => Outcome::Signalled(signal as u8),
+        CommandEnd::TimedOut => Outcome::TimedOut,
+        CommandEnd::NotStarted(_) | CommandEnd::NoProcess | CommandEnd::Failed(_) | _ => {
+            Outcome::NotStarted(Errno::EIO as i32)
+        }
     };
-    let (outcome, output) = program.outcome().await;
-    let remains = if outcome == Outcome::TimedOut { Some(program.process.end_all().await) } else { None };
-    (outcome, output, remains)
+    (outcome, ended.output.into_bytes())
 }
 
 /// `ctdb event script disable` removes a link. A script that was listed and is gone when its turn comes therefore counts

@@ -19,6 +19,7 @@ mod eligibility;
 mod forced;
 mod green_light;
 mod history;
+mod hooks;
 mod host_set;
 mod lapses;
 mod lists;
@@ -43,6 +44,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod timeline;
+mod units;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -80,6 +82,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("stall-removes-nothing", "lapses", "docs/reference/leases.md, Guarantees"),
     ("fenced-address-goes", "lapses", "docs/reference/leases.md, Guarantees"),
     ("death-ends-lease", "deaths", "docs/reference/leases.md, Guarantees"),
+    ("address-on-its-nodes", "placement", "docs/guides/addresses.md, Limit an address to some nodes"),
     ("group-on-one-node", "placement", "docs/reference/configuration.md, All options"),
     ("preferred-node-serves", "placement", "docs/reference/configuration.md, All options"),
     ("ineligible-node-is-idle", "placement", "docs/guides/health-checks.md, Watch a process"),
@@ -116,9 +119,13 @@ pub(super) const PROMISES: &[Promise] = &[
     ("served-is-verified", "claims", "docs/development/claims.md, Guarantees"),
     ("claim-converges", "claims", "docs/development/claims.md, Guarantees"),
     ("refused-claim-moves", "claims", "docs/development/claims.md, Guarantees"),
+    ("slow-move-is-awaited", "claims", "docs/development/claims.md, Guarantees"),
     ("unknown-moves-nothing", "claims", "docs/development/claims.md, Guarantees"),
     ("take-needs-lease", "claims", "docs/development/claims.md, Guarantees"),
     ("calls-are-bounded", "claims", "docs/development/claims.md, Guarantees"),
+    ("unit-needs-address", "units", "docs/guides/services.md, What happens when"),
+    ("holder-runs-units", "units", "docs/guides/services.md, What happens when"),
+    ("unit-stops-first", "units", "docs/guides/services.md, What happens when"),
     ("client-is-reset", "clients", "docs/how-it-works.md, Client connections"),
     ("resets-can-be-disabled", "clients", "docs/reference/configuration.md, All options"),
 ];
@@ -205,6 +212,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<serials::Serials>::boxed(&observer, false),
         RuleChecker::<clocks::Clocks>::boxed(&observer, false),
         RuleChecker::<announced::Announced>::boxed(&observer, false),
+        RuleChecker::<hooks::Hooks>::boxed(&observer, false),
         RuleChecker::<reachable::Reachable>::boxed(&observer, false),
         RuleChecker::<clients::ClientsAreReset>::boxed(&observer, false),
         RuleChecker::<claims::Claims>::boxed(&observer, false),
@@ -215,6 +223,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<beacons::Beacons>::boxed(&observer, false),
         RuleChecker::<reloads::Reloads>::boxed(&observer, false),
         RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
+        RuleChecker::<units::Units>::boxed(&observer, false),
     ]
 }
 

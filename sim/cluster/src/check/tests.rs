@@ -211,6 +211,17 @@ fn an_address_that_leaves_its_node_without_a_reason_is_found() {
 }
 
 #[test]
+fn a_move_that_is_given_up_early_is_found() {
+    let mut cluster = CalmCluster::new(&[("claims", "10.1.0.10")]);
+    cluster.act("provider-refuse n0");
+    cluster.act("provider-point 10.1.0.10 n2");
+    // The checker sees the first `take` accepted again, and the daemon does not.
+    let calls = &mut host::provider_mut(&mut cluster.0.world).calls;
+    calls.push(calls[0]);
+    assert_eq!(cluster.broken_within(6), Some("slow-move-is-awaited"));
+}
+
+#[test]
 fn a_drained_node_that_serves_is_found() {
     let mut cluster = CalmCluster::new(&[("return-home", "true"), ("return-home-after", "0s")]);
     cluster.act("drain n0");
@@ -227,6 +238,39 @@ fn a_tickle_that_the_file_forbids_is_found() {
     let tickle = Job::Tickle { interface: "eth1".into(), connections };
     super::super::clients::start_job(&mut cluster.0.world, HostId(1), tickle);
     assert_eq!(cluster.broken_within(1), Some("resets-can-be-disabled"));
+}
+
+#[test]
+fn an_address_outside_its_nodes_is_found() {
+    let mut cluster = CalmCluster::new(&[("address-nodes", "10.1.0.10@0+1")]);
+    cluster.act("edit all address-nodes 10.1.0.10@2 and sighup all");
+    cluster.pass_secretly();
+    cluster.act("status n0");
+    assert_eq!(cluster.broken_within(1), Some("address-on-its-nodes"));
+}
+
+#[test]
+fn a_hook_that_starts_too_early_or_fails_unseen_is_found() {
+    for (hooks, promise) in [
+        (&[("address-up", "10.1.0.10"), ("address-down", "10.1.0.10")][..], "hooks-run-in-order"),
+        (&[("address-up", "10.1.0.10"), ("address-up", "10.1.0.11")], "hooks-keep-their-limit"),
+        (&[("address.address-up", "10.1.0.10")], "own-hook-has-cleanup"),
+        (&[("fit", "")], "failed-hook-is-shown"),
+    ] {
+        let mut cluster = CalmCluster::new(&[("hooks-at-once", "1"), ("address-hooks", "all")]);
+        let (now, log) =
+            (cluster.0.world.now(), &mut host::activity_mut(&mut cluster.0.world, HostId(0)).hook_log);
+        *log = Default::default();
+        for &(name, address) in hooks {
+            log.record(
+                name.into(),
+                &[("STANDIN_ADDRESS".into(), address.into())],
+                now..now + super::TICK,
+                &standin_cluster::Done::Finished,
+            );
+        }
+        assert_eq!(cluster.broken_within(3), Some(promise));
+    }
 }
 
 #[test]
@@ -309,5 +353,25 @@ fn what_healing_has_not_restored_is_found() {
         let mut cluster = CalmCluster::new(&[]);
         cluster.act(action);
         assert_eq!(cluster.broken_at_the_end(), Some(promise));
+    }
+}
+
+#[test]
+fn a_unit_that_does_not_follow_its_address_is_found() {
+    let cluster = || CalmCluster::new(&[("units", "10.1.0.10 web.service")]);
+    let mut early = cluster();
+    early.0.world.news.push(News::Notice(HostId(0), Notice::Releasing { address: usual_vip4(0) }));
+    assert_eq!(early.broken_within(1), Some("unit-stops-first"));
+    for (host, action, promise) in
+        [(0, "", "holder-runs-units"), (1, "unit n1 web.service start", "unit-needs-address")]
+    {
+        let (mut cluster, host) = (cluster(), HostId(host));
+        let mut config = host::active_config(&cluster.0.world, host).clone();
+        config.addresses[0].units.clear();
+        cluster.0.world.order(host, Order::Configure(config.into()));
+        if !action.is_empty() {
+            cluster.act(action);
+        }
+        assert_eq!(cluster.broken_within(10), Some(promise));
     }
 }

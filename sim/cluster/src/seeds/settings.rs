@@ -11,7 +11,7 @@ use standin_sim_engine::world::ids::HostId;
 use super::super::options::{HOOKS, OPTIONS};
 use super::super::settings::{HOST_SETTINGS, Layout};
 use super::script::{first_nodes, joined, sample, without};
-use super::{Restraint, address_checks, claims};
+use super::{Restraint, address_checks, address_nodes, claims};
 
 /// The numbers of hosts. Those that are no nodes are spares; they cost nothing until they are added.
 pub(crate) const HOSTS: [u32; 8] = [2, 3, 3, 4, 4, 5, 5, 7];
@@ -87,7 +87,10 @@ const STAGES: [&[Row]; 5] = [
                 .and_then(|_| address_checks::no_preempt(rng, &it.layout.files[0]))
         }),
     ],
-    &[("claims", 25, |rng, it| Some(claims::addresses(rng, &it.layout.files[0])))],
+    &[
+        ("claims", 25, |rng, it| Some(claims::addresses(rng, &it.layout.files[0]))),
+        ("address-nodes", 6, |rng, it| address_nodes::limits(rng, &it.layout.files[0], &it.servers())),
+    ],
     // Mostly shorter than the defaults, since a run lasts until all of them have passed.
     &[
         ("claim-timeout", 92, |rng, it| claims::option(rng, &it.layout.files[0], &["2s", "3s", "5s", "10s"])),
@@ -105,6 +108,11 @@ const STAGES: [&[Row]; 5] = [
         // Beacons would hide many bugs of the leases and of node lists.
         ("beacons", 25, |_, _| word("false")),
         ("gateway", 30, |_, _| word("0")),
+        ("claim-verify-after-move", 10, |rng, it| claims::option(rng, &it.layout.files[0], &["3s", "8s"])),
+        ("address-hooks", 4, |_, _| word("all")),
+        ("hooks-at-once", 6, |rng, it| {
+            (it.layout.files[0].addresses.len() < 10).then(|| rng.between(1, 2).to_string())
+        }),
     ],
 ];
 
@@ -160,6 +168,11 @@ pub(super) fn draw_edit(rng: &mut Rng, layout: &Layout, nodes: &[HostId]) -> Str
 }
 
 impl Cluster<'_> {
+    fn servers(&self) -> Vec<HostId> {
+        let witnesses = self.layout.files[0].witnesses.iter().filter_map(|node| self.layout.host_at(*node));
+        without(self.nodes, &witnesses.collect::<Vec<_>>())
+    }
+
     fn address(&self, rng: &mut Rng) -> Option<IpAddr> {
         let all = &self.layout.files[0].addresses;
         Some(all[rng.index(all.len())?].address)
@@ -228,8 +241,7 @@ fn groups(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {
 /// The addresses of a group prefer the same nodes.
 fn preferences(rng: &mut Rng, it: &Cluster<'_>) -> Option<String> {
     let config = &it.layout.files[0];
-    let witnesses: Vec<_> = config.witnesses.iter().filter_map(|node| it.layout.host_at(*node)).collect();
-    let servers = Some(without(it.nodes, &witnesses)).filter(|servers| !servers.is_empty())?;
+    let servers = Some(it.servers()).filter(|servers| !servers.is_empty())?;
     let mut all = std::collections::BTreeMap::new();
     for _ in 0..rng.between(1, 4) {
         let (one, count) =

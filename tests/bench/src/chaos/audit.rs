@@ -12,12 +12,15 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use standin_testbed::{Error, Network, Result, comes_true};
 
-use super::hosts::{ADDRESSES, Cluster, GUARD, LIMIT, Target, lock, status_field};
+use super::hosts::{ADDRESSES, Cluster, GUARD, LAUNCHER, LIMIT, Target, lock, status_field};
 use super::schedule::{Fault, Kind, survivor};
 use super::{ensure, error};
 
 pub(super) const KERNEL: &str = "ip -o address; ip route show table all; ip rule; ip -6 rule
     for hook in ingress egress; do tc filter show dev eth0 $hook; tc filter show dev eth1 $hook; done";
+
+/// How a hook fails whose launcher is killed.
+const LOST_HOOK: &str = "cannot be run: the launcher process has failed";
 
 /// For how long no address may have moved.
 const CALM: Duration = Duration::from_secs(1);
@@ -85,9 +88,10 @@ fn check(cluster: &Cluster) -> Result<()> {
         let of_nodes = items(&status["nodes"]).flat_map(|one| items(&one["problems"]));
         let problems: Vec<&str> =
             items(&status["troubles"]).chain(of_nodes).filter_map(Value::as_str).collect();
-        // The warning about a stall rightly lasts for a minute.
-        let has_stalled = !problems.is_empty() && problems.iter().all(|one| one.contains("has measured a"));
-        let is_healthy = (status["well"] == true || has_stalled)
+        // The warning about a stall rightly lasts for a minute, and that about a hook until it runs again.
+        let is_explained = !problems.is_empty()
+            && problems.iter().all(|one| one.contains("has measured a") || one.contains(LOST_HOOK));
+        let is_healthy = (status["well"] == true || is_explained)
             && status["paused"] == false
             && items(&status["key"]["nodes_lacking_it"]).count() == 0
             && status["fence"]["uses"] == cluster.args.fence
@@ -150,17 +154,22 @@ fn kernel(cluster: &Cluster, node: usize, held: &[&str], runs: bool) -> Result<(
             ),
         )?;
     }
-    // The daemon, its guard and the shell that waits for it. Health checks come and go.
+    // The daemon, its guard, its launcher and the shell that waits for it. Health checks come and go.
     let mut processes = Vec::new();
     let is_right = comes_true(CALM, || {
         processes = cluster.processes(node);
-        processes.len() == 3 * usize::from(runs) && processes.iter().any(|(_, name)| name == GUARD) == runs
+        processes.len() == 4 * usize::from(runs)
+            && [GUARD, LAUNCHER].iter().all(|helper| processes.iter().any(|(_, name)| name == helper) == runs)
     });
     ensure(is_right, format!("node {node} has the processes {processes:?}"))
 }
 
 /// The hooks of the daemon's latest run come in pairs, except for `expected`: addresses, and `fit`.
 pub(super) fn hooks(cluster: &Cluster, node: usize, expected: &[&str]) -> Result<()> {
+    // A hook that dies with its launcher may have written nothing.
+    if cluster.read(node, "log").contains(LOST_HOOK) {
+        return Ok(());
+    }
     let (text, mut up) = (cluster.read(node, "hooks"), BTreeMap::new());
     for line in text.lines() {
         let in_turn = match line.split(' ').collect::<Vec<_>>()[..] {

@@ -35,6 +35,7 @@ pub(super) fn inject(cluster: &Cluster, fault: &Fault) -> Result<()> {
     // The fence `guard` promises nothing without the guard.
     let targets = if cluster.args.fence == "guard" { 1 } else { 3 };
     let target = [Target::Daemon, Target::Guard, Target::Both][rng.usize(..targets)];
+    let target = if kind == Kind::Kill && rng.u8(..4) == 0 { Target::Launcher } else { target };
     let on_link = on_either || matches!(kind, Kind::Beacons | Kind::Rename | Kind::Mac | Kind::Noipv6);
     let parts = [
         (Part::Daemon, kind.ends_daemon()),
@@ -78,7 +79,7 @@ impl Injection<'_> {
                 cluster.power_on(node)?;
                 cluster.start(node)?;
             }
-            Kind::Kill if target == Target::Guard => cluster.signal(node, target, SIGKILL),
+            Kind::Kill if matches!(target, Target::Guard | Target::Launcher) => cluster.signal(node, target, SIGKILL),
             Kind::Kill | Kind::Restart => {
                 let (target, signal) = if kind == Kind::Kill { (target, SIGKILL) } else { (Target::Daemon, SIGTERM) };
                 cluster.end(node, target, signal)?;

@@ -32,6 +32,7 @@ pub(super) const ADDRESSES: [(&str, Option<u32>); 7] = [
 pub(super) const LIMIT: Duration = Duration::from_secs(90);
 
 pub(super) const GUARD: &str = "standind-guard";
+pub(super) const LAUNCHER: &str = "standind-launch";
 
 /// The exit status of a daemon that cannot start yet, and which systemd starts again.
 const TRY_AGAIN: i32 = 71;
@@ -84,6 +85,7 @@ pub(super) enum Target {
     Daemon,
     Guard,
     Both,
+    Launcher,
 }
 
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -296,13 +298,14 @@ impl<'a> Cluster<'a> {
     }
 
     pub(super) fn signal(&self, node: usize, target: Target, signal: Signal) {
-        let guards =
-            self.processes(node).into_iter().filter(|(_, name)| name == GUARD && target != Target::Daemon);
+        let helper = if target == Target::Launcher { LAUNCHER } else { GUARD };
+        let helpers =
+            self.processes(node).into_iter().filter(|(_, name)| name == helper && target != Target::Daemon);
         for pid in self
             .daemon(node)
-            .filter(|_| target != Target::Guard)
+            .filter(|_| matches!(target, Target::Daemon | Target::Both))
             .into_iter()
-            .chain(guards.map(|(pid, _)| pid))
+            .chain(helpers.map(|(pid, _)| pid))
         {
             // Another fault may have ended it.
             let _ = kill(Pid::from_raw(pid.cast_signed()), signal);

@@ -14,7 +14,7 @@ pub(super) const ROUND: Duration = Duration::from_secs(12);
 pub(super) enum Kind {
     /// A host loses power.
     Power,
-    /// SIGKILL to a daemon, its guard or both.
+    /// SIGKILL to a daemon, its guard or both, or to its launcher.
     Kill,
     /// A graceful restart.
     Restart,

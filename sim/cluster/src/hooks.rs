@@ -1,0 +1,49 @@
+//! The hooks that a simulated host has run, and those that it would run without its daemon.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use standin_cluster::{CommandEnd, Done, HookConfig};
+use standin_sim_engine::world::time::Moment;
+
+#[derive(Clone, Debug)]
+pub(super) struct HookRun {
+    pub(super) name: String,
+    pub(super) address: Option<IpAddr>,
+    pub(super) time: std::ops::Range<Moment>,
+    pub(super) fails: bool,
+    /// Whether its address had a cleanup when it started.
+    pub(super) has_cleanup: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct HookLog {
+    pub(super) runs: Vec<HookRun>,
+    cleanups: BTreeSet<IpAddr>,
+}
+
+impl HookLog {
+    pub(super) fn set_cleanup(&mut self, address: IpAddr, is_set: bool) {
+        self.cleanups.remove(&address);
+        self.cleanups.extend(is_set.then_some(address));
+    }
+
+    pub(super) fn record(
+        &mut self,
+        name: String,
+        environment: &[(String, String)],
+        time: std::ops::Range<Moment>,
+        done: &Done,
+    ) {
+        let address = environment
+            .iter()
+            .find(|(name, _)| name == "STANDIN_ADDRESS")
+            .and_then(|(_, text)| text.parse().ok());
+        let has_cleanup = address.is_some_and(|address| self.cleanups.contains(&address));
+        if let Some(address) = address.filter(|_| name == HookConfig::OWN_DOWN) {
+            self.set_cleanup(address, false);
+        }
+        let fails = !matches!(done, Done::Command(CommandEnd::Exited(0), _));
+        self.runs.push(HookRun { name, address, time, fails, has_cleanup });
+    }
+}
