@@ -32,12 +32,13 @@ pub mod cluster {
         AddressConfig, AddressStatus, Alarm, BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon,
         BeaconStatus, CONNECTIONS_MAX, CheckConfig, CheckStatus, ClaimAction, ClaimOptions, ClaimResult,
         ClaimState, ClaimStatus, Cluster, CommandEnd, Config, Connection, ConnectionCounts, Done, Fact,
-        FailingCheck, Fence, FileProbe, FlagsCause, HookConfig, HostList, HostName, HttpProbe,
-        InterfaceStatus, Job, KeyStatus, LastMove, LinkConfig, Maintenance, MoveRecord, MoveStage, NodeFlags,
-        NodeName, NodeStatus, Notice, Order, OtherHolder, PATHS_MAX, PEER_PORT, PORT, PRIORITY_DEFAULT,
-        PathStatus, PeerKey, Probe, Problem, ProgramProbe, Redactor, Request, RequestId, RequestOrigin,
-        Response, Risk, RouteFailure, RouteSet, SCORES, Score, Startup, Status, TimingProfile, TimingStatus,
-        Warning, is_peer_port, plan, problem_kinds, rounded_up, summarise,
+        FailingCheck, Fence, FileProbe, FlagsCause, HolderCheckConfig, HookConfig, HostList, HostName,
+        HttpProbe, InterfaceStatus, Job, KeyStatus, LastMove, LinkConfig, Maintenance, MoveRecord, MoveStage,
+        NodeFlags, NodeName, NodeStatus, Notice, Order, OtherHolder, PATHS_MAX, PEER_PORT, PORT,
+        PRIORITY_DEFAULT, PathStatus, PeerKey, Probe, Problem, ProgramProbe, Redactor, Request, RequestId,
+        RequestOrigin, Response, Risk, RouteFailure, RouteSet, SCORES, Score, ServiceState, ServiceStatus,
+        Startup, Status, TimingProfile, TimingStatus, UnitState, Warning, is_peer_port, plan, problem_kinds,
+        rounded_up, summarise,
     };
     pub use standin_ctdb_tools::WithCtdbTools;
 }

@@ -40,6 +40,10 @@ pub(super) enum Purpose {
     FlushBeacons,
     /// Asking the gateway on this interface.
     ProbeGateway(String),
+    /// Starting or stopping this unit.
+    Unit(String),
+    QueryUnits,
+    HolderCheck(String),
 }
 
 /// The jobs whose results are awaited.

@@ -12,7 +12,7 @@
 //! | `quorum/` | this node's lease and node list; its timing and its fence | `Quorum` `Pace` |
 //! | `health/` | health checks, and the scores of single addresses | `HealthChecks` |
 //! | `shutdown` | the stages of a graceful stop | `Shutdown` |
-//! | `addresses/` | addresses on this host: announcements, routes, claims, serial numbers | `Addresses` |
+//! | `addresses/` | addresses on this host: announcements, routes, claims, systemd units, serial numbers | `Addresses` |
 //! | `beacons/` | evidence from the clients' link: a pair's rule, other clusters, dead ports | `Beacons` |
 //! | `hooks` | the order in which hooks run | `Hooks` |
 //! | `clients/` | the connections of clients, which the next holder resets | `Clients` |
@@ -91,6 +91,7 @@ pub use self::api::notice::Notice;
 pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
 pub use self::api::risks::Risk;
+pub use self::api::service_types::{HolderCheckConfig, ServiceState, ServiceStatus, UnitState};
 pub use self::api::status::{
     AddressStatus, CheckStatus, FailingCheck, HostList, InterfaceStatus, KeyStatus, LastMove, NodeName,
     NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,

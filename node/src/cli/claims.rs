@@ -42,6 +42,7 @@ pub(super) fn outwait(
     let Err(failure) = answer else { return Ok(()) };
     let is_over = |now: &Status| pending_on(now, address) != Some(to);
     let has_arrived = start.elapsed() > LATE_ANSWER
+        && client.status().and_then(|now| super::services::outwait(client, now, &[address])).is_ok()
         && client.wait_until(CLAIM_MAX, is_over).is_ok_and(|now| now.holder(address) == Some(to));
     if has_arrived { Ok(()) } else { Err(failure) }
 }

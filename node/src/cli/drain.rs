@@ -53,6 +53,7 @@ pub(crate) fn drain(
             && now.served_by(number).next().is_none()
             && (acquired || start.elapsed() > ACQUIRE_TIMEOUT && !is_claiming)
     })?;
+    let now = super::services::outwait(client, now, &moved)?;
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
     let persists = persist || seconds.is_none() && node.drain_persists;
     let exit_status = well_if(kept.is_empty() && unserved.is_empty());

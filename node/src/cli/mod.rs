@@ -30,6 +30,7 @@ pub mod rehearsal;
 mod rehearse;
 mod reload;
 mod replay;
+mod services;
 pub mod standin;
 pub mod standind;
 mod status;

@@ -310,11 +310,17 @@ fn address_json(status: &Status, address: &AddressStatus) -> Value {
     if let Some(serial) = address.serial {
         object["serial"] = serial.into();
     }
+    if let Some(nodes) = &address.nodes {
+        object["nodes"] = json!(nodes);
+    }
     if address.moved_by_hand {
         object["moved_by_hand"] = true.into();
     }
     if !address.checks.is_empty() {
         object["checks"] = json!(address.checks);
+    }
+    if !address.services.is_empty() {
+        object["services"] = json!(address.services);
     }
     if let Some(claim) = &address.claim {
         object["claim"] = json!(claim);
@@ -373,11 +379,15 @@ fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::v
                 .and_then(|node| status.node(node))
                 .filter(|node| beacons::serves_unheard(status, node))
                 .map(|_| "according to its beacons".to_owned()),
+            one.nodes.as_ref().map(|all| {
+                format!("only on node {}", joined(all.iter().map(|node| nodes::short(status, *node)), " or "))
+            }),
             one.moved_by_hand.then(|| "moved manually".to_owned()),
             (!one.checks.is_empty()).then(|| format!("requires {}", one.checks.join(", "))),
             (!one.scores.is_empty()).then(|| format!("scores: {}", joined(scores, ", "))),
             (one.follows_role && one.node.is_some()).then(|| "follows a role".to_owned()),
             super::claims::note(status, one),
+            super::services::note(status, one),
         ];
         [one.address.to_string(), holder, joined(notes.into_iter().flatten(), "; ")]
     };

@@ -45,7 +45,15 @@ impl Loaded {
     /// file. Blocks, and changes nothing.
     pub(super) fn read(path: &Path, own: IpAddr, active: &ClusterFile) -> Result<(Self, Config), String> {
         let (file, sources) = read_with_sources(path)?;
-        let (loaded, mut config) = Self::check(path, file, sources)?;
+        let (loaded, mut config) = Self::check(path, file, sources, active)?;
+        // A renumbered host serves under its old address until it is restarted.
+        if let Some(new) = loaded.node.filter(|new| *new != own) {
+            config
+                .addresses
+                .iter_mut()
+                .filter(|one| one.nodes.contains(&new))
+                .for_each(|one| one.nodes.push(own));
+        }
         // A named instance has no fence, so it stays a witness while it is removed or renumbered.
         if instance::name().is_some() && !config.witnesses.contains(&own) {
             config.witnesses.push(own);
@@ -58,20 +66,31 @@ impl Loaded {
     }
 
     /// Validates a file that has been parsed already.
-    pub(super) fn check(path: &Path, file: ClusterFile, sources: Sources) -> Result<(Self, Config), String> {
+    pub(super) fn check(
+        path: &Path,
+        mut file: ClusterFile,
+        sources: Sources,
+        active: &ClusterFile,
+    ) -> Result<(Self, Config), String> {
         // Unwrapped, so that they can leave this thread.
         let keys = file.keys()?.all.into_iter().filter_map(Rc::into_inner).collect();
         let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
+        let unchosen = file.choose_interfaces(&host, active.addresses.iter().map(|one| one.public.address));
+        if file.role_of(&host).node.is_none() {
+            file.keep_interfaces(active);
+        }
         let role = file.role_of(&host);
         if let Some(why) = role.instance_refusal() {
             return Err(format!("{}: {why}", path.display()));
         }
-        let errors: Vec<_> = role.complaints(&host).iter().map(|what| file.located(path, what)).collect();
+        let findings = unchosen.into_iter().map(|it| it.finding).chain(role.complaints(&host));
+        let units = role.node.map(|own| file.unit_findings(own).0).unwrap_or_default();
+        let errors: Vec<_> = findings.chain(units).map(|what| file.located(path, &what)).collect();
         if !errors.is_empty() {
             return Err(errors.join("\n"));
         }
         if !role.is_witness {
-            sources.check_requirements()?;
+            sources.check_requirements(&file.own_part(role.node))?;
         }
         let (node, is_witness) = (role.node, role.is_witness);
         let sections = sections(&sources.texts(), &file);
@@ -142,7 +161,7 @@ impl Active {
         self.last_reload.write();
     }
 
-    fn apply(&mut self, Loaded { file, sources, sections, host, keys, is_witness, .. }: Loaded) {
+    fn apply(&mut self, Loaded { file, sources, sections, host, keys, node, is_witness, .. }: Loaded) {
         let all = keys.into_iter().map(Rc::new).collect();
         self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
         // A reload repeats no warning, and `accept-without-key` is a step in adding a key.
@@ -166,7 +185,8 @@ impl Active {
         }
         let label = |one: &Address| Some((one.public.address, one.label.clone()?));
         self.net.label(file.addresses.iter().filter_map(label).collect());
-        let served = file.addresses.iter().filter(|_| !is_witness);
+        let served =
+            file.addresses.iter().filter(|one| !is_witness && file.permits(node, one.public.address));
         self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
         self.metrics.name_nodes(file.names.clone());
         self.edits.activated(&file, &sources);

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::{Alarm, Config};
+use standin_core::cluster::{Alarm, Config, HolderCheckConfig};
+use standin_core::time::Duration;
 
 use super::{Address, ClusterFile};
 
@@ -19,6 +20,10 @@ pub struct AddressChecks {
     pub weights: BTreeMap<String, i16>,
     /// The option `preempt`, if it is set.
     pub preempt: Option<bool>,
+    /// The option `units`, each with its line.
+    pub units: Vec<(String, usize)>,
+    /// The option `stop-timeout`, if it is set.
+    pub stop_timeout: Option<Duration>,
 }
 
 /// How the results of one `[[check]]` count.
@@ -33,6 +38,10 @@ pub struct CheckOptions {
     pub alarm_is_explicit: bool,
     /// Whether the file says `any-namespace = false`.
     pub host_namespace_only: bool,
+    /// The option `only-on-holder`.
+    pub only_on_holder: bool,
+    /// The option `start-within`, if it is set.
+    pub start_within: Option<Duration>,
 }
 
 impl ClusterFile {
@@ -51,11 +60,13 @@ impl ClusterFile {
 
     pub(super) fn add_address_checks(&self, config: &mut Config) {
         for one in &mut config.addresses {
-            if let Some(AddressChecks { required, priority, weights, preempt }) =
+            if let Some(AddressChecks { required, priority, weights, preempt, units, stop_timeout }) =
                 self.address_checks.get(&one.address).cloned()
             {
                 (one.checks, one.priority, one.weights) = (required, priority, weights);
                 one.preempt = preempt.unwrap_or(true);
+                one.units = units.into_iter().map(|(name, _)| name).collect();
+                one.stop_timeout = stop_timeout.unwrap_or(one.stop_timeout);
             }
         }
         for check in &mut config.checks {
@@ -63,6 +74,21 @@ impl ClusterFile {
             (check.invert, check.alarm) = (options.invert, options.alarm);
             check.alarm_is_explicit = options.alarm_is_explicit;
         }
+        for check in config.checks.extract_if(.., |check| self.is_only_on_holder(&check.name)) {
+            let is_named = config.addresses.iter().any(|one| one.checks.contains(&check.name));
+            for one in config.addresses.iter_mut().filter(|one| !is_named || one.checks.contains(&check.name))
+            {
+                one.checks.retain(|name| *name != check.name);
+                one.holder_checks.push(check.name.clone());
+            }
+            let mut one = HolderCheckConfig::new(check);
+            one.start_within = self.check_options[&one.check.name].start_within.unwrap_or(one.start_within);
+            config.holder_checks.push(one);
+        }
+    }
+
+    pub(super) fn is_only_on_holder(&self, check: &str) -> bool {
+        self.check_options.get(check).is_some_and(|options| options.only_on_holder)
     }
 
     /// The options that have no effect.

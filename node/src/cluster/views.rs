@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::{Cluster, Problem, Status, Warning};
+use standin_core::cluster::{Cluster, Problem, ServiceState, Status, Warning};
 use standin_core::time::{Duration, Instant};
 
 use super::checks::ChecksFile;
@@ -65,6 +65,15 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
         let has = |problem| node.problems.contains(&problem);
         [node.healthy != Some(true), node.drained().is_some(), has(Problem::Stopped), has(Problem::Banned)]
     });
+    let services = |is_check: bool| {
+        let own = status
+            .addresses
+            .iter()
+            .flat_map(|one| &one.services)
+            .filter(|it| it.node == number && it.is_check == is_check);
+        own.map(|it| (it.name.clone(), it.state == ServiceState::Up))
+            .collect::<std::collections::BTreeMap<_, _>>()
+    };
     let checks = this.iter().flat_map(|node| &node.checks);
     let paths = status
         .nodes
@@ -75,7 +84,11 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
         nodes: status.nodes.iter().map(|node| (node.number, node.address, node.up)).collect(),
         paths: paths.collect(),
         states: states.unwrap_or_default(),
-        checks: checks.filter_map(|check| Some((check.name.clone(), check.up?))).collect(),
+        checks: checks
+            .filter_map(|check| Some((check.name.clone(), check.up?)))
+            .chain(services(true))
+            .collect(),
+        units: services(false),
         address_checks: address_checks(status),
         claims: status
             .addresses

@@ -66,6 +66,7 @@ pub(super) fn snapshot(
         checks: scripts.checks(),
         address_checks: AddressChecks::default(),
         claims: Vec::new(),
+        units: BTreeMap::new(),
         lease_left: machine.leases_in_force().map(|_| left()),
         fence: fencing.map(Fencing::state),
         timing: None,

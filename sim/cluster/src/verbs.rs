@@ -1,13 +1,14 @@
 //! What operators and hosts can do to a cluster, beyond the world's faults: the actions, their words and what undoes them.
 
-use std::fmt;
+mod display;
+
 use std::net::{IpAddr, SocketAddr};
 
 use standin_base::text::{Piece, Problem};
 use standin_base::time::Duration;
 use standin_cluster::{Config, Connection, Maintenance};
 use standin_sim_engine::kit_helpers::{ip_address, optional, take_rest, usual_address};
-use standin_sim_engine::scenario::words::{Words, unknown, word_of};
+use standin_sim_engine::scenario::words::{Words, unknown};
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::firewall::Firewall;
 use standin_sim_engine::world::ids::{HostId, Net};
@@ -15,6 +16,7 @@ use standin_sim_engine::world::scripts::ScriptFault;
 
 use super::beacons::Dropped;
 use super::firewall;
+use super::host::systemd::UnitEvent;
 use super::options::{self, HOOKS, OPTIONS, Scope};
 use super::provider::ProviderFault;
 
@@ -65,6 +67,7 @@ pub(super) const VERBS: &[&str] = &[
     "provider-hang",
     "provider-slow",
     "provider-late",
+    "provider-busy",
     "provider-fine",
     "provider-point",
     "kill-guard",
@@ -82,6 +85,7 @@ pub(super) const VERBS: &[&str] = &[
     "firewall",
     "log-stall",
     "log-resume",
+    "unit",
 ];
 
 const STATES: [(Maintenance, &str); 3] =
@@ -180,6 +184,7 @@ pub(crate) enum Verb {
     Firewall(Target, Option<Firewall>),
     /// Whether the log is read.
     Log(Target, bool),
+    Unit(Target, String, UnitEvent),
 }
 
 /// The nodes that a request is about.
@@ -298,8 +303,14 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "provider-hang" => Verb::Provider(words.who()?, Some(ProviderFault::Hangs)),
         "provider-slow" => Verb::Provider(words.who()?, Some(ProviderFault::Slow(words.span()?))),
         "provider-late" => Verb::Provider(words.who()?, Some(ProviderFault::Late(words.span()?))),
+        "provider-busy" => Verb::Provider(words.who()?, Some(ProviderFault::Busy(words.span()?))),
         "provider-fine" => Verb::Provider(words.who()?, None),
         "provider-point" => Verb::PointProvider(ip_address(words)?, words.host()?),
+        "unit" => Verb::Unit(
+            words.who()?,
+            words.take("the name of a unit")?.text.to_owned(),
+            UnitEvent::read(words)?,
+        ),
         "kill-guard" => Verb::KillGuard(words.who()?),
         "log-stall" | "log-resume" => Verb::Log(words.who()?, first.text == "log-resume"),
         "fence-defeat" | "fence-restore" => Verb::Fence(words.who()?, first.text == "fence-restore"),
@@ -440,6 +451,9 @@ impl Verb {
             Self::Service(who, name, false) | Self::HangService(who, name) => Self::Service(who, name, true),
             Self::Routes(who, false) => Self::Routes(who, true),
             Self::Provider(who, Some(_)) => Self::Provider(who, None),
+            Self::Unit(who, name, UnitEvent::Broken | UnitEvent::Slow(_)) => {
+                Self::Unit(who, name, UnitEvent::Fine)
+            }
             Self::Log(who, false) => Self::Log(who, true),
             Self::Fence(who, false) => Self::Fence(who, true),
             Self::Announcements(who, false) => Self::Announcements(who, true),
@@ -450,134 +464,5 @@ impl Verb {
             Self::Firewall(who, Some(_)) => Self::Firewall(who, None),
             _ => return None,
         })
-    }
-}
-
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.iter().map(Verb::to_string).collect::<Vec<_>>().join(" and "))
-    }
-}
-
-impl fmt::Display for Verb {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let on = |on: &Option<HostId>| on.map(|host| format!(" on {host}")).unwrap_or_default();
-        let named = |state: &Maintenance| match *state == Maintenance::Drained {
-            true => String::new(),
-            false => format!(" as {}", word_of(&STATES, state)),
-        };
-        match self {
-            Self::Stop(who) => write!(f, "stop {who}"),
-            Self::RestartGracefully(who) => write!(f, "restart-gracefully {who}"),
-            Self::Restart(who) => write!(f, "restart {who}"),
-            Self::StartDrained(who, drained) => {
-                write!(f, "start-as {who} {}", if *drained { "drained" } else { "normal" })
-            }
-            Self::Edit(who, edit) => write!(f, "edit {who} {edit}"),
-            Self::Reconfigure(who, edit) => write!(f, "reconfigure {who} {edit}"),
-            Self::Reload(who) => write!(f, "reload {who}"),
-            Self::ForceReload(who) => write!(f, "reload {who} force"),
-            Self::Sighup(who) => write!(f, "sighup {who}"),
-            Self::DeleteNodeList(who) => write!(f, "delete-node-list {who}"),
-            Self::CopyNodeList(from, to) => write!(f, "copy-node-list {from} {to}"),
-            Self::SaveNodeList(who) => write!(f, "save-node-list {who}"),
-            Self::RestoreNodeList(who) => write!(f, "restore-node-list {who}"),
-            Self::Clone(original, host) => write!(f, "clone {original} {host}"),
-            Self::Unclone(host) => write!(f, "unclone {host}"),
-            Self::Status(who) => write!(f, "status {who}"),
-            Self::ForceQuorum(who, no_probe) => {
-                write!(f, "force-quorum {who}{}", if *no_probe { " no-probe" } else { "" })
-            }
-            Self::Drain { whom, state, seconds, force, on: at } => {
-                let time = seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
-                write!(
-                    f,
-                    "drain {whom}{}{time}{}{}",
-                    named(state),
-                    if *force { " force" } else { "" },
-                    on(at)
-                )
-            }
-            Self::DrainPersistently { whom, force, on: at } => {
-                write!(f, "drain-persistently {whom}{}{}", if *force { " force" } else { "" }, on(at))
-            }
-            Self::PauseMoves(host, None) => write!(f, "pause-moves {host}"),
-            Self::PauseMoves(host, Some(seconds)) => write!(f, "pause-moves {host} for {seconds}s"),
-            Self::ResumeMoves(host) => write!(f, "resume-moves {host}"),
-            Self::Undrain { whom, state, on: at } => write!(f, "undrain {whom}{}{}", named(state), on(at)),
-            Self::Move { address, to, on: at } => write!(f, "move {address} {to}{}", on(at)),
-            Self::Connection(host, Connection { server, client, .. }, add) => {
-                write!(f, "{}-connection {host} {server} {client}", if *add { "add" } else { "remove" })
-            }
-            Self::ListConnections(host, address) => write!(f, "list-connections {host} {address}"),
-            Self::ClientsConnect(address, count, unlisted) => {
-                write!(f, "clients-connect {address} {count}{}", if *unlisted { " unlisted" } else { "" })
-            }
-            Self::ClientsClose(address, count) => write!(f, "clients-close {address} {count}"),
-            Self::Check(who, name, fault) | Self::Hook(who, name, fault) => {
-                let kind = if matches!(self, Self::Check(..)) { "check" } else { "hook" };
-                match fault {
-                    None => write!(f, "{kind}-fine {who} {name}"),
-                    Some(ScriptFault::Fails(_) | ScriptFault::FailsLate(_)) => {
-                        write!(f, "{kind}-fail {who} {name}")
-                    }
-                    Some(ScriptFault::Hangs) => write!(f, "{kind}-hang {who} {name}"),
-                    Some(ScriptFault::Slow(longer)) => write!(f, "{kind}-slow {who} {name} {longer}"),
-                }
-            }
-            Self::Service(who, name, runs) => {
-                write!(f, "service-{} {who} {name}", if *runs { "start" } else { "stop" })
-            }
-            Self::HangService(who, name) => write!(f, "service-hang {who} {name}"),
-            Self::Routes(who, accepts) => {
-                write!(f, "routes-{} {who}", if *accepts { "accept" } else { "refuse" })
-            }
-            Self::FlushRoutes(who) => write!(f, "routes-flush {who}"),
-            Self::Provider(who, fault) => match fault {
-                None => write!(f, "provider-fine {who}"),
-                Some(ProviderFault::Refuses) => write!(f, "provider-refuse {who}"),
-                Some(ProviderFault::Throttles) => write!(f, "provider-throttle {who}"),
-                Some(ProviderFault::Hangs) => write!(f, "provider-hang {who}"),
-                Some(ProviderFault::Slow(longer)) => write!(f, "provider-slow {who} {longer}"),
-                Some(ProviderFault::Late(delay)) => write!(f, "provider-late {who} {delay}"),
-            },
-            Self::PointProvider(address, host) => write!(f, "provider-point {address} {host}"),
-            Self::KillGuard(who) => write!(f, "kill-guard {who}"),
-            Self::Log(who, is_read) => write!(f, "log-{} {who}", if *is_read { "resume" } else { "stall" }),
-            Self::Fence(who, works) => write!(f, "fence-{} {who}", if *works { "restore" } else { "defeat" }),
-            Self::Announcements(who, pass) => {
-                write!(f, "announcements-{} {who}", if *pass { "pass" } else { "drop" })
-            }
-            Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
-            Self::Port(hosts, works) => {
-                write!(f, "port-{}", if *works { "fine" } else { "dead" })?;
-                hosts.iter().try_for_each(|host| write!(f, " {host}"))
-            }
-            Self::Beacons(who, Dropped::None) => write!(f, "beacons-pass {who}"),
-            Self::Beacons(who, Dropped::Incoming) => write!(f, "beacons-drop {who} in"),
-            Self::Beacons(who, Dropped::Outgoing) => write!(f, "beacons-drop {who} out"),
-            Self::Beacons(who, Dropped::All) => write!(f, "beacons-drop {who}"),
-            Self::Firewall(who, rule) => write!(f, "firewall {who} {}", firewall::written(*rule)),
-            Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
-        }
-    }
-}
-
-impl fmt::Display for Whom {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Hosts(who) => who.fmt(f),
-            Self::Leader => f.write_str("leader"),
-        }
-    }
-}
-
-impl fmt::Display for Edit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Set(option, value) => write!(f, "{option} {value}"),
-            Self::Broken => f.write_str("broken"),
-            Self::Original => f.write_str("original"),
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! The floating addresses on this host, and what follows each: announcements, routes, claims and serial numbers.
+//! The floating addresses on this host, and what follows each: announcements, routes, claims, services and serial numbers.
 
 pub(crate) mod claiming;
 mod claims;
@@ -9,6 +9,8 @@ pub(crate) mod reachability;
 mod routes;
 mod serial_file;
 pub(crate) mod serials;
+mod services;
+mod serving;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -23,6 +25,7 @@ use self::local::{LocalAddresses, Outcome};
 use self::routes::Routes;
 use self::serial_file::SerialFile;
 use self::serials::Serials;
+use self::services::Services;
 use crate::api::config::Startup;
 use crate::api::host::Fact;
 use crate::changes::Changed;
@@ -39,6 +42,8 @@ pub(crate) struct Addresses {
     local: LocalAddresses,
     routes: Routes,
     claims: Claims,
+    #[cfg_attr(feature = "serde", serde(default))]
+    services: Services,
     serials: Serials,
     serial_file: SerialFile,
     /// Left from an earlier lease, so the packet fence must go on blocking them.
@@ -66,6 +71,7 @@ impl Addresses {
         Self {
             local,
             routes: Routes::default(),
+            services: Services::default(),
             claims: Claims::new(startup.plants),
             serials: Serials::new(cx.now, serial_file.stored(), had_stored_list, voters, startup.plants),
             serial_file,
@@ -82,7 +88,9 @@ impl Addresses {
     pub(crate) fn configure(&mut self, cx: &mut Context<'_>, settings: &Settings) -> ((u32, u32), Changed) {
         self.routes.reloaded();
         self.claims.configure(cx.now, &settings.config.addresses, settings.config.claims);
-        (self.local.configure(cx, settings.config.addresses_of(settings.endpoint.ip())), Changed::OFFERS)
+        let counts = self.local.configure(cx, settings.config.addresses_for(settings.endpoint.ip()));
+        self.services.configure(cx, &settings.config, |address| self.local.configured(address).is_some());
+        (counts, Changed::OFFERS)
     }
 
     /// Takes in a fact about interfaces or addresses. Returns any other.
@@ -117,6 +125,7 @@ impl Addresses {
             true => self.local.keep(cx, address),
             false => self.local.reconcile(cx, address, is_assigned(address, quorum, shutdown)),
         };
+        self.follow_service(cx, address, quorum, shutdown);
         if self.local.has_several_links(address) {
             self.routes.mark();
         }
@@ -280,6 +289,14 @@ impl Addresses {
     }
 
     #[inline]
+    pub(crate) const fn services(&self) -> &Services {
+        &self.services
+    }
+
+    pub(crate) const fn services_mut(&mut self) -> &mut Services {
+        &mut self.services
+    }
+
     pub(crate) const fn serials(&self) -> &Serials {
         &self.serials
     }

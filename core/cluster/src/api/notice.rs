@@ -311,6 +311,17 @@ notices! {
     "other-cluster" Warn OtherCluster { addresses: Vec<IpAddr>, at: IpAddr } [addresses, at]
         => "{at}, a node of another cluster, serves {}: this node waits until that ends",
            summarise(addresses.iter().copied()).unwrap_or_default();
+    /// systemd has started a unit of an address that this node holds.
+    "unit-started" Info UnitStarted { unit: String } [unit] => "{unit}";
+    /// systemd has stopped a unit that no address of this node needs.
+    "unit-stopped" Info UnitStopped { unit: String } [unit] => "{unit}";
+    /// A unit does not start, or has ended, so this node leaves its addresses to others for a while. See the unit's journal.
+    /// `standin reload` ends the back-off.
+    "unit-failed" Warn UnitFailed { unit: String, problem: String } [unit] => "{unit}: {problem}";
+    /// A unit may still run although its address has left. Stop it by hand, or raise `stop-timeout`.
+    "unit-not-stopped" Warn UnitNotStopped { unit: String, problem: String } [unit] => "{unit}: {problem}";
+    /// A unit runs that this daemon has not started. If it starts at boot, disable it with `systemctl disable`.
+    "stray-unit" Warn StrayUnit { unit: String } [unit] => "{unit} was not started by this daemon: stopping it";
 }
 
 words! {

@@ -12,6 +12,7 @@ use super::beacon_types::BeaconStatus;
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
 use super::host_name::HostName;
+use super::service_types::ServiceStatus;
 use super::timing_status::TimingStatus;
 
 pub use super::problems::{Problem, Warning};
@@ -211,6 +212,9 @@ pub struct AddressStatus {
     pub serial: Option<u64>,
     /// An operator has moved it there: it stays until that node is lost or cannot serve it.
     pub moved_by_hand: bool,
+    /// The nodes to which the configuration limits it, if it does.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub nodes: Option<Vec<u32>>,
     /// The nodes that could serve it now.
     pub eligible: Vec<u32>,
     /// The nodes that would serve it if no other could.
@@ -239,6 +243,9 @@ pub struct AddressStatus {
     /// Its last move or outage since this node's daemon started.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub last_move: Option<LastMove>,
+    /// Its units and holder's checks, on each node where they run or have failed.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub services: Vec<ServiceStatus>,
 }
 
 /// A check of an address that is down on a node.
@@ -293,6 +300,7 @@ impl AddressStatus {
             node: None,
             serial: None,
             moved_by_hand: false,
+            nodes: None,
             eligible: Vec::new(),
             last_resort: Vec::new(),
             checks: Vec::new(),
@@ -303,7 +311,14 @@ impl AddressStatus {
             failing_checks: Vec::new(),
             recent_failovers: 0,
             last_move: None,
+            services: Vec::new(),
         }
+    }
+
+    /// Whether its [`nodes`](Self::nodes) leave it to a node.
+    #[must_use]
+    pub fn permits(&self, node: u32) -> bool {
+        self.nodes.as_ref().is_none_or(|nodes| nodes.contains(&node))
     }
 
     /// The node that serves it, or is claiming it.

@@ -35,7 +35,11 @@ impl Commands {
         }
         let mut group = overview.settings.config.group_of(address);
         group.retain(|one| *one == address || !overview.settings.plants.has(Plant::FirstMoveOfAGroupWins));
-        self.moves.push((address, requester, now + MOVE_TIMEOUT));
+        self.moves.push((
+            address,
+            requester,
+            now + MOVE_TIMEOUT + overview.addresses.services().stop_timeout(address),
+        ));
         Ok(group)
     }
 

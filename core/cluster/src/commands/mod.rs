@@ -60,7 +60,7 @@ impl Commands {
         let id = self.last_id + 1;
         let timeout = FORWARD_TIMEOUT
             + if let Command::MoveHere { address } = command {
-                addresses.claim_time(address, settings)
+                addresses.claim_time(address, settings) + addresses.services().stop_timeout(address)
             } else {
                 Duration::ZERO
             };

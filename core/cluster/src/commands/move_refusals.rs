@@ -26,8 +26,11 @@ pub(super) fn check_can_serve(now: Instant, address: IpAddr, overview: &Overview
         _ if overview.settings.config.addresses.iter().all(|one| one.address != address) => {
             Some("does not have this address in its configuration".into())
         }
-        _ if overview.addresses.local().configured(address).is_none() => {
+        _ if overview.settings.config.witnesses.contains(&overview.settings.endpoint.ip()) => {
             Some("is a witness, and serves no addresses".into())
+        }
+        _ if overview.addresses.local().configured(address).is_none() => {
+            Some("is not in the `nodes` of this address or its group".into())
         }
         _ if !stays => Some("is being removed from the cluster".into()),
         _ if !leases.voters().contains(&me) => Some("is still being added to the cluster".into()),
@@ -55,6 +58,9 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
         };
         Some(format!("{interface} {problem}"))
     };
+    if let Some(failure) = overview.failed_service(&view, address) {
+        return Some(format!("{failure}; repair that, then run `standin reload` there"));
+    }
     let otherwise = match () {
         () if details.unannounced.contains(&address) => "its kernel drops the announcements",
         () if view.lists.refused.contains(&address) => "it has recently failed to acquire it, see its log",

@@ -15,7 +15,7 @@ use crate::api::config::Config;
 use crate::api::control::{RequestId, Response};
 use crate::api::host::{CommandEnd, Job};
 use crate::context::{Context, Purpose};
-use crate::health::checks::{Checks, FirstRuns};
+use crate::health::checks::FirstRuns;
 use crate::quorum::disk_stalls::DISK_TIMEOUT;
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -76,15 +76,9 @@ impl Commands {
     }
 
     /// Starts the new and changed checks of a valid file.
-    pub(crate) fn try_config(
-        &mut self,
-        cx: &mut Context<'_>,
-        config: Box<Config>,
-        settings: &Settings,
-        checks: &Checks,
-    ) {
+    pub(crate) fn try_config(&mut self, cx: &mut Context<'_>, config: Box<Config>, overview: &Overview<'_>) {
         if let Some(loading) = &mut self.reloads.loading {
-            loading.trial = Some(Trial::start(cx, config, settings.endpoint.ip(), checks));
+            loading.trial = Some(Trial::start(cx, config, overview));
         }
     }
 

@@ -265,7 +265,7 @@ fn count_first(status: &mut CheckStatus, config: &CheckConfig, run: &FirstRun) {
 }
 
 /// Counts one result. The first result decides alone.
-fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Option<String>) {
+pub(crate) fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Option<String>) {
     let passed = failure.is_none();
     let (streak, other, needed) = match passed {
         true => (&mut status.successes, &mut status.failures, config.up_after),

@@ -63,6 +63,10 @@ impl Evidence for Observer<'_> {
         REPORT_DELAY
     }
 
+    fn release_time(&self, address: IpAddr) -> Duration {
+        self.overview.addresses.services().stop_timeout(address)
+    }
+
     fn may_be_claimed(&self, address: IpAddr) -> bool {
         self.overview.may_be_claimed(address)
     }
@@ -85,7 +89,7 @@ impl Moves {
     /// Why this node has become eligible for addresses, or ineligible.
     pub(crate) fn fitness_reason(&self, now: Instant, fit: bool, overview: &Overview<'_>) -> String {
         let me = overview.quorum.me();
-        let any = overview.settings.config.addresses_of(overview.settings.endpoint.ip()).first();
+        let any = overview.settings.config.addresses_for(overview.settings.endpoint.ip()).next();
         let reason = match any.map(|one| overview.obstacle(now, me, one.address)) {
             _ if fit => Reason::Failback(me),
             Some(obstacle) => Reason::Ineligible(me, obstacle.unwrap_or(Obstacle::NoQuorum)),

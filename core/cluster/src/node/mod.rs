@@ -136,6 +136,7 @@ impl Node {
             (self.maintenance.drains().next_deadline(), "drain"),
             (self.maintenance.pause_ends(), "pause"),
             (self.shutdown.next_deadline(), "shutdown"),
+            (self.addresses.services().next_deadline(), "services"),
         ];
         let (at, why) =
             timers.into_iter().filter_map(|(at, why)| Some((at?, why))).min_by_key(|(at, _)| *at)?;

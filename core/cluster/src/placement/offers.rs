@@ -250,6 +250,7 @@ impl OwnReport {
         beacons.withhold(&mut lists);
         addresses.withhold_unreachable(&mut lists, settings);
         addresses.withhold_refused_claims(&mut lists, settings);
+        addresses.withhold_failed_services(&mut lists, maintenance.is_paused());
         if self.state.stopping && settings.plants.has(Plant::StopReleasesAtOnce) {
             lists = Lists::default();
         } else if self.state.stopping {

@@ -12,7 +12,7 @@ use standin_leases::timing::peer_silence;
 
 use super::Overview;
 use super::view::View;
-use crate::addresses::reachability::unreachable;
+use crate::addresses::reachability::{unreachable, with_interfaces_of};
 use crate::api::control::Maintenance;
 use crate::api::node_flags::NodeFlags;
 use crate::health::criteria::result_of;
@@ -44,7 +44,13 @@ impl Overview<'_> {
             .addresses
             .local()
             .configured(address)
-            .or_else(|| config.iter().find(|one| one.address == address));
+            .or_else(|| config.iter().find(|one| one.address == address))
+            .map(|one| with_interfaces_of(one, view.details()));
+        let interfaces = interfaces.as_deref();
+        let is_excluded = || {
+            !config.is_empty()
+                && self.settings.config.addresses_for(view.name.address).all(|one| one.address != address)
+        };
         let unreachable = interfaces.zip(view.details()).and_then(|(one, details)| unreachable(one, details));
         let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
         let failing = self.failing_check(&view, address);
@@ -69,14 +75,15 @@ impl Overview<'_> {
             None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
                 Obstacle::AnnouncementsDropped
             }
-            None if view.lists.refused.contains(&address) => {
-                unreachable.or(claim).unwrap_or(Obstacle::KernelRefused)
-            }
+            None if view.lists.refused.contains(&address) => unreachable
+                .or(claim)
+                .or_else(|| Some(Obstacle::CheckDown { check: self.failed_service(&view, address)? }))
+                .unwrap_or(Obstacle::KernelRefused),
             None if view.lists.offers.contains(&address) => {
                 return self.lower_score(&view, address).or(claim);
             }
             // An address that a reload has removed is no longer offered either.
-            None if interfaces.is_none() => return None,
+            None if interfaces.is_none() || is_excluded() => return None,
             None => Obstacle::Unknown,
         })
     }
@@ -86,6 +93,11 @@ impl Overview<'_> {
         let check = self.health.criteria().group_of(address)?.failing(&view.lists.checks)?;
         let failure = view.failure_of(check).map(|failure| format!(": {failure}"));
         Some(format!("check {check} is down{}", failure.unwrap_or_default()))
+    }
+
+    /// The unit or holder's check that keeps an address from a node, in words.
+    pub(crate) fn failed_service(&self, view: &View<'_>, address: IpAddr) -> Option<String> {
+        self.addresses.services().describe_failure(address, &view.details()?.services)
     }
 
     /// Whether another node takes an address from this one by its score.

@@ -11,6 +11,7 @@ use super::Overview;
 use super::client_links::add_client_links;
 use super::view::View;
 use crate::api::claim_types::{ClaimState, ClaimStatus};
+use crate::api::service_types::ServiceStatus;
 use crate::api::status::{
     AddressStatus, FailingCheck, HostList, NodeName, NodeStatus, Problem, Score, Status,
 };
@@ -37,7 +38,7 @@ impl Overview<'_> {
             };
             let stopped = peer.heard.filter(|_| problem == Problem::Lost && peer.has_stopped());
             let shut_down_unix_micros = stopped.map(|at| self.host.unix_micros(at));
-            let (witness, problems) = (self.settings.config.witnesses.contains(&address), [problem].into());
+            let (witness, problems) = (self.settings.config.only_votes(address), [problem].into());
             nodes.push(NodeStatus {
                 witness,
                 problems,
@@ -136,8 +137,20 @@ impl Overview<'_> {
                 lists.failed.iter().for_each(|address| update(address, &|one| one.last_resort.push(*number)));
             }
         }
+        for (address, nodes) in self.settings.config.node_limits() {
+            let members =
+                self.quorum.membership().list().iter().filter(|(_, entry)| nodes.contains(&entry.address));
+            all.entry(address)
+                .and_modify(|one| one.nodes = Some(members.map(|(member, _)| member.0).collect()));
+        }
         all.values_mut().for_each(|one| self.add_criteria(one, views));
         all.values_mut().for_each(|one| self.add_claim(one, views));
+        for (node, details) in views.iter().filter_map(|view| Some((view.name.number, view.details()?))) {
+            for one in all.values_mut() {
+                let own = self.addresses.services().of_address(one.address, &details.services);
+                one.services.extend(own.map(|it| ServiceStatus { node, ..it.clone() }));
+            }
+        }
         all.values_mut().for_each(|one| one.serial = self.serial_of(one));
         all.into_values().collect()
     }
@@ -145,6 +158,7 @@ impl Overview<'_> {
     /// Adds an address's required checks, the nodes that only those keep from it, and the scores.
     fn add_criteria(&self, status: &mut AddressStatus, views: &[View<'_>]) {
         let Some(group) = self.health.criteria().group_of(status.address) else { return };
+        let views: Vec<_> = views.iter().filter(|view| status.permits(view.name.number)).collect();
         status.checks = group.required.iter().cloned().collect();
         for check in
             group.required.iter().chain(group.weights.keys().filter(|check| !group.required.contains(*check)))

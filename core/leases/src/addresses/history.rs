@@ -35,6 +35,11 @@ pub trait Evidence {
     fn may_be_claimed(&self, _: IpAddr) -> bool {
         false
     }
+    /// How long a node may go on holding an address that it no longer serves.
+    fn release_time(&self, _: IpAddr) -> Duration {
+        Duration::ZERO
+    }
+
     /// Whether an address is certainly down if no node that this one hears serves it.
     fn sees_all(&self) -> bool {
         true
@@ -284,7 +289,8 @@ impl History {
             let at_rest = now.since(one.changed);
             let is_awaited =
                 || holder.is_none() && at_rest < CLAIMED_WITHIN && evidence.may_be_claimed(address);
-            let is_settled = at_rest >= SETTLED && !is_awaited();
+            let release = if holder.is_none() { evidence.release_time(address) } else { Duration::ZERO };
+            let is_settled = at_rest >= SETTLED + release && !is_awaited();
             if is_settled && holder.is_none() && !sees_all {
                 if one.stage == MoveStage::Final {
                     let provisional = Pending { stage: MoveStage::Provisional, ..one.clone() };
@@ -412,6 +418,7 @@ impl History {
                     Obstacle::Unreachable { .. } | Obstacle::RoutesFailed | Obstacle::AnnouncementsDropped,
                 ),
             ) => later,
+            (Some(Obstacle::KernelRefused), later @ Some(Obstacle::CheckDown { .. })) => later,
             (earlier, _) => earlier.clone(),
         };
         let window = FAILBACK_WINDOW + evidence.failback_delay();

@@ -37,7 +37,12 @@ impl fmt::Display for CheckResult {
 pub(crate) fn run(file: &ClusterFile, running: Option<&Status>, run_commands: bool) -> Vec<CheckResult> {
     let config = file.to_config();
     let judge = |(check, Trial { end, target_warning }): (&CheckConfig, Trial)| {
+        let is_for_holder = !config.checks.contains(check);
         let (up, is_warning, result) = match end {
+            TrialEnd::Failed(why) if is_for_holder => {
+                (None, false, format!("down here, and counts only on the holder: {why}"))
+            }
+            TrialEnd::Unrunnable(why) if is_for_holder => (None, true, format!("not run: {why}")),
             TrialEnd::Passed => (Some(true), false, "passes here".to_owned()),
             TrialEnd::Skipped => (
                 None,
@@ -62,7 +67,9 @@ pub(crate) fn run(file: &ClusterFile, running: Option<&Status>, run_commands: bo
         };
         CheckResult { name: check.name.clone(), up, result, is_warning, target_warning }
     };
-    config.checks.iter().zip(file.try_checks(&config.checks, run_commands)).map(judge).collect()
+    let all: Vec<_> =
+        config.checks.iter().chain(config.holder_checks.iter().map(|one| &one.check)).cloned().collect();
+    all.iter().zip(file.try_checks(&all, run_commands)).map(judge).collect()
 }
 
 /// The results on a host that runs no checks.

@@ -4,7 +4,7 @@ pub(super) mod health;
 mod other_holders;
 mod peers;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
@@ -20,7 +20,7 @@ use crate::os::instance;
 use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
 use serde::Serialize;
-use standin_core::cluster::{HostName, Status};
+use standin_core::cluster::{HostName, Status, summarise};
 
 use self::health::CheckResult;
 use super::client::Client;
@@ -46,6 +46,8 @@ pub(crate) struct Findings {
     pub(crate) fragments: Vec<String>,
     /// The name of this host's node.
     pub(crate) node_name: Option<HostName>,
+    /// The addresses whose interface depends on the host, by the one that they have here.
+    pub(crate) interfaces: BTreeMap<String, Vec<IpAddr>>,
 }
 
 #[derive(Debug, Serialize)]
@@ -132,6 +134,7 @@ fn on_this_host(
             return findings;
         }
     };
+    let file = &with_interfaces(path, file, &host, running, &mut findings);
     if !may_change_addresses() {
         let why = "cannot check the permission to change addresses: run this command as root";
         findings.warnings.push(why.to_owned());
@@ -158,10 +161,14 @@ fn on_this_host(
         findings.warnings.push(why.to_owned());
     }
     if !role.is_witness {
-        let unmet = sources.check_requirements().err().unwrap_or_default();
+        let file = &file.own_part(role.node);
+        let unmet = sources.check_requirements(file).err().unwrap_or_default();
         // Another user may not be permitted to read what the daemon can.
         let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
         list.extend(unmet.lines().map(str::to_owned));
+        let (errors, warnings) = file.unit_findings(own);
+        findings.wrong.extend(errors.iter().map(located));
+        findings.warnings.extend(warnings.iter().map(located));
         findings.wrong.extend(file.claim_errors().iter().map(located));
         findings.warnings.extend(file.claim_warnings(&host).iter().map(located));
         let served = look_for_programs(file, &host, &mut findings);
@@ -194,14 +201,43 @@ fn on_this_host(
     findings
 }
 
-/// The mistakes that a daemon accepts and that leave addresses unreachable, for `plan` and `reload`.
-pub(super) fn address_warnings(file: &ClusterFile, running: &Status) -> Vec<String> {
-    let subnets = Host::read().map(|host| subnet_warnings(file, &host, Some(running)));
-    [file.floating_target_warnings(), subnets.unwrap_or_default()].concat()
+/// The file with the interfaces that this host would use.
+fn with_interfaces(
+    path: &Path,
+    file: &ClusterFile,
+    host: &Host,
+    running: Option<&Status>,
+    findings: &mut Findings,
+) -> ClusterFile {
+    let mut file = file.clone();
+    let unchosen = file.choose_interfaces(host, floating(running));
+    findings.wrong.extend(unchosen.iter().map(|it| file.located(path, &it.finding)));
+    for one in file.host_specific() {
+        for name in &one.interfaces {
+            findings.interfaces.entry(name.clone()).or_default().push(one.address);
+        }
+    }
+    file
+}
+
+/// What would leave addresses unreachable, for `plan` and `reload`.
+pub(super) fn address_warnings(path: &Path, file: &ClusterFile, running: &Status) -> Vec<String> {
+    let (host, mut findings) = (Host::read().unwrap_or_default(), Findings::default());
+    let file = with_interfaces(path, file, &host, Some(running), &mut findings);
+    let own = file.role_of(&host).node;
+    let is_left = |address: &IpAddr| file.address_nodes.contains_key(address) && !file.permits(own, *address);
+    let left = summarise(running.only_on(running.this_node).filter(is_left)).map(|addresses| format!(
+"this host may no longer serve {addresses}, and no other can yet: expect downtime until one of the new `nodes` is reloaded"));
+    let subnets = subnet_warnings(&file, &host, Some(running));
+    [findings.wrong, file.floating_target_warnings(), subnets, Vec::from_iter(left)].concat()
+}
+
+fn floating(running: Option<&Status>) -> impl Iterator<Item = IpAddr> {
+    running.into_iter().flat_map(|status| &status.addresses).map(|one| one.address)
 }
 
 fn subnet_warnings(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Vec<String> {
-    file.subnet_warnings(host, running.iter().flat_map(|status| &status.addresses).map(|one| one.address))
+    file.subnet_warnings(host, floating(running))
 }
 
 /// Whether this host is known to have stored no node list that names it.
@@ -220,7 +256,8 @@ fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Fenc
         let fence = file.fence.unwrap_or(Fence::Packets);
         return FenceHere { fence, uses: fence.name(), why: None };
     }
-    let interfaces = file.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
+    let own = file.own_part(file.role_of(host).node);
+    let interfaces = own.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
     let fallback = running.and_then(|status| status.node(status.this_node)?.fence_fallback.clone());
     let (fence, why) = match Fence::here(file.fence, &interfaces.collect()) {
         (Fence::Packets, _) if fallback.is_some() => (Fence::Guard, fallback),

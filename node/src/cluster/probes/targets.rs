@@ -20,7 +20,7 @@ impl ClusterFile {
 
     /// The line for a check that tests these addresses.
     pub(super) fn floating_target_warning(&self, check: &Check, targets: &[IpAddr]) -> Option<String> {
-        let name = &check.name;
+        let name = Some(&check.name).filter(|name| !self.is_only_on_holder(name))?;
         let names = |it: &AddressChecks| it.required.contains(name) || it.weights.contains_key(name);
         // One address may well depend on another.
         let own = self.addresses.iter().filter(|one| targets.contains(&one.public.address)).find(|one| {

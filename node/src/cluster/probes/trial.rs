@@ -61,7 +61,7 @@ impl ClusterFile {
         let tasks: Vec<_> = checks.iter().map(start).collect();
         let trials = tasks
             .into_iter()
-            .zip(&self.checks)
+            .zip(checks.iter().filter_map(|one| self.checks.iter().find(|check| check.name == one.name)))
             .map(|(task, check)| match runtime.block_on(task) {
                 Ok((end, targets)) => {
                     Trial { end, target_warning: self.floating_target_warning(check, &targets) }

@@ -102,6 +102,8 @@ pub(crate) struct Snapshot {
     pub(crate) states: [bool; 4],
     pub(crate) checks: Vec<(String, bool)>,
     pub(crate) address_checks: AddressChecks,
+    /// The units that should run on this node or have failed there, each with whether it runs.
+    pub(crate) units: BTreeMap<String, bool>,
     /// The addresses that have a claim.
     pub(crate) claims: Vec<(IpAddr, standin_core::cluster::ClaimState)>,
     /// The time left of this node's lease, zero without one; none by CTDB's rules.
@@ -276,6 +278,13 @@ impl State for NodeState {
         let checks = checks.iter().cloned();
         page.flags("standin_check_up", "Whether a check of this node succeeds.", "check", checks);
         self.snapshot.address_checks.write(page);
+        if !self.snapshot.units.is_empty() {
+            let mut family =
+                page.family("standin_unit_up", "gauge", "Whether a unit runs that this node has started.");
+            for (unit, up) in &self.snapshot.units {
+                family.sample(&[("unit", unit)], u8::from(*up));
+            }
+        }
         claims::write(page, &self.snapshot.claims, &self.claim_calls);
         if let Some(margin) = self.margin {
             let help = "Minimum remaining time of this node's lease during the last minute; 0 without one.";
@@ -421,6 +430,7 @@ mod tests {
             checks: Vec::new(),
             address_checks: AddressChecks::default(),
             claims: Vec::new(),
+            units: BTreeMap::new(),
             lease_left: None,
             fence: None,
             timing: None,

@@ -53,6 +53,9 @@ pub(super) struct Eligibility {
     withholds: Lingering,
     /// It has logged that it leaves an address to others because of its claim, and has not been reloaded since.
     pub(super) claim_refused: Lingering,
+    /// A unit or a holder's check has failed, and its file still has some; and when that last ended.
+    pub(super) service_failed: bool,
+    pub(super) service_removed: Moment,
     /// Its kernel drops its announcements.
     pub(super) is_mute: Since<bool>,
     pub(super) reach: Reach,
@@ -140,7 +143,7 @@ impl Eligibility {
         file: &Config,
         node: IpAddr,
     ) {
-        let (now, checks) = (world.now(), file.checks_of(node));
+        let (now, checks) = (world.now(), &*file.checks_for(node));
         let before = std::mem::take(&mut self.checks);
         for check in checks {
             let known = before.get(&check.name).copied().unwrap_or_default();
@@ -211,7 +214,11 @@ impl Eligibility {
 
     /// Whether it may have had an address that it cannot announce, or that clients cannot reach, since `from`.
     pub(super) fn may_withhold(&self, from: Moment) -> bool {
-        self.withholds.applies(from) || self.claim_refused.applies(from) || !self.reach.is_flawless(from)
+        self.withholds.applies(from)
+            || self.claim_refused.applies(from)
+            || self.service_failed
+            || from < self.service_removed
+            || !self.reach.is_flawless(from)
     }
 
     /// Whether a check that keeps it from serving began to fail at that moment.

@@ -18,7 +18,7 @@ use super::observer::{Daemon, Holders, Observer};
 use super::timeline::{Lingering, Since, before};
 use super::{Rule, TICK, Verdict};
 use crate::daemon::Simulated;
-use crate::options::{is_for_addresses, members_of_group};
+use crate::options::{is_for_addresses, members_of_group, permits};
 use crate::{beacons, host, provider};
 
 /// Beyond the usual reaction: the time until a status shows a fault.
@@ -74,13 +74,22 @@ fn fails_on_demand(world: &World<impl Simulated>, host: HostId) -> bool {
     let (faults, there) = (host::faults(world, host), world.host(host));
     faults.drops_announcements
         || faults.refuses_routes
+        || !faults.units.is_empty()
         || faults.provider.is_some()
         || there.kernel.refuses_addresses
         || crate::compat::leases_only::refuses_addresses(&there.scripts).is_some()
 }
 
 fn is_reached(world: &World<impl Simulated>, address: IpAddr) -> bool {
-    world.client_served_by(address).is_some_and(|host| !host::faults(world, host).lacks_uplink)
+    world.client_served_by(address).is_some_and(|host| {
+        let mut units = host::active_config(world, host)
+            .addresses
+            .iter()
+            .filter(|one| !one.units.is_empty() && one.address == address)
+            .flat_map(|one| &one.units);
+        !host::faults(world, host).lacks_uplink
+            && units.all(|unit| host::systemd::is_active(world, host, unit))
+    })
 }
 
 /// The first of `addresses` that the client does not reach within `limit` after a host has lost power.
@@ -166,8 +175,10 @@ impl GreenLight {
         let servers = nodes.filter(|host| !it.file.witnesses.contains(&seen.layout.address(host)));
         let limit = seen.hosts.reaction() + NOTICED + provider::recovery_time(&it.file);
         for victim in nodes.iter().take(VICTIMS_MAX) {
-            let rest: HostSet = servers.without(victim);
             let is_promised = |address: &IpAddr| {
+                let rest = servers
+                    .without(victim)
+                    .filter(|host| permits(&it.file, *address, seen.layout.address(host)));
                 let is_hidden =
                     |host| fails_on_demand(world, host) || fails_unseen(seen, world, host, *address);
                 is_reached(world, *address)

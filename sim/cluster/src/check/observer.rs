@@ -12,6 +12,7 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
+use super::super::host::systemd::UnitEvent;
 use super::super::settings::{Layout, long_timing};
 use super::assumptions::Assumptions;
 use super::client_link::ClientLink;
@@ -104,6 +105,8 @@ pub(super) struct Hosts {
     pub(super) are_well: bool,
     /// The longest [long timing](long_timing) that any daemon has loaded.
     pub(super) long_timing: Duration,
+    /// The longest time that slow units have been able to add to a move: a stop on one host, and a start on another.
+    pub(super) unit_delay: Duration,
 }
 
 impl Hosts {
@@ -163,7 +166,9 @@ impl Hosts {
     /// The time in which the cluster gets over a fault.
     pub(super) fn reaction(&self) -> Duration {
         let is_slow = self.all.iter().any(|host| host.has_kernel_fence || host.had_kernel_fence);
-        REACTION + (self.long_timing + if is_slow { KERNEL_FENCE } else { Duration::ZERO }).times(2)
+        REACTION
+            + self.unit_delay
+            + (self.long_timing + if is_slow { KERNEL_FENCE } else { Duration::ZERO }).times(2)
     }
 }
 
@@ -257,8 +262,13 @@ impl Observer {
         self.refresh(world);
         (self.stepped, self.steps) = (world.now(), self.steps + 1);
         for (host, it) in world.members().zip(&mut self.hosts.all) {
+            let slow = host::faults(world, host)
+                .units
+                .values()
+                .map(|fault| if let UnitEvent::Slow(time) = fault { time.0 } else { 0 });
+            self.hosts.unit_delay = self.hosts.unit_delay.max(Duration(slow.sum()).times(2));
             it.disk_fails.set(world.now(), !world.host(host).disk.works());
-            it.eligibility.follow_faults(world, host, it.file.checks_of(self.layout.address(host)));
+            it.eligibility.follow_faults(world, host, &it.file.checks_for(self.layout.address(host)));
         }
     }
 
@@ -282,6 +292,10 @@ impl Observer {
             self.refresh_assumptions(world);
         } else if matches!(notice, Notice::ClaimRefused { .. }) {
             self.hosts.all[host.index()].eligibility.claim_refused.update(world.now(), true, Duration::ZERO);
+        } else if matches!(notice, Notice::UnitFailed { .. })
+            || matches!(notice, Notice::CheckDown { check, .. } if self.hosts.get(host).file.holder_checks.iter().any(|one| one.check.name == *check))
+        {
+            self.hosts.all[host.index()].eligibility.service_failed = true;
         } else if matches!(notice, Notice::NodesChanged { .. } | Notice::LeftCluster) {
             (self.changed, self.lists_changed) = (world.now(), world.now());
         } else if matches!(notice, Notice::FrameRefused { .. }) && world.now().since(self.stepped) < REACTION
@@ -366,7 +380,7 @@ impl Observer {
                 self.hosts.disturbed = now;
             }
             if it.daemon.value == Daemon::Unreliable && !has_started {
-                let checks = it.file.checks_of(self.layout.address(host));
+                let checks = &it.file.checks_for(self.layout.address(host));
                 it.eligibility.stall_ended(world, host, checks, it.daemon.since);
             }
             it.daemon = Since { value: daemon, since: now };
@@ -406,6 +420,11 @@ impl Observer {
             it.eligibility.loaded(world, host, &it.file, self.layout.address(host));
         }
         it.eligibility.claim_refused.update(now, false, Duration::ZERO);
+        if !it.file.addresses.iter().any(|one| !one.units.is_empty() || !one.holder_checks.is_empty())
+            && std::mem::take(&mut it.eligibility.service_failed)
+        {
+            it.eligibility.service_removed = now;
+        }
         let has_list = world.host(host).disk.read(host::NODE_LIST).is_ok();
         self.membership.loaded(now, host, (it.nodes.value, nodes), has_list);
         it.nodes.set(now, nodes);
@@ -519,7 +538,7 @@ impl Observer {
     pub(super) fn obstacle(&self, host: HostId, from: Moment) -> Option<&'static str> {
         let it = self.hosts.get(host);
         match () {
-            () if it.file.witnesses.contains(&self.layout.address(host)) => Some("is a witness"),
+            () if it.file.only_votes(self.layout.address(host)) => Some("is a witness"),
             () if self.requests.is_drained(host, from, self.hosts.now) => Some("is drained"),
             () => it.eligibility.obstacle(from),
         }

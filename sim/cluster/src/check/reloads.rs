@@ -12,7 +12,7 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
-use super::super::options::{is_for_addresses, is_mistyped, members_of_group};
+use super::super::options::{is_for_addresses, is_mistyped, members_of_group, permits};
 use super::host_set::HostSet;
 use super::observer::Observer;
 use super::{Rule, Verdict};
@@ -47,12 +47,12 @@ fn blocks(file: &Config, address: IpAddr) -> bool {
 /// Whether nothing can have kept a host from serving any address since `from`, apart from reloads.
 fn is_flawless(seen: &Observer, host: HostId, from: Moment) -> bool {
     let it = seen.hosts.get(host);
-    let mut checks = it.file.checks_of(seen.layout.address(host)).iter();
+    let checks = it.file.checks_for(seen.layout.address(host));
     it.started <= from
         && it.eligibility.can_serve(from)
         && it.eligibility.is_flawless(from)
         && !seen.requests.may_be_drained(host, from)
-        && checks.all(|check| it.eligibility.is_up(&check.name, from) == Some(true))
+        && checks.iter().all(|check| it.eligibility.is_up(&check.name, from) == Some(true))
 }
 
 impl Reloads {
@@ -82,12 +82,15 @@ impl Reloads {
         self.looked += 1;
         let (it, nodes) =
             (seen.hosts.get(host), seen.membership.settled().unwrap_or_default() & seen.hosts.running);
-        for address in it.file.addresses_of(seen.layout.address(host)).iter().map(|one| one.address) {
+        for address in it.file.addresses_for(seen.layout.address(host)).map(|one| one.address) {
             let is_out = |node| {
                 let file = &seen.hosts.get(node).file;
-                blocks(file, address) || file.witnesses.contains(&seen.layout.address(node))
+                blocks(file, address)
+                    || file.witnesses.contains(&seen.layout.address(node))
+                    || !permits(file, address, seen.layout.address(node))
             };
-            if nodes.iter().all(is_out) && it.previous_file.addresses.iter().any(|one| one.address == address)
+            if nodes.iter().all(is_out)
+                && it.previous_file.addresses_for(seen.layout.address(host)).any(|one| one.address == address)
             {
                 let what = format!(
                     "{host} has accepted a mistyped check, although no other node can serve {address}"
@@ -101,8 +104,13 @@ impl Reloads {
     fn refused(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
         self.looked += 1;
         let file = &seen.hosts.get(host).file;
+        // No standby can vouch for a check that runs only on the holder.
+        if host::files(world, host).config.holder_checks != file.holder_checks {
+            return Ok(());
+        }
         let is_standby = |other: &HostId| {
             self.is_able(seen, world, *other)
+                && file.addresses_for(seen.layout.address(*other)).count() == file.addresses.len()
                 && Rc::ptr_eq(&seen.hosts.get(*other).file, file)
                 && *host::files(world, *other).config == **file
         };
@@ -193,9 +201,9 @@ impl Rule for Reloads {
             && seen.hosts.get(host).stopping.is_none()
         {
             let file = &seen.hosts.get(host).file;
-            let mut checks = file.checks_of(*at).iter();
+            let checks = file.checks_for(*at);
             if let Some(check) =
-                checks.find(|check| is_mistyped(&check.probe) && !is_for_addresses(file, &check.name))
+                checks.iter().find(|check| is_mistyped(&check.probe) && !is_for_addresses(file, &check.name))
             {
                 let what = format!("{host} counts as healthy, although its check {} cannot pass", check.name);
                 return Err(Violation::safety("untested-check-is-not-up", what));

@@ -4,6 +4,7 @@
 //! All of it is drawn as the text of a scenario, so whatever a seed does, a scenario can do.
 
 mod address_checks;
+mod address_nodes;
 mod beacons;
 mod claims;
 mod clients;
@@ -23,6 +24,7 @@ mod reloads;
 mod restraint;
 mod script;
 mod serials;
+mod services;
 mod settings;
 mod stalls;
 #[cfg(test)]
@@ -41,6 +43,7 @@ pub(super) use self::restraint::Restraint;
 use self::script::Script;
 pub(super) use self::settings::{HOSTS, draw_settings};
 use super::Action;
+use super::options::limits_nodes;
 use super::settings::Layout;
 
 /// A procedure of several steps.
@@ -63,7 +66,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 66] = [
+const SEQUENCES: [Sequence; 68] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -156,6 +159,7 @@ const SEQUENCES: [Sequence; 66] = [
     sequence("late-call", |it| when(it.has_claims() && it.nodes.len() > 1, 25), claims::late_call),
     sequence("provider-fails", |it| when(it.has_claims(), 40), claims::provider_fails),
     sequence("change-claims", |it| when(it.has_claims(), 10), claims::change_claims),
+    sequence("change-address-nodes", |it| when(limits_nodes(it.config()), 50), address_nodes::change),
     // Drawn apart from the others, as the first of a run.
     sequence(force::NAME, |_| 0, force::force_quorum),
     sequence(clones::NAME, |_| 0, clones::clone_node),
@@ -176,6 +180,7 @@ const SEQUENCES: [Sequence; 66] = [
     sequence(reloads::ADD, |_| 0, reloads::add_addresses),
     sequence(beacons::APART, |it| when(it.nodes.len() == 2, 30), beacons::pair_apart),
     sequence(green_light::NAME, |_| 0, green_light::quiet_faults),
+    sequence(services::NAME, |_| 0, services::services),
     sequence(beacons::LINK, |_| 0, beacons::fail_link),
     sequence("lose-uplink", |_| 0, operations::lose_uplink),
     // Seed 42 draws the last one.
@@ -214,6 +219,8 @@ pub(super) fn draw_sequences(
     }
     beacons::draw(&mut script, rng.clone().bits(), &allowed);
     green_light::draw(&mut script, rng.clone().bits(), &allowed);
+    services::draw(&mut script, rng.clone().bits(), &allowed);
+    claims::draw_busy_provider(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

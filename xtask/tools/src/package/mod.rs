@@ -102,7 +102,11 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
             let formats = try_out(root, "formats-trial", &[rpm, &rpm::make(&tree)?, tarball])?;
             let witness = |package| try_out(root, "witness-trial", &[package, package]);
             let witness = witness(rpm)?.max(witness(tarball)?);
-            Ok(formats.max(witness).max(try_out(root, "ansible-trial", &debs)?))
+            Ok(formats.max(witness).max(try_out(root, "units-trial", &debs[..1])?).max(try_out(
+                root,
+                "ansible-trial",
+                &debs,
+            )?))
         }
         _ => Ok(status),
     }

@@ -63,6 +63,8 @@ enums! {
         Claimed { address, took }, ClaimLost { address }, ClaimFailed { address, problem },
         ClaimRefused { address, problem }, ClaimCancelled { address }, Paused { at, seconds }, Resumed { at },
         DrainPersists, StateNotStored { file, error }, QuorumForced { voters, probed }, ForcedQuorumJoined { voters },
+        UnitStarted { unit }, UnitStopped { unit }, UnitFailed { unit, problem }, UnitNotStopped { unit, problem },
+        StrayUnit { unit },
         ForcedQuorumEnded, SerialIssued { addresses, serial }, SerialNotRead { problem }, SerialNotStored { error },
         MetricCarried { serial }, MetricExhausted { serial }, AddressFenced { address }, DaemonDied { node, at },
         GrantLimitNotStored { error }, PartnerServes { at }, Yielding { addresses, at }, OtherCluster { addresses, at };

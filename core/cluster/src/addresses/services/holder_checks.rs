@@ -1,0 +1,115 @@
+//! Runs the checks that count only on the holder of an address, while its service should be up.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use standin_base::machine::JobId;
+use standin_base::time::Instant;
+
+use super::backoff::Backoff;
+use crate::api::config::CheckConfig;
+use crate::api::host::{CommandEnd, Job};
+use crate::api::notice::Notice;
+use crate::api::service_types::{HolderCheckConfig, ServiceState, ServiceStatus};
+use crate::api::status::CheckStatus;
+use crate::context::{Context, Purpose};
+use crate::health::checks::{count, failure_of};
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Check {
+    config: HolderCheckConfig,
+    /// Since when its service should be up.
+    since: Option<Instant>,
+    status: CheckStatus,
+    running: Option<JobId>,
+    next_start: Instant,
+    backoff: Backoff,
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct HolderChecks(Vec<Check>);
+
+impl HolderChecks {
+    /// An unchanged check keeps its state. Only one that is down now keeps its back-off.
+    pub(super) fn configure(&mut self, cx: &mut Context<'_>, configs: &[HolderCheckConfig]) {
+        let removed = self.0.extract_if(.., |check| !configs.contains(&check.config));
+        removed.filter_map(|check| check.running).for_each(|job| cx.cancel(job));
+        self.0
+            .iter_mut()
+            .filter(|it| it.status.up != Some(false))
+            .for_each(|it| it.backoff = Backoff::default());
+        for config in configs {
+            if self.0.iter().all(|check| check.config != *config) {
+                let (since, status, running, backoff) = Default::default();
+                self.0.push(Check {
+                    config: config.clone(),
+                    since,
+                    status,
+                    running,
+                    next_start: cx.now,
+                    backoff,
+                });
+            }
+        }
+    }
+
+    /// Runs the `wanted` checks that are due, and resets the others. Returns when to call again.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, wanted: &BTreeSet<&String>) -> Instant {
+        let mut due = Instant::NEVER;
+        for check in &mut self.0 {
+            if !wanted.contains(&check.config.check.name) {
+                check.running.take().into_iter().for_each(|job| cx.cancel(job));
+                (check.since, check.status, check.next_start) = (None, CheckStatus::default(), cx.now);
+            } else if check.running.is_none() && cx.now >= check.next_start {
+                let CheckConfig { name, probe, timeout, every, .. } = check.config.check.clone();
+                check.running =
+                    Some(cx.start(Purpose::HolderCheck(name.clone()), Job::Check { name, probe, timeout }));
+                (check.since, check.next_start) = (check.since.or(Some(cx.now)), cx.now + every);
+            } else if check.running.is_none() {
+                due = due.min(check.next_start);
+            }
+            due = due.min(check.backoff.poll(cx.now, check.since.is_some() && check.status.up != Some(true)));
+        }
+        due
+    }
+
+    pub(super) fn process_exited(&mut self, now: Instant, name: &str) {
+        self.0.iter_mut().filter(|it| it.config.check.name == name).for_each(|it| it.next_start = now);
+    }
+
+    pub(super) fn finished(&mut self, cx: &mut Context<'_>, name: String, end: &CommandEnd, output: &str) {
+        let Some(check) = self.0.iter_mut().find(|it| it.config.check.name == name) else { return };
+        check.running = None;
+        let (was_up, failure) = (check.status.up, failure_of(&check.config.check, end, output));
+        let is_starting = check.since.is_some_and(|since| cx.now.since(since) < check.config.start_within);
+        if was_up.is_some() || failure.is_none() || !is_starting {
+            count(&mut check.status, &check.config.check, failure);
+        }
+        if check.status.up == Some(true) && was_up != Some(true) {
+            check.backoff.recover(cx.now);
+            cx.notice(Notice::CheckUp { check: name });
+        } else if check.status.up != was_up {
+            check.backoff.fail(cx.now, check.status.failure.clone());
+            cx.notice(Notice::CheckDown { check: name, failure: check.status.failure.clone() });
+        }
+    }
+
+    pub(super) fn has_failed(&self, name: &str) -> bool {
+        self.0.iter().any(|it| it.config.check.name == name && it.backoff.problem.is_some())
+    }
+
+    pub(super) fn statuses(&self) -> impl Iterator<Item = ServiceStatus> {
+        self.0.iter().filter_map(|check| {
+            let (name, problem) = (check.config.check.name.clone(), check.backoff.problem.clone());
+            let state = match check.status.up {
+                Some(true) => ServiceState::Up,
+                None if check.since.is_some() => ServiceState::Starting,
+                _ => problem.as_ref().map(|_| ServiceState::Failed)?,
+            };
+            Some(ServiceStatus { node: 0, name, is_check: true, state, problem })
+        })
+    }
+}

@@ -1,0 +1,271 @@
+//! The services that follow addresses: their systemd units, and the checks that count only on the holder.
+//!
+//! A release waits for the units while heartbeats report the address as leaving, so the leader assigns it to nobody else.
+//! That holds only under the lease with which it was served: when that ends, so does the wait.
+
+mod backoff;
+mod holder_checks;
+mod units;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+
+use self::holder_checks::HolderChecks;
+use self::units::{Demand, Units};
+use crate::api::config::Config;
+use crate::api::host::CommandEnd;
+use crate::api::service_types::{ServiceStatus, UnitState};
+use crate::changes::Changed;
+use crate::context::Context;
+
+/// How long units wait for the other addresses of their group.
+const GROUP_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
+
+/// A group, or an address without one.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Group {
+    addresses: Vec<IpAddr>,
+    units: Vec<String>,
+    checks: BTreeSet<String>,
+    stop_timeout: Duration,
+}
+
+/// An address with a service on this host. It keeps its options if a reload removes it.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Tenure {
+    since: Instant,
+    incarnation: u64,
+    /// It is behind the fence during a lapse, so its units stay as they are.
+    is_kept: bool,
+    /// When it is released at the latest, once it is no longer assigned.
+    release_by: Option<Instant>,
+    units: Vec<String>,
+    stop_timeout: Duration,
+}
+
+/// The services of all addresses, and their state on this node.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Services {
+    groups: Vec<Group>,
+    /// The index of each address in `groups`.
+    indices: BTreeMap<IpAddr, usize>,
+    here: BTreeMap<IpAddr, Tenure>,
+    units: Units,
+    checks: HolderChecks,
+    /// [`poll`](Self::poll) has nothing to do before this.
+    due: Option<Instant>,
+    statuses: Vec<ServiceStatus>,
+}
+
+impl Services {
+    /// Follows the file. This node leaves the units of addresses alone that it may not serve.
+    pub(super) fn configure(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &Config,
+        may_serve: impl Fn(IpAddr) -> bool,
+    ) {
+        let mut groups: BTreeMap<Result<&String, IpAddr>, Group> = BTreeMap::new();
+        for one in &config.addresses {
+            let group = groups.entry(one.group.as_ref().ok_or(one.address)).or_default();
+            group.addresses.push(one.address);
+            group.checks.extend(one.holder_checks.iter().cloned());
+            for unit in &one.units {
+                group.stop_timeout = group.stop_timeout.max(one.stop_timeout);
+                if !group.units.contains(unit) {
+                    group.units.push(unit.clone());
+                }
+            }
+        }
+        let had_any = !self.groups.is_empty();
+        self.groups =
+            groups.into_values().filter(|it| !it.units.is_empty() || !it.checks.is_empty()).collect();
+        let groups = self.groups.iter().enumerate();
+        self.indices = groups.flat_map(|(at, it)| it.addresses.iter().map(move |one| (*one, at))).collect();
+        let own = self.groups.iter().filter(|it| it.addresses.iter().any(|one| may_serve(*one)));
+        self.units.configure(cx.now, own.map(|it| (&it.units[..], it.stop_timeout)));
+        self.checks.configure(cx, &config.holder_checks);
+        if had_any || !self.groups.is_empty() {
+            self.due = Some(cx.now);
+        }
+    }
+
+    fn group_of(&self, address: IpAddr) -> Option<&Group> {
+        self.groups.get(*self.indices.get(&address)?)
+    }
+
+    /// An address is served under this `incarnation` of the lease, or kept during a lapse; with none it is neither.
+    pub(super) fn follow(&mut self, now: Instant, address: IpAddr, incarnation: Option<u64>, is_kept: bool) {
+        let known = self.here.remove(&address).map(|it| it.since);
+        if let Some((group, incarnation)) = self.group_of(address).zip(incarnation) {
+            let (since, units, stop_timeout) =
+                (known.unwrap_or(now), group.units.clone(), group.stop_timeout);
+            self.here.insert(
+                address,
+                Tenure { since, incarnation, is_kept, release_by: None, units, stop_timeout },
+            );
+        } else if known.is_none() {
+            return;
+        }
+        self.due = Some(now);
+    }
+
+    /// An address is to be released. Returns whether that waits for its units.
+    pub(super) fn delay_release(&mut self, now: Instant, address: IpAddr, incarnation: u64) -> bool {
+        let may_wait =
+            |it: &&mut Tenure| it.incarnation == incarnation && !it.is_kept && !it.units.is_empty();
+        let Some(tenure) = self.here.get_mut(&address).filter(may_wait) else { return false };
+        tenure.release_by.get_or_insert(now + tenure.stop_timeout);
+        self.due = Some(now);
+        true
+    }
+
+    /// Ends the waits that are no longer safe, given the address and its incarnation. Returns their addresses.
+    pub(super) fn abort_waits(&mut self, is_safe: impl Fn(IpAddr, u64) -> bool) -> Vec<IpAddr> {
+        let aborted = self
+            .here
+            .extract_if(.., |address, it| it.release_by.is_some() && !is_safe(*address, it.incarnation));
+        aborted.map(|(address, _)| address).collect()
+    }
+
+    /// Starts and stops what is due. Returns the addresses whose release waits no longer.
+    pub(super) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        is_paused: bool,
+        is_exiting: bool,
+    ) -> (Vec<IpAddr>, Changed) {
+        let now = cx.now;
+        self.units.is_paused = is_paused;
+        if self.due.is_none_or(|due| now < due) {
+            return (Vec::new(), Changed::NOTHING);
+        }
+        let (mut demand, mut checks) = (Demand { is_exiting, ..Demand::default() }, BTreeSet::new());
+        let mut due = Instant::NEVER;
+        for group in &self.groups {
+            let here = || {
+                group
+                    .addresses
+                    .iter()
+                    .filter_map(|one| self.here.get(one))
+                    .filter(|it| it.release_by.is_none())
+            };
+            let Some(first) = here().map(|it| it.since).min() else { continue };
+            demand.wanted.extend(&group.units);
+            if here().count() < group.addresses.len() && now < first + GROUP_ARRIVES_WITHIN {
+                due = due.min(first + GROUP_ARRIVES_WITHIN);
+            } else if here().all(|it| !it.is_kept) && !is_exiting {
+                demand.lists.push(&group.units);
+                checks.extend(
+                    group.checks.iter().filter(|_| group.units.iter().all(|unit| self.units.runs(unit))),
+                );
+            }
+        }
+        due = due.min(self.units.poll(cx, &demand)).min(self.checks.poll(cx, &checks));
+        let mut released = Vec::new();
+        for (address, tenure) in &self.here {
+            let Some(deadline) = tenure.release_by else {
+                continue;
+            };
+            match tenure.units.iter().rfind(|unit| self.units.is_stopping(unit)) {
+                Some(_) if now < deadline => due = due.min(deadline),
+                late => {
+                    late.into_iter().for_each(|unit| self.units.stop_timed_out(cx, unit));
+                    released.push(*address);
+                }
+            }
+        }
+        released.iter().for_each(|address| _ = self.here.remove(address));
+        self.due = Some(due).filter(|due| *due != Instant::NEVER);
+        let statuses = self.units.statuses().chain(self.checks.statuses()).collect();
+        (released, Changed::OFFERS.when(core::mem::replace(&mut self.statuses, statuses) != self.statuses))
+    }
+
+    pub(crate) fn unit_job_finished(&mut self, cx: &mut Context<'_>, unit: String, failure: Option<String>) {
+        self.units.finished(cx, unit, failure);
+        self.due = Some(cx.now);
+    }
+
+    pub(crate) fn units_observed(&mut self, cx: &mut Context<'_>, states: Vec<(String, UnitState)>) {
+        self.units.observed(cx, states);
+        self.due = Some(cx.now);
+    }
+
+    pub(crate) fn guard_acted(&mut self, cx: &mut Context<'_>) {
+        self.units.guard_acted(cx);
+        self.due = Some(cx.now);
+    }
+
+    pub(crate) fn check_finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: String,
+        end: &CommandEnd,
+        output: &str,
+    ) {
+        self.checks.finished(cx, name, end, output);
+        self.due = Some(cx.now);
+    }
+
+    pub(crate) fn process_exited(&mut self, now: Instant, check: &str) {
+        self.checks.process_exited(now, check);
+        self.due = Some(now);
+    }
+
+    /// The addresses that are left to other nodes, because their service has failed here.
+    pub(super) fn withheld(&self) -> impl Iterator<Item = IpAddr> {
+        let has_failed = |group: &&Group| {
+            group.units.iter().any(|unit| self.units.has_failed(unit))
+                || group.checks.iter().any(|check| self.checks.has_failed(check))
+        };
+        self.groups.iter().filter(has_failed).flat_map(|group| group.addresses.iter().copied())
+    }
+
+    /// Those of a node's statuses that concern an address.
+    pub(crate) fn of_address<'a>(
+        &self,
+        address: IpAddr,
+        all: &'a [ServiceStatus],
+    ) -> impl Iterator<Item = &'a ServiceStatus> {
+        let group = self.group_of(address);
+        all.iter().filter(move |one| {
+            group.is_some_and(|it| {
+                if one.is_check { it.checks.contains(&one.name) } else { it.units.contains(&one.name) }
+            })
+        })
+    }
+
+    /// The failure that keeps an address from a node with these statuses, in words.
+    pub(crate) fn describe_failure(&self, address: IpAddr, all: &[ServiceStatus]) -> Option<String> {
+        self.of_address(address, all).find_map(|one| {
+            let kind = if one.is_check { "check" } else { "unit" };
+            Some(alloc::format!("{kind} {} has failed: {}", one.name, one.problem.as_ref()?))
+        })
+    }
+
+    /// For how long the release of an address may wait.
+    pub(crate) fn stop_timeout(&self, address: IpAddr) -> Duration {
+        self.group_of(address).map_or(Duration::ZERO, |group| group.stop_timeout)
+    }
+
+    /// Whether any release waits for a unit.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.here.values().any(|it| it.release_by.is_some())
+    }
+
+    /// Without the node's number.
+    pub(crate) fn statuses(&self) -> &[ServiceStatus] {
+        &self.statuses
+    }
+
+    pub(crate) const fn next_deadline(&self) -> Option<Instant> {
+        self.due
+    }
+}

@@ -1,0 +1,327 @@
+//! Starts, watches and stops systemd units. Each has one job at a time.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use standin_base::machine::JobId;
+use standin_base::time::{Duration, Instant};
+
+use super::backoff::Backoff;
+use crate::api::host::Job;
+use crate::api::notice::Notice;
+use crate::api::service_types::{ServiceState, ServiceStatus, UnitState};
+use crate::context::{Context, Purpose};
+
+/// How often systemd is asked while a unit runs here, and otherwise.
+const QUERY_EVERY: Duration = Duration::from_millis(500);
+const IDLE_QUERY_EVERY: Duration = Duration::from_secs(5);
+/// How long a restart by an operator or a package upgrade may take.
+const RESTART_MAX: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum Phase {
+    #[default]
+    Stopped,
+    Starting(JobId),
+    Running {
+        restarts: u32,
+        changing_since: Option<Instant>,
+    },
+    Failed {
+        retry: Instant,
+    },
+    /// It waits for later units to stop, and is then stopped even if it is wanted again.
+    StopPending,
+    Stopping(JobId),
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Unit {
+    phase: Phase,
+    /// The answer to a query that began before this is outdated.
+    job_ended: Instant,
+    /// Its place in the order of starts.
+    rank: u64,
+    /// The units before it in any list.
+    after: BTreeSet<String>,
+    stop_timeout: Duration,
+    backoff: Backoff,
+    stop_problem: Option<String>,
+}
+
+/// What the addresses on this host need.
+#[derive(Default)]
+pub(super) struct Demand<'a> {
+    /// These units may go on running.
+    pub(super) wanted: BTreeSet<&'a String>,
+    /// These are started, each list in its order.
+    pub(super) lists: Vec<&'a [String]>,
+    pub(super) is_exiting: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Units {
+    /// In the order of the file.
+    configured: Vec<String>,
+    /// Also those that a reload has removed, until they have stopped.
+    all: BTreeMap<String, Unit>,
+    last_rank: u64,
+    /// What the host stops if the daemon dies, in that order.
+    guarded: Vec<(String, Duration)>,
+    queried: Option<Instant>,
+    is_querying: bool,
+    /// An operator may be working on the units, so none is restarted, and no stray one is stopped.
+    pub(super) is_paused: bool,
+}
+
+impl Unit {
+    fn fail(&mut self, cx: &mut Context<'_>, name: &str, problem: String) {
+        if self.backoff.problem.as_ref() != Some(&problem) {
+            cx.notice(Notice::UnitFailed { unit: name.into(), problem: problem.clone() });
+        }
+        let retry = self.backoff.fail(cx.now, problem);
+        if self.phase != Phase::Stopped {
+            self.phase = Phase::Failed { retry };
+        }
+    }
+
+    fn run(&mut self, cx: &mut Context<'_>, name: &str, restarts: u32) {
+        (self.phase, self.stop_problem) = (Phase::Running { restarts, changing_since: None }, None);
+        self.backoff.recover(cx.now);
+        cx.notice(Notice::UnitStarted { unit: name.into() });
+    }
+
+    fn request_stop(&mut self, cx: &mut Context<'_>) {
+        if let Phase::Starting(job) = self.phase {
+            cx.cancel(job);
+        }
+        if !matches!(self.phase, Phase::Stopped | Phase::Stopping(_)) {
+            self.phase = Phase::StopPending;
+        }
+    }
+
+    fn stop_failed(&mut self, cx: &mut Context<'_>, name: &str, problem: String) {
+        if self.stop_problem.replace(problem.clone()).is_none() {
+            cx.notice(Notice::UnitNotStopped { unit: name.into(), problem });
+        }
+    }
+
+    /// Why a running unit counts as failed in this state.
+    fn failure(&mut self, now: Instant, state: UnitState) -> Option<String> {
+        let Phase::Running { restarts, changing_since } = &mut self.phase else { return None };
+        match state {
+            UnitState::Active(count) => {
+                *changing_since = None;
+                (count > core::mem::replace(restarts, count))
+                    .then(|| "it has exited, and systemd has restarted it".into())
+            }
+            UnitState::Changing => (now.since(*changing_since.get_or_insert(now)) >= RESTART_MAX)
+                .then(|| format!("it has not been active for {RESTART_MAX}")),
+            UnitState::Failing(why) | UnitState::Inactive(why) | UnitState::Unavailable(why) => Some(why),
+        }
+    }
+}
+
+impl Units {
+    /// Takes the lists of the file, each with its `stop-timeout`. Units that have failed get another chance.
+    pub(super) fn configure<'a>(
+        &mut self,
+        now: Instant,
+        lists: impl Iterator<Item = (&'a [String], Duration)>,
+    ) {
+        (self.configured, self.queried) = (Vec::new(), self.queried.filter(|_| self.is_querying));
+        for (list, stop_timeout) in lists {
+            for (at, name) in list.iter().enumerate() {
+                let unit = self.all.entry(name.clone()).or_default();
+                if !self.configured.contains(name) {
+                    self.configured.push(name.clone());
+                    unit.stop_timeout = stop_timeout;
+                }
+                unit.after.extend(list[..at].iter().cloned());
+                match &mut unit.phase {
+                    Phase::Failed { retry } => *retry = now,
+                    Phase::Starting(_) => {}
+                    Phase::Stopped | Phase::Running { .. } | Phase::StopPending | Phase::Stopping(_) => {
+                        unit.backoff = Backoff::default();
+                    }
+                }
+            }
+        }
+    }
+
+    /// Takes the next steps towards the demand. Returns when to call again.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, demand: &Demand<'_>) -> Instant {
+        let mut due = Instant::NEVER;
+        self.all.retain(|name, unit| unit.phase != Phase::Stopped || self.configured.contains(name));
+        for (name, unit) in &mut self.all {
+            if !demand.wanted.contains(name) {
+                unit.request_stop(cx);
+            }
+            let is_down = matches!(unit.phase, Phase::Starting(_) | Phase::Failed { .. });
+            due = due.min(unit.backoff.poll(cx.now, is_down));
+        }
+        self.stop_next(cx, demand.is_exiting);
+        // A unit that replaces another may need its port.
+        let is_retiring = self
+            .all
+            .iter()
+            .any(|(name, unit)| !self.configured.contains(name) && unit.phase != Phase::Stopped);
+        for list in demand.lists.iter().filter(|_| !is_retiring) {
+            let Some(name) = list.iter().find(|name| !self.runs(name)) else { continue };
+            let Some(unit) = self.all.get_mut(name) else { continue };
+            if unit.phase == Phase::Stopped {
+                self.last_rank += 1;
+                unit.rank = self.last_rank;
+            } else if let (Phase::Failed { retry }, false) = (unit.phase, self.is_paused) {
+                if cx.now < retry {
+                    due = due.min(retry);
+                    continue;
+                }
+            } else {
+                continue;
+            }
+            unit.phase = Phase::Starting(cx.start(Purpose::Unit(name.clone()), Job::StartUnit(name.clone())));
+        }
+        self.guard(cx);
+        due.min(self.query(cx))
+    }
+
+    fn stop_next(&mut self, cx: &mut Context<'_>, is_exiting: bool) {
+        let waits = |name: &String, unit: &Unit| {
+            let mut stopping =
+                self.all.values().filter(|it| matches!(it.phase, Phase::StopPending | Phase::Stopping(_)));
+            stopping.any(|later| later.rank > unit.rank && later.after.contains(name))
+        };
+        let next =
+            self.all.iter().filter(|(name, unit)| unit.phase == Phase::StopPending && !waits(name, unit));
+        for name in next.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            let job = cx.start(Purpose::Unit(name.clone()), Job::StopUnit { unit: name.clone(), is_exiting });
+            self.all.entry(name).or_default().phase = Phase::Stopping(job);
+        }
+    }
+
+    fn guard(&mut self, cx: &mut Context<'_>) {
+        let mut running: Vec<_> = self
+            .all
+            .iter()
+            .filter(|(_, it)| it.phase != Phase::Stopped || it.stop_problem.is_some())
+            .collect();
+        running.sort_by_key(|(_, unit)| core::cmp::Reverse(unit.rank));
+        let running: Vec<_> =
+            running.into_iter().map(|(name, unit)| (name.clone(), unit.stop_timeout)).collect();
+        if running != self.guarded {
+            self.guarded.clone_from(&running);
+            cx.run(Job::GuardUnits(running));
+        }
+    }
+
+    fn query(&mut self, cx: &mut Context<'_>) -> Instant {
+        if self.is_querying || self.configured.is_empty() {
+            return Instant::NEVER;
+        }
+        let is_idle = self.all.values().all(|unit| unit.phase == Phase::Stopped);
+        let due =
+            self.queried.map_or(cx.now, |last| last + if is_idle { IDLE_QUERY_EVERY } else { QUERY_EVERY });
+        if cx.now < due {
+            return due;
+        }
+        (self.queried, self.is_querying) = (Some(cx.now), true);
+        cx.start(Purpose::QueryUnits, Job::QueryUnits(self.configured.clone()));
+        Instant::NEVER
+    }
+
+    /// Takes in systemd's answer. A unit without a state keeps its last one.
+    pub(super) fn observed(&mut self, cx: &mut Context<'_>, states: Vec<(String, UnitState)>) {
+        self.is_querying = false;
+        for (name, state) in states {
+            let Some(unit) = self.all.get_mut(&name).filter(|it| Some(it.job_ended) <= self.queried) else {
+                continue;
+            };
+            match (unit.phase, state) {
+                (Phase::Stopped, UnitState::Inactive(_)) => unit.stop_problem = None,
+                (Phase::Stopped, UnitState::Unavailable(why)) => {
+                    unit.stop_problem = None;
+                    unit.fail(cx, &name, why);
+                }
+                (Phase::Stopped, _) if !self.is_paused => {
+                    self.last_rank += 1;
+                    (unit.phase, unit.rank) = (Phase::StopPending, self.last_rank);
+                    if unit.stop_problem.is_none() {
+                        cx.notice(Notice::StrayUnit { unit: name });
+                    }
+                }
+                (Phase::Failed { .. }, UnitState::Active(restarts)) if self.is_paused => {
+                    unit.run(cx, &name, restarts);
+                    unit.backoff = Backoff::default();
+                }
+                (_, state) => {
+                    if let Some(problem) = unit.failure(cx.now, state) {
+                        unit.fail(cx, &name, problem);
+                    }
+                }
+            }
+        }
+    }
+
+    /// A start or a stop has ended.
+    pub(super) fn finished(&mut self, cx: &mut Context<'_>, name: String, failure: Option<String>) {
+        let Some(unit) = self.all.get_mut(&name) else { return };
+        unit.job_ended = cx.now;
+        match (unit.phase, failure) {
+            (Phase::Starting(_), None) => unit.run(cx, &name, 0),
+            (Phase::Starting(_), Some(why)) => unit.fail(cx, &name, format!("`systemctl start` {why}")),
+            (_, None) => {
+                (unit.phase, unit.stop_problem) = (Phase::Stopped, None);
+                cx.notice(Notice::UnitStopped { unit: name });
+            }
+            // The next query shows whether it still runs.
+            (_, Some(why)) => {
+                unit.phase = Phase::Stopped;
+                unit.stop_failed(cx, &name, format!("`systemctl stop` {why}"));
+            }
+        }
+    }
+
+    /// The host has begun to stop the guarded units itself.
+    pub(super) fn guard_acted(&mut self, cx: &mut Context<'_>) {
+        self.guarded.clear();
+        self.all.values_mut().for_each(|unit| unit.request_stop(cx));
+    }
+
+    /// An address is released although this unit has not stopped.
+    pub(super) fn stop_timed_out(&mut self, cx: &mut Context<'_>, name: &str) {
+        if let Some(unit) = self.all.get_mut(name) {
+            unit.stop_failed(cx, name, "it has not stopped in time, and its address was released".into());
+        }
+    }
+
+    pub(super) fn runs(&self, name: &str) -> bool {
+        self.all.get(name).is_some_and(|unit| matches!(unit.phase, Phase::Running { .. }))
+    }
+
+    pub(super) fn is_stopping(&self, name: &str) -> bool {
+        self.all.get(name).is_some_and(|unit| matches!(unit.phase, Phase::StopPending | Phase::Stopping(_)))
+    }
+
+    pub(super) fn has_failed(&self, name: &str) -> bool {
+        self.all.get(name).is_some_and(|unit| unit.backoff.problem.is_some())
+    }
+
+    pub(super) fn statuses(&self) -> impl Iterator<Item = ServiceStatus> {
+        self.all.iter().filter_map(|(name, unit)| {
+            let problem = unit.backoff.problem.clone().or_else(|| unit.stop_problem.clone());
+            let state = match unit.phase {
+                Phase::Starting(_) => ServiceState::Starting,
+                Phase::Running { .. } => ServiceState::Up,
+                Phase::StopPending | Phase::Stopping(_) => ServiceState::Stopping,
+                Phase::Stopped | Phase::Failed { .. } => problem.as_ref().map(|_| ServiceState::Failed)?,
+            };
+            Some(ServiceStatus { node: 0, name: name.clone(), is_check: false, state, problem })
+        })
+    }
+}

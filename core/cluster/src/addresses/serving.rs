@@ -1,0 +1,92 @@
+//! How [services](super::services) meet the rest of the node: when a release may wait, and what a failure withholds.
+
+use alloc::collections::BTreeSet;
+use core::net::IpAddr;
+
+use standin_leases::lists::Lists;
+
+use super::{Addresses, is_assigned};
+use crate::changes::Changed;
+use crate::context::Context;
+use crate::quorum::Quorum;
+use crate::quorum::timing::Pace;
+use crate::shutdown::Shutdown;
+use crate::transport::peers::Peers;
+
+impl Addresses {
+    /// Whether an address that is no longer wanted stays until its units have stopped.
+    pub(crate) fn delays_release(
+        &mut self,
+        cx: &Context<'_>,
+        address: IpAddr,
+        is_assigned: bool,
+        quorum: &Quorum,
+    ) -> bool {
+        let is_wanted = is_assigned && self.local.configured(address).is_some();
+        !is_wanted
+            && !quorum.leases().keeps(address)
+            && self.services.delay_release(cx.now, address, quorum.leases().incarnation())
+    }
+
+    /// The next address to reconcile among those that another node may get while their release waits.
+    pub(crate) fn next_aborted_wait(
+        &mut self,
+        cx: &Context<'_>,
+        peers: &Peers,
+        quorum: &Quorum,
+        pace: &Pace,
+    ) -> Option<IpAddr> {
+        let leases = quorum.leases();
+        let is_safe = |address, incarnation| {
+            let is_held_elsewhere = || peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
+            incarnation == leases.incarnation()
+                && leases.lease_end().is_some_and(|end| cx.now < end)
+                && !(quorum.membership().is_pair()
+                    && (is_held_elsewhere() || !leases.serves(address) && pace.is_apart(cx, quorum)))
+        };
+        self.services.abort_waits(is_safe).into_iter().for_each(|address| self.local.mark(address));
+        self.local.next_marked()
+    }
+
+    /// Tells the services where an address is, after it has been reconciled.
+    pub(super) fn follow_service(
+        &mut self,
+        cx: &Context<'_>,
+        address: IpAddr,
+        quorum: &Quorum,
+        shutdown: &Shutdown,
+    ) {
+        let is_kept = self.local.kept_place(address).is_some();
+        let is_here = (is_kept || self.local.holds(address))
+            && (is_assigned(address, quorum, shutdown) || quorum.leases().keeps(address))
+            && self.local.configured(address).is_some();
+        self.services.follow(cx.now, address, is_here.then(|| quorum.leases().incarnation()), is_kept);
+    }
+
+    /// Starts and stops services. To be called after reconciling.
+    pub(crate) fn poll_services(
+        &mut self,
+        cx: &mut Context<'_>,
+        is_paused: bool,
+        shutdown: &Shutdown,
+    ) -> Changed {
+        let (released, changed) = self.services.poll(cx, is_paused, shutdown.has_begun());
+        released.into_iter().for_each(|address| self.local.mark(address));
+        changed
+    }
+
+    /// Makes this node the last resort for the addresses whose service has failed here. A pause keeps those that it holds.
+    pub(crate) fn withhold_failed_services(&self, lists: &mut Lists, is_paused: bool) {
+        let withheld: BTreeSet<IpAddr> = self.services.withheld().collect();
+        if !withheld.is_empty() {
+            let Lists { offers, failed, refused, .. } = lists;
+            let offered = offers.iter().chain(failed.iter()).copied().filter(|one| withheld.contains(one));
+            let (kept, others): (BTreeSet<_>, BTreeSet<_>) =
+                offered.partition(|one| is_paused && self.local.holds(*one));
+            offers.retain(|address| !withheld.contains(address));
+            failed.retain(|address| !others.contains(address));
+            failed.extend(kept);
+            refused.extend(others);
+        }
+    }
+}

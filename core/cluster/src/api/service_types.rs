@@ -1,0 +1,88 @@
+//! The systemd units that follow an address, and the checks that count only on its holder.
+
+use alloc::string::String;
+use core::fmt;
+
+use standin_base::time::Duration;
+
+use super::config::CheckConfig;
+
+/// A check that runs only on the node that holds one of its addresses.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct HolderCheckConfig {
+    /// What is tested, and how results are counted.
+    pub check: CheckConfig,
+    /// Failures do not count until the check has passed once, or this time is over.
+    pub start_within: Duration,
+}
+
+impl HolderCheckConfig {
+    /// With the manual's default for `start-within`.
+    #[must_use]
+    pub const fn new(check: CheckConfig) -> Self {
+        Self { check, start_within: Duration::from_secs(10) }
+    }
+}
+
+/// What systemd reports of a unit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum UnitState {
+    /// It runs, after so many automatic restarts.
+    Active(u32),
+    /// It is being started or stopped.
+    Changing,
+    /// It has failed in this way, and may still have processes or be restarted.
+    Failing(String),
+    /// It does not run, for this reason.
+    Inactive(String),
+    /// It cannot be started, for this reason.
+    Unavailable(String),
+}
+
+/// A unit or a holder's check on one node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct ServiceStatus {
+    /// The node's number.
+    pub node: u32,
+    /// The name of the unit or check.
+    pub name: String,
+    /// Whether it is a check.
+    pub is_check: bool,
+    /// Its state there.
+    pub state: ServiceState,
+    /// How it has failed lately, or why it does not stop.
+    pub problem: Option<String>,
+}
+
+/// The state of a unit or a holder's check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum ServiceState {
+    /// The unit is being started, or the check has not passed yet.
+    Starting,
+    /// The unit runs, or the check passes.
+    Up,
+    /// The unit is being stopped.
+    Stopping,
+    /// It has failed, so the node leaves its addresses to others.
+    Failed,
+}
+
+impl fmt::Display for ServiceStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = match self.state {
+            ServiceState::Starting => "starting",
+            ServiceState::Up => "up",
+            ServiceState::Stopping => "stopping",
+            ServiceState::Failed => "failed",
+        };
+        write!(f, "{} {} {state}", if self.is_check { "check" } else { "unit" }, self.name)
+    }
+}

@@ -1,0 +1,76 @@
+//! When and how a simulated host's checks and hooks end.
+
+use standin_base::time::Duration;
+use standin_cluster::{CommandEnd, Done, Probe};
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::scripts::ScriptFault;
+use standin_sim_engine::world::{News, World};
+
+use super::{COMMAND, HOOKS_KEPT, QUICK, active_config, activity_mut, faults};
+use crate::compat::leases_only;
+use crate::daemon::Simulated;
+use crate::options::{is_inverted, is_mistyped};
+
+pub(super) fn run_check(
+    world: &mut World<impl Simulated>,
+    host: HostId,
+    name: &str,
+    probe: &Probe,
+    timeout: Duration,
+) -> (Duration, Done) {
+    let is_process = probe.watches_process();
+    let takes = world.draw_effort(if is_process { QUICK } else { COMMAND });
+    if is_mistyped(probe) {
+        return (takes, Done::Command(CommandEnd::NotStarted("no such file".to_owned()), String::new()));
+    }
+    let (faults, checks) = (faults(world, host), &active_config(world, host).checks);
+    let (takes, done) = if faults.stopped.contains(name) {
+        let end = if is_process { CommandEnd::NoProcess } else { CommandEnd::Exited(1) };
+        (takes, Done::Command(end, String::new()))
+    } else {
+        let fault = faults.checks.get(name).copied();
+        command(
+            takes,
+            fault.or_else(|| leases_only::check_fault(&world.host(host).scripts, checks, name)),
+            timeout,
+        )
+    };
+    // An inverted check looks for something that a healthy host does not have, such as a maintenance flag.
+    if let Done::Command(end, _) = &done
+        && is_inverted(checks, name, probe)
+        && *end != CommandEnd::TimedOut
+    {
+        return (
+            takes,
+            Done::Command(CommandEnd::Exited((*end == CommandEnd::Exited(0)).into()), String::new()),
+        );
+    }
+    (takes, done)
+}
+
+pub(super) fn run_hook(
+    world: &mut World<impl Simulated>,
+    host: HostId,
+    name: String,
+    timeout: Duration,
+) -> (Duration, Done) {
+    let fault = faults(world, host).hooks.get(&name).copied();
+    let fault = fault.or_else(|| leases_only::hook_fault(&world.host(host).scripts, &name));
+    let hooks = &mut activity_mut(world, host).hooks;
+    hooks.drain(..(hooks.len() + 1).saturating_sub(HOOKS_KEPT));
+    hooks.push_back(name);
+    world.news.push(News::Changed);
+    command(world.draw_effort(COMMAND), fault, timeout)
+}
+
+/// When and how a command ends. That is decided when it starts.
+fn command(takes: Duration, fault: Option<ScriptFault>, timeout: Duration) -> (Duration, Done) {
+    let (takes, status) = match fault {
+        None => (takes, 0),
+        Some(ScriptFault::Slow(longer)) => (takes + longer, 0),
+        Some(ScriptFault::Fails(status) | ScriptFault::FailsLate(status)) => (takes, status),
+        Some(ScriptFault::Hangs) => (timeout, 0),
+    };
+    let end = if takes < timeout { CommandEnd::Exited(status) } else { CommandEnd::TimedOut };
+    (takes.min(timeout), Done::Command(end, String::new()))
+}

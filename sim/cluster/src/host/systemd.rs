@@ -1,0 +1,202 @@
+//! A simulated host's systemd, and the launcher process that stops units for a daemon that has died or hangs.
+
+use std::fmt;
+
+use standin_base::sorted::SortedMap;
+use standin_base::text::Problem;
+use standin_base::time::Duration;
+use standin_cluster::{CommandEnd, Done, Fact, UnitState};
+use standin_sim_engine::scenario::words::{Words, word_of};
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+
+use super::{COMMAND, State, faults, faults_mut};
+use crate::daemon::{Simulated, daemon};
+
+const GUARD_EVERY: Duration = Duration::from_millis(100);
+const EVENTS: [(UnitEvent, &str); 4] = [
+    (UnitEvent::Kill, "kill"),
+    (UnitEvent::Start, "start"),
+    (UnitEvent::Broken, "broken"),
+    (UnitEvent::Fine, "fine"),
+];
+
+/// What the verb `unit` does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UnitEvent {
+    Kill,
+    /// Someone else starts it.
+    Start,
+    /// Its starts fail.
+    Broken,
+    /// Its starts and stops take so much longer.
+    Slow(Duration),
+    Fine,
+}
+
+impl UnitEvent {
+    pub(crate) fn read(words: &mut Words<'_, '_>) -> Result<Self, Problem> {
+        if words.take_if("slow") {
+            words.span().map(Self::Slow)
+        } else {
+            words.one_of("`slow` or another event of a unit", &EVENTS)
+        }
+    }
+}
+
+impl fmt::Display for UnitEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Self::Slow(longer) = self {
+            write!(f, "slow {longer}")
+        } else {
+            f.write_str(word_of(&EVENTS, self))
+        }
+    }
+}
+
+/// One run of a unit.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Run {
+    /// When its start is complete, and when its stop is.
+    up: Moment,
+    pub(crate) down: Option<Moment>,
+    pub(crate) by_hand: bool,
+    power_losses: u32,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Systemd {
+    runs: SortedMap<String, Run>,
+    guarded: Vec<(String, Duration)>,
+    /// The daemon that they are guarded for, and when its lease was last seen.
+    life: u32,
+    leased: Moment,
+    next_poll: Moment,
+}
+
+fn systemd_mut(world: &mut World<impl Simulated>, host: HostId) -> &mut Systemd {
+    &mut world.attachment(host).get_mut::<State>().systemd
+}
+
+/// The units that have processes.
+pub(crate) fn runs(world: &World<impl Simulated>, host: HostId) -> impl Iterator<Item = (&String, &Run)> {
+    let (there, now) = (world.host(host), world.now());
+    let all = there.attachment.get::<State>().systemd.runs.iter();
+    all.filter(move |(_, run)| {
+        there.powered && run.power_losses == there.power_losses && run.down.is_none_or(|at| now < at)
+    })
+}
+
+pub(crate) fn run_of(world: &World<impl Simulated>, host: HostId, unit: &str) -> Option<Run> {
+    runs(world, host).find(|(name, _)| *name == unit).map(|(_, run)| *run)
+}
+
+pub(crate) fn is_active(world: &World<impl Simulated>, host: HostId, unit: &str) -> bool {
+    run_of(world, host, unit).is_some_and(|run| run.up <= world.now() && run.down.is_none())
+}
+
+fn effort(world: &mut World<impl Simulated>, host: HostId, unit: &str) -> Duration {
+    let takes = world.draw_effort(COMMAND);
+    if let Some(UnitEvent::Slow(longer)) = faults(world, host).units.get(unit) {
+        takes + *longer
+    } else {
+        takes
+    }
+}
+
+pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, unit: String) -> (Duration, Done) {
+    poll_guard(world, host);
+    let (now, takes, before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
+    if faults(world, host).units.get(&unit) == Some(&UnitEvent::Broken) {
+        return (takes, Done::Command(CommandEnd::Exited(1), String::new()));
+    }
+    let up = before.map_or(now + takes, |run| run.down.map_or(run.up, |at| at + takes));
+    let run = Run { up, down: None, by_hand: false, power_losses: world.host(host).power_losses };
+    systemd_mut(world, host).runs.insert(unit, run);
+    (up.max(now).since(now) + COMMAND.0, Done::Command(CommandEnd::Exited(0), String::new()))
+}
+
+pub(super) fn stop(
+    world: &mut World<impl Simulated>,
+    host: HostId,
+    unit: &str,
+    delay: Duration,
+) -> (Duration, Done) {
+    let (now, mut takes) = (world.now(), COMMAND.0);
+    if let Some(run) = run_of(world, host, unit) {
+        let down = run.down.unwrap_or_else(|| now + delay + effort(world, host, unit));
+        systemd_mut(world, host).runs.insert(unit.to_owned(), Run { down: Some(down), ..run });
+        takes = takes + down.since(now);
+    }
+    (takes, Done::Command(CommandEnd::Exited(0), String::new()))
+}
+
+pub(super) fn query(world: &mut World<impl Simulated>, host: HostId, units: Vec<String>) -> (Duration, Done) {
+    poll_guard(world, host);
+    let state = |unit: &str| match run_of(world, host, unit) {
+        None => UnitState::Inactive("it has exited".to_owned()),
+        Some(_) if is_active(world, host, unit) => UnitState::Active(0),
+        Some(_) => UnitState::Changing,
+    };
+    let states = units.into_iter().map(|unit| (unit.clone(), state(&unit))).collect();
+    (world.draw_effort(COMMAND), Done::Units(states))
+}
+
+pub(super) fn guard(world: &mut World<impl Simulated>, host: HostId, units: Vec<(String, Duration)>) {
+    let (life, now, it) = (world.host(host).lives, world.now(), systemd_mut(world, host));
+    (it.guarded, it.life, it.leased) = (units, life, now);
+    poll_guard(world, host);
+}
+
+pub(super) fn poll_guard(world: &mut World<impl Simulated>, host: HostId) {
+    let (now, there) = (world.now(), world.host(host));
+    let it = &there.attachment.get::<State>().systemd;
+    if it.guarded.is_empty() {
+        return;
+    }
+    let owner = daemon(world, host).filter(|_| there.lives == it.life);
+    let has_lease = owner.is_some_and(|(machine, time)| machine.lease_end() > Some(time));
+    let hangs = owner.is_some_and(|(machine, _)| {
+        !has_lease
+            && there.awake()
+            && !there.brisk()
+            && now.since(it.leased) > machine.keeps_addresses_for() + GUARD_EVERY
+    });
+    if hangs || owner.is_none() {
+        let mut delay = Duration::ZERO;
+        for (unit, limit) in std::mem::take(&mut systemd_mut(world, host).guarded) {
+            delay = stop(world, host, &unit, delay).0.clamp(delay, delay + limit);
+        }
+        if hangs {
+            world.report_soon(host, Fact::GuardedUnitsStopped);
+        }
+        return;
+    }
+    let it = systemd_mut(world, host);
+    it.leased = if has_lease { now } else { it.leased };
+    if it.next_poll <= now {
+        it.next_poll = now + GUARD_EVERY;
+        world.wake_model_at(now + GUARD_EVERY);
+    }
+}
+
+pub(crate) fn act(world: &mut World<impl Simulated>, host: HostId, unit: &str, event: UnitEvent) {
+    match event {
+        UnitEvent::Kill => _ = systemd_mut(world, host).runs.remove(unit),
+        UnitEvent::Start if run_of(world, host, unit).is_some() => {}
+        UnitEvent::Start => {
+            let run = Run {
+                up: world.now(),
+                down: None,
+                by_hand: true,
+                power_losses: world.host(host).power_losses,
+            };
+            systemd_mut(world, host).runs.insert(unit.to_owned(), run);
+        }
+        UnitEvent::Broken | UnitEvent::Slow(_) => {
+            _ = faults_mut(world, host).units.insert(unit.to_owned(), event);
+        }
+        UnitEvent::Fine => _ = faults_mut(world, host).units.remove(unit),
+    }
+}

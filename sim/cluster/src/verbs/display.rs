@@ -1,0 +1,144 @@
+//! Prints actions as the words that they are read from.
+
+use std::fmt;
+
+use standin_cluster::{Connection, Maintenance};
+use standin_sim_engine::scenario::words::word_of;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::scripts::ScriptFault;
+
+use super::{Action, Edit, STATES, SWITCH, Verb, Whom};
+use crate::beacons::Dropped;
+use crate::firewall;
+use crate::provider::ProviderFault;
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.iter().map(Verb::to_string).collect::<Vec<_>>().join(" and "))
+    }
+}
+
+impl fmt::Display for Verb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let on = |on: &Option<HostId>| on.map(|host| format!(" on {host}")).unwrap_or_default();
+        let named = |state: &Maintenance| match *state == Maintenance::Drained {
+            true => String::new(),
+            false => format!(" as {}", word_of(&STATES, state)),
+        };
+        match self {
+            Self::Stop(who) => write!(f, "stop {who}"),
+            Self::RestartGracefully(who) => write!(f, "restart-gracefully {who}"),
+            Self::Restart(who) => write!(f, "restart {who}"),
+            Self::StartDrained(who, drained) => {
+                write!(f, "start-as {who} {}", if *drained { "drained" } else { "normal" })
+            }
+            Self::Edit(who, edit) => write!(f, "edit {who} {edit}"),
+            Self::Reconfigure(who, edit) => write!(f, "reconfigure {who} {edit}"),
+            Self::Reload(who) => write!(f, "reload {who}"),
+            Self::ForceReload(who) => write!(f, "reload {who} force"),
+            Self::Sighup(who) => write!(f, "sighup {who}"),
+            Self::DeleteNodeList(who) => write!(f, "delete-node-list {who}"),
+            Self::CopyNodeList(from, to) => write!(f, "copy-node-list {from} {to}"),
+            Self::SaveNodeList(who) => write!(f, "save-node-list {who}"),
+            Self::RestoreNodeList(who) => write!(f, "restore-node-list {who}"),
+            Self::Clone(original, host) => write!(f, "clone {original} {host}"),
+            Self::Unclone(host) => write!(f, "unclone {host}"),
+            Self::Status(who) => write!(f, "status {who}"),
+            Self::ForceQuorum(who, no_probe) => {
+                write!(f, "force-quorum {who}{}", if *no_probe { " no-probe" } else { "" })
+            }
+            Self::Drain { whom, state, seconds, force, on: at } => {
+                let time = seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
+                write!(
+                    f,
+                    "drain {whom}{}{time}{}{}",
+                    named(state),
+                    if *force { " force" } else { "" },
+                    on(at)
+                )
+            }
+            Self::DrainPersistently { whom, force, on: at } => {
+                write!(f, "drain-persistently {whom}{}{}", if *force { " force" } else { "" }, on(at))
+            }
+            Self::PauseMoves(host, None) => write!(f, "pause-moves {host}"),
+            Self::PauseMoves(host, Some(seconds)) => write!(f, "pause-moves {host} for {seconds}s"),
+            Self::ResumeMoves(host) => write!(f, "resume-moves {host}"),
+            Self::Undrain { whom, state, on: at } => write!(f, "undrain {whom}{}{}", named(state), on(at)),
+            Self::Move { address, to, on: at } => write!(f, "move {address} {to}{}", on(at)),
+            Self::Connection(host, Connection { server, client, .. }, add) => {
+                write!(f, "{}-connection {host} {server} {client}", if *add { "add" } else { "remove" })
+            }
+            Self::ListConnections(host, address) => write!(f, "list-connections {host} {address}"),
+            Self::ClientsConnect(address, count, unlisted) => {
+                write!(f, "clients-connect {address} {count}{}", if *unlisted { " unlisted" } else { "" })
+            }
+            Self::ClientsClose(address, count) => write!(f, "clients-close {address} {count}"),
+            Self::Check(who, name, fault) | Self::Hook(who, name, fault) => {
+                let kind = if matches!(self, Self::Check(..)) { "check" } else { "hook" };
+                match fault {
+                    None => write!(f, "{kind}-fine {who} {name}"),
+                    Some(ScriptFault::Fails(_) | ScriptFault::FailsLate(_)) => {
+                        write!(f, "{kind}-fail {who} {name}")
+                    }
+                    Some(ScriptFault::Hangs) => write!(f, "{kind}-hang {who} {name}"),
+                    Some(ScriptFault::Slow(longer)) => write!(f, "{kind}-slow {who} {name} {longer}"),
+                }
+            }
+            Self::Service(who, name, runs) => {
+                write!(f, "service-{} {who} {name}", if *runs { "start" } else { "stop" })
+            }
+            Self::HangService(who, name) => write!(f, "service-hang {who} {name}"),
+            Self::Routes(who, accepts) => {
+                write!(f, "routes-{} {who}", if *accepts { "accept" } else { "refuse" })
+            }
+            Self::FlushRoutes(who) => write!(f, "routes-flush {who}"),
+            Self::Provider(who, fault) => match fault {
+                None => write!(f, "provider-fine {who}"),
+                Some(ProviderFault::Refuses) => write!(f, "provider-refuse {who}"),
+                Some(ProviderFault::Throttles) => write!(f, "provider-throttle {who}"),
+                Some(ProviderFault::Hangs) => write!(f, "provider-hang {who}"),
+                Some(ProviderFault::Slow(longer)) => write!(f, "provider-slow {who} {longer}"),
+                Some(ProviderFault::Late(delay)) => write!(f, "provider-late {who} {delay}"),
+                Some(ProviderFault::Busy(time)) => write!(f, "provider-busy {who} {time}"),
+            },
+            Self::PointProvider(address, host) => write!(f, "provider-point {address} {host}"),
+            Self::Unit(who, name, event) => write!(f, "unit {who} {name} {event}"),
+            Self::KillGuard(who) => write!(f, "kill-guard {who}"),
+            Self::Log(who, is_read) => write!(f, "log-{} {who}", if *is_read { "resume" } else { "stall" }),
+            Self::Fence(who, works) => write!(f, "fence-{} {who}", if *works { "restore" } else { "defeat" }),
+            Self::Announcements(who, pass) => {
+                write!(f, "announcements-{} {who}", if *pass { "pass" } else { "drop" })
+            }
+            Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
+            Self::Port(hosts, works) => {
+                write!(f, "port-{}", if *works { "fine" } else { "dead" })?;
+                hosts.iter().try_for_each(|host| write!(f, " {host}"))
+            }
+            Self::Beacons(who, Dropped::None) => write!(f, "beacons-pass {who}"),
+            Self::Beacons(who, Dropped::Incoming) => write!(f, "beacons-drop {who} in"),
+            Self::Beacons(who, Dropped::Outgoing) => write!(f, "beacons-drop {who} out"),
+            Self::Beacons(who, Dropped::All) => write!(f, "beacons-drop {who}"),
+            Self::Firewall(who, rule) => write!(f, "firewall {who} {}", firewall::written(*rule)),
+            Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
+        }
+    }
+}
+
+impl fmt::Display for Whom {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Hosts(who) => who.fmt(f),
+            Self::Leader => f.write_str("leader"),
+        }
+    }
+}
+
+impl fmt::Display for Edit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Set(option, value) => write!(f, "{option} {value}"),
+            Self::Broken => f.write_str("broken"),
+            Self::Original => f.write_str("original"),
+        }
+    }
+}
