@@ -143,9 +143,8 @@ impl Boot {
         match self.startup.config.fence {
             Some(fence @ (Fence::Guard | Fence::Kernel)) => self.use_fence(cx, fence, None),
             Some(Fence::Packets) | None => {
-                let addresses = self.startup.config.addresses_of(self.startup.address);
-                let interfaces: BTreeSet<&String> =
-                    addresses.iter().flat_map(|one| &one.interfaces).collect();
+                let addresses = self.startup.config.addresses_for(self.startup.address);
+                let interfaces: BTreeSet<&String> = addresses.flat_map(|one| &one.interfaces).collect();
                 cx.start(
                     Purpose::PacketFence,
                     Job::AttachPacketFence { interfaces: interfaces.into_iter().cloned().collect() },

@@ -73,8 +73,7 @@ impl WithCtdbTools {
                 let is_eligible = |address: &IpAddr| {
                     status.address(*address).is_some_and(|one| one.eligible.contains(&own.number))
                 };
-                let configured =
-                    self.cluster.config().addresses_of(own.address).iter().map(|one| one.address);
+                let configured = self.cluster.config().addresses_for(own.address).map(|one| one.address);
                 let wanted = configured
                     .filter(|one| !flags.contains(ControlFlags::AVAILABLE_ONLY) || is_eligible(one));
                 ReplyData::PublicIps(PublicIpList {
@@ -97,8 +96,7 @@ impl WithCtdbTools {
     }
 
     fn address_info(&self, status: &Status, own: &NodeStatus, address: IpAddr) -> Option<PublicIpInfo> {
-        let config =
-            self.cluster.config().addresses_of(own.address).iter().find(|one| one.address == address)?;
+        let config = self.cluster.config().addresses_for(own.address).find(|one| one.address == address)?;
         let held = self.cluster.held_addresses().find(|place| place.address == address);
         let active =
             held.and_then(|place| config.interfaces.iter().position(|name| *name == place.interface));

@@ -39,6 +39,8 @@ pub(super) fn lines(status: &Status) -> Vec<String> {
 
 fn state(status: &Status, link: &BeaconStatus) -> String {
     let mut own = status.node(status.this_node).into_iter().flat_map(|node| &node.interfaces);
+    // With an address that is limited to this node, the link may be its own.
+    let may_be_alone = status.addresses.iter().any(|one| one.nodes.as_deref() == Some(&[status.this_node]));
     let mut others = status.nodes.iter().filter(|node| node.number != status.this_node && !node.witness);
     if let Some(problem) = &link.problem {
         format!("cannot be sent: {problem}")
@@ -47,7 +49,7 @@ fn state(status: &Status, link: &BeaconStatus) -> String {
         format!("pass both ways with node{} {names}", if link.reaches.len() == 1 { "" } else { "s" })
     } else if own.any(|one| one.name == link.interface && !one.up) {
         "the interface has no link".into()
-    } else if others.any(|node| node.up) {
+    } else if !may_be_alone && others.any(|node| node.up) {
         "no node answers. Check that the link passes EtherType 0x88B5, and that all nodes send beacons".into()
     } else {
         "no node answers".into()

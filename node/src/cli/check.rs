@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
+use standin_core::cluster::summarise;
 
 use super::failure::{CONFIG, Outcome, WELL};
 use super::preflight::{self, FenceHere, Findings, Scope};
@@ -48,6 +49,9 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
         if let Some(name) = node_name {
             object["node_name"] = json!(name);
         }
+        if !findings.interfaces.is_empty() {
+            object["interfaces"] = json!(findings.interfaces);
+        }
         if !checks.is_empty() {
             object["checks"] = json!(checks);
         }
@@ -59,6 +63,10 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
             checks.iter().filter(|check| !check.is_warning).for_each(table::say);
             fragments.iter().for_each(|path| table::say(format_args!("includes: {path}")));
             node_name.iter().for_each(|name| table::say(format_args!("this node: {name}")));
+            for (name, addresses) in &findings.interfaces {
+                let addresses = summarise(addresses.iter().copied()).unwrap_or_default();
+                table::say(format_args!("interface: {name} for {addresses}"));
+            }
             if let Some(FenceHere { uses, why, .. }) = fence {
                 let why = why.as_ref().map(|why| format!("; packets cannot be dropped: {why}"));
                 table::say(format_args!("fence: {uses}{}", why.unwrap_or_default()));

@@ -34,9 +34,13 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     let in_file = Host::read().ok().and_then(|host| file.role_of(&host).node);
     let own = address_of(status.this_node).filter(|_| status.config_file.is_some());
     let renumbering = own.and_then(|own| Renumbering::of(own, in_file, &file));
-    let serves = in_file.is_some_and(|node| !file.witnesses.contains(&node));
-    let checks = if serves { health::run(&file, Some(status), run_commands) } else { health::skip(&file) };
-    let mut warnings = preflight::address_warnings(&file, status);
+    let serves = in_file.is_some_and(|node| !config.only_votes(node));
+    let checks = if serves {
+        health::run(&file.own_part(in_file), Some(status), run_commands)
+    } else {
+        health::skip(&file)
+    };
+    let mut warnings = preflight::address_warnings(path, &file, status);
     warnings.extend(sources::ignored_file_warnings(path));
     warnings.extend(checks.iter().flat_map(health::CheckResult::warnings));
     let mut then = standin_core::cluster::plan(&config, &health::with_results(status, &checks));

@@ -108,6 +108,16 @@ impl Rehearsal {
     pub(super) fn with(file: &ClusterFile, Surroundings { cables, claim_latency }: Surroundings) -> Self {
         // A link-local address with several sections is placed by its first.
         let (mut file, mut seen) = (file.clone(), BTreeSet::new());
+        // Simulated hosts are alike, so the one with the fewest interfaces stands for all.
+        for (index, by_node) in std::mem::take(&mut file.node_interfaces) {
+            let servers = file
+                .nodes
+                .iter()
+                .filter(|node| file.permits(Some(**node), file.addresses[index].public.address));
+            let fewest =
+                servers.map(|node| by_node.get(node).cloned().unwrap_or_default()).min_by_key(Vec::len);
+            file.addresses[index].public.interfaces = fewest.unwrap_or_default();
+        }
         file.addresses.retain(|one| seen.insert(one.public.address));
         let file = &file;
         let mut config = file.to_config();
@@ -154,7 +164,7 @@ impl Rehearsal {
             }
         }
         new.set_beacons(file);
-        new.copy(settings, &["prefer", "groups"]);
+        new.copy(settings, &["prefer", "groups", "address-nodes"]);
         new.set_claims(file, settings, claim_latency.unwrap_or(CLAIM_LATENCY));
         new.set_checks(&file.checks, settings);
         new.set_address_checks(settings);
@@ -219,7 +229,7 @@ impl Rehearsal {
         if claimed == 0 {
             return;
         }
-        self.copy(settings, &["claims", "claim-timeout", "claim-verify-every"]);
+        self.copy(settings, &["claims", "claim-timeout", "claim-verify-every", "claim-verify-after-move"]);
         // Fewer addresses need as many rounds of calls as all would.
         self.set(
             "claims-at-once",

@@ -24,7 +24,7 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
         ));
     };
     let file = read_config(Path::new(path))?;
-    let address_warnings = super::preflight::address_warnings(&file, &before);
+    let address_warnings = super::preflight::address_warnings(Path::new(path), &file, &before);
     if client.is_read_only() {
         return Err(Failure::no_daemon("permission denied: only root may reload"));
     }

@@ -182,10 +182,13 @@ impl ClusterFile {
         let by_another =
             || self.nodes.iter().find(|node| self.addresses_of_node(**node).any(|one| is_own(&&one)));
         let node = self.nodes.iter().find(is_own).or_else(by_another).copied();
-        let is_witness = node.map_or(instance::name().is_some(), |node| self.witnesses.contains(&node));
+        let own = || self.addresses.iter().filter(|one| self.permits(node, one.public.address));
+        let only_votes =
+            |node| self.witnesses.contains(&node) || !self.addresses.is_empty() && own().next().is_none();
+        let is_witness = node.map_or(instance::name().is_some(), only_votes);
         let mut role = Role { node, is_witness, unplaced: Vec::new(), absent: BTreeSet::new() };
         let mut seen = BTreeSet::new();
-        let served = self.addresses.iter().filter(|_| !is_witness);
+        let served = own().filter(|one| !is_witness && !one.public.interfaces.is_empty());
         for address in served.filter(|address| seen.insert(&address.public.interfaces)) {
             let names = address.public.interfaces.iter().map(String::as_str);
             let absent: Vec<_> = names.filter(|name| !host.interfaces.contains_key(*name)).collect();

@@ -107,6 +107,10 @@ fn unusable(cluster: &ClusterFile, host: &Host) -> Option<IpAddr> {
 }
 
 fn missing(cluster: &ClusterFile, host: &Host) -> Option<String> {
+    let mut cluster = cluster.clone();
+    if let Some(late) = cluster.choose_interfaces(host, []).iter().find(|it| !it.is_ambiguous) {
+        return Some(format!("an interface in the network of {}", late.address));
+    }
     let role = cluster.role_of(host);
     if role.node.is_none() {
         return Some("this host to have the address of a node".into());

@@ -1,13 +1,14 @@
 //! A link-local address with several sections: one floating address that is on each section's link.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::AddressConfig;
 use standin_core::text::{Piece, Problem};
 
-use super::Address;
 use super::options::Parsed;
+use super::{Address, ClusterFile};
 
 /// The addresses as the machine takes them: each once.
 pub(super) fn merged(sections: &[Address]) -> Vec<AddressConfig> {
@@ -32,7 +33,34 @@ pub(super) fn conflicts(parsed: &Parsed) -> Vec<Problem> {
             .extend(conflict(section, earlier, parsed).map(|(what, expected)| at.problem(what, expected)));
         earlier.push(section);
     }
+    if problems.is_empty() && parsed.nodes_are_known && !seen.is_empty() {
+        problems.extend(parsed.file.nodes.iter().find_map(|node| conflict_on(*node, &parsed.file)));
+    }
     problems
+}
+
+/// The first link-local section that has no interface on a node, or that of another section.
+fn conflict_on(node: IpAddr, file: &ClusterFile) -> Option<Problem> {
+    let mut used = BTreeSet::new();
+    for (index, Address { public, line, .. }) in file.addresses.iter().enumerate() {
+        let (address, at) = (public.address, Piece { text: "", line: *line, column: 1 });
+        if !is_link_local(address) || !file.permits(Some(node), address) {
+            continue;
+        }
+        let Some(names) =
+            file.node_interfaces.get(&index).map_or(Some(&public.interfaces), |it| it.get(&node))
+        else {
+            let what = format!("{address} has no `interface` for {}", file.describe_node(node));
+            return Some(
+                at.problem(what, "one, because a link-local address is in the network of every interface"),
+            );
+        };
+        if let Some(name) = names.iter().find(|name| !used.insert((address, *name))) {
+            let what = format!("{address} already has a section for {name} on {}", file.describe_node(node));
+            return Some(at.problem(what, "another interface"));
+        }
+    }
+    None
 }
 
 fn conflict(section: &Address, earlier: &[&Address], parsed: &Parsed) -> Option<(String, &'static str)> {

@@ -32,7 +32,9 @@ impl ClusterFile {
             }
         }
         let mut outside = BTreeMap::<_, Vec<_>>::new();
-        for public in self.addresses.iter().map(|one| &one.public) {
+        for public in
+            self.addresses.iter().map(|one| &one.public).filter(|one| self.permits(role.node, one.address))
+        {
             let address = public.address;
             let is_alone = public.bits == if address.is_ipv4() { 32 } else { 128 };
             // A provider routes it, or a hook may.
@@ -48,7 +50,7 @@ impl ClusterFile {
         }
         outside.into_iter().filter_map(|((name, (own, bits)), addresses)| Some(format!(
 "{name} has {own}/{bits} here, and none of its networks contains {}, which clients may therefore not \
-                     reach on this host (expected another `address` or `interface`, or this node in `witnesses`)",
+                     reach on this host (expected another `address` or `interface`, or `nodes` for the address without this host)",
 summarise(addresses.into_iter())?))).collect()
     }
 

@@ -71,6 +71,7 @@ fn parse_files(files: &[(&Path, &str)]) -> Result<ClusterFile, Vec<Problems>> {
     let starts = documents.iter().zip(files).skip(1).map(|(one, (path, _))| (one.lines().start, path.into()));
     reading.parsed.file.fragments = starts.collect::<BTreeMap<usize, PathBuf>>();
     reading.documents(&documents);
+    reading.parsed.apply_node_limits();
     let Reading { parsed, mut found, .. } = reading;
     let whole = too_many(&parsed.file).into_iter().chain(link_sections::conflicts(&parsed));
     found.extend(whole.map(|problem| (Kind::Wrong, problem)));
@@ -223,7 +224,7 @@ impl Reading {
                 let what = format!("{place} no `{}`", option.name);
                 self.found.push((Kind::Missing, first.document.problem(header.clone(), what, option.takes)));
             }
-            if option.name == "nodes" {
+            if section == Section::Top && option.name == "nodes" {
                 self.parsed.nodes_are_known = is_set && before == self.found.len();
             }
         }

@@ -64,7 +64,8 @@ fn items<'a>(value: &'a DeValue<'a>) -> impl Iterator<Item = &'a DeValue<'a>> {
 /// The text of a section `[[address]]`, once for each of its addresses.
 fn each_address(section: &DeTable<'_>, file: &ClusterFile) -> Vec<String> {
     let mut options = options(section, plain);
-    for name in ["prefer", "priority"] {
+    let by_node = section.get("interface").filter(|value| value.get_ref().is_table()).map(|_| "interface");
+    for name in ["prefer", "priority", "nodes"].into_iter().chain(by_node) {
         options
             .extend(section.get(name).map(|value| (name.to_owned(), node_references(value.get_ref(), file))));
     }

@@ -80,10 +80,11 @@ impl Sources {
         self.all().map(|source| text_of(&source.bytes).unwrap_or_default()).collect()
     }
 
-    /// Looks for the users and CA files that the checks need on this host. Blocks.
-    pub(crate) fn check_requirements(&self) -> Result<(), String> {
+    /// Looks for the users and CA files that this host's `own` checks need. Blocks.
+    pub(crate) fn check_requirements(&self, own: &ClusterFile) -> Result<(), String> {
+        let runs = |name: &str| own.checks.iter().any(|check| check.name == name);
         let unmet: Vec<_> =
-            self.all().filter_map(|one| check_requirements(&one.path, &one.bytes).err()).collect();
+            self.all().filter_map(|one| check_requirements(&one.path, &one.bytes, runs).err()).collect();
         if unmet.is_empty() { Ok(()) } else { Err(unmet.join("\n")) }
     }
 

@@ -218,10 +218,7 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
         (SMALL.replace("2.10/24", "2.0/24"), &["3:11: `192.0.2.0/24` is the network address"]),
         (SMALL.replace("192.0.2.10/", "10.0.0.1/"), &["3:11: 10.0.0.1 is a node's own address"]),
         (SMALL.replace("\"eth0\"", "eth0"), &["4:13: "]),
-        (
-            SMALL.replace("interface", "iface"),
-            &["2:1: this section has no `interface`", "4:1: `iface` is not an option"],
-        ),
+        (SMALL.replace("interface", "iface"), &["4:1: `iface` is not an option"]),
         (SMALL.replace("[[address]]", "[[adress]]"), &["2:3: `adress` is not a section"]),
         (SMALL.replace("\"eth0\"", "“eth0”"), &["4:13: these are typographic quotes"]),
         (format!("{SMALL}timing = \"fast\"\n"), &["5:1: `timing` is not an option of [[address]]"]),

@@ -59,7 +59,7 @@ impl Rehearsable for ClusterKit {
         let home = if config.return_home { millis(config.return_home_after).min(AT * 1_000) } else { 0 };
         let heartbeat = millis(timing.heartbeat);
         let monitor_every = Some(monitor.map_or(1_000, |check| millis(check.every)));
-        let is_witness = |host: &u32| config.witnesses.contains(&layout.hosts[*host as usize]);
+        let is_witness = |host: &u32| config.only_votes(layout.hosts[*host as usize]);
         Profile {
             header: "protocol cluster\n",
             hosts: layout.hosts.clone(),

@@ -96,8 +96,12 @@ pub(crate) struct LocalAddresses {
 
 impl LocalAddresses {
     /// These addresses may be served from now on. Returns how many were added and removed.
-    pub(crate) fn configure(&mut self, cx: &mut Context<'_>, addresses: &[AddressConfig]) -> (u32, u32) {
-        let new = addresses.iter().map(|one| (one.address, one.clone())).collect();
+    pub(crate) fn configure<'a>(
+        &mut self,
+        cx: &mut Context<'_>,
+        addresses: impl IntoIterator<Item = &'a AddressConfig>,
+    ) -> (u32, u32) {
+        let new = addresses.into_iter().map(|one| (one.address, one.clone())).collect();
         let old = core::mem::replace(&mut self.configured, new);
         let added = self.configured.keys().filter(|address| !old.contains_key(address)).count();
         let removed: Vec<IpAddr> =
@@ -106,7 +110,7 @@ impl LocalAddresses {
         self.retired.retain(|address| !self.configured.contains_key(address));
         self.configured.keys().chain(&removed).for_each(|address| self.reconciler.mark(*address));
 
-        let names: BTreeSet<&String> = addresses.iter().flat_map(|one| &one.interfaces).collect();
+        let names: BTreeSet<&String> = self.configured.values().flat_map(|one| &one.interfaces).collect();
         self.interfaces.retain(|name, _| names.contains(name));
         for name in names {
             if !self.interfaces.contains_key(name) {

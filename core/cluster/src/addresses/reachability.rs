@@ -1,6 +1,7 @@
 //! Served means reachable: an address whose routes fail here, or whose interface clients cannot reach, is left to other
 //! nodes. If none can do better it is still served, and the status has a warning.
 
+use alloc::borrow::Cow;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -54,6 +55,25 @@ impl Addresses {
         };
         Changed::OFFERS.when(self.routes.poll_withheld(now, holder_fails_too))
     }
+}
+
+/// An address with the interfaces that it has on the node with these details.
+pub(crate) fn with_interfaces_of<'a>(
+    config: &'a AddressConfig,
+    details: Option<&Details>,
+) -> Cow<'a, AddressConfig> {
+    let Some(details) = details.filter(|_| config.interfaces_differ) else { return Cow::Borrowed(config) };
+    let links = details.links.iter().filter(|link| link.addresses.binary_search(&config.address).is_ok());
+    let mut there = config.clone();
+    there.interfaces = links.map(|link| link.interface.clone()).collect();
+    // Which interface leads to which link is known only if each link has one.
+    if there.links.len() != there.interfaces.len() {
+        there.links.clear();
+    }
+    for (link, name) in there.links.iter_mut().zip(&there.interfaces) {
+        link.interfaces = [name.clone()].into();
+    }
+    Cow::Owned(there)
 }
 
 /// Why clients could not reach an address on the node with these details.

@@ -154,6 +154,10 @@ const fn cut(warning: &Warning) -> Option<[(u32, u32); 2]> {
 impl AddressStatus {
     /// If its clients may not be served after the loss of `holder`: the checks that are to blame.
     fn lacks_standby(&self, holder: u32) -> Option<Vec<FailingCheck>> {
+        if self.nodes.as_ref().is_some_and(|nodes| *nodes == [holder]) {
+            // It has no standby by design.
+            return None;
+        }
         let others = |nodes: &[u32]| nodes.iter().copied().filter(|node| *node != holder).collect::<Vec<_>>();
         let works = |node: &u32| self.failing_checks.iter().all(|one| one.node.number != *node);
         let score = |node: &u32| self.scores.iter().find(|one| one.node == *node).map(|one| one.score);

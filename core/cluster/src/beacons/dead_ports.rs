@@ -16,6 +16,7 @@ use standin_leases::{Member, Plant};
 use super::frame::{Flags, Header};
 use super::link::{Contact, Gateway, Link};
 use super::{Beacons, Parts, header};
+use crate::api::config::{AddressConfig, Config};
 use crate::api::host::Job;
 use crate::context::{Context, Purpose};
 use crate::quorum::Quorum;
@@ -56,9 +57,29 @@ pub(super) struct DeadPorts {
     losses: Vec<u8>,
     checked: Instant,
     is_bursting: bool,
+    /// For each interface, the nodes that need not listen on its link. They are never lost there.
+    #[cfg_attr(feature = "serde", serde(default))]
+    absent: SortedMap<String, Vec<IpAddr>>,
 }
 
 impl DeadPorts {
+    pub(super) fn configure(&mut self, config: &Config, served: &[&AddressConfig]) {
+        let limits = config.node_limits();
+        self.absent.clear();
+        for one in served {
+            let is_absent = |node: &IpAddr| {
+                limits.get(&one.address).is_some_and(|nodes| !nodes.contains(node))
+                    || one.interfaces_differ && config.witnesses.contains(node)
+            };
+            for name in &one.interfaces {
+                if !self.absent.contains_key(name) {
+                    self.absent.insert(name.clone(), config.nodes.clone());
+                }
+                self.absent.entry(name.clone()).or_default().retain(is_absent);
+            }
+        }
+    }
+
     pub(super) fn put_field(&self, fields: &mut Vec<u8>) {
         datagram::put_field(fields, TAG, &self.losses);
     }
@@ -109,6 +130,8 @@ impl DeadPorts {
                 contact.misses = 0;
             } else if contact.misses == 0 && now.since(pinged) < BURST_EVERY {
                 side += u16::from(was_reached);
+            } else if self.absent.get(&link.name).is_some_and(|nodes| nodes.contains(&at)) {
+                contact.misses = 0;
             } else if !contact.is_lost() {
                 contact.misses += step;
                 // Either kind of frame may be the one that a switch drops.

@@ -39,6 +39,7 @@ impl Beacons {
                     .map(|(at, _)| *at)
                     .collect(),
                 lost: link.filter(|_| up && problem.is_none()).into_iter().flat_map(Link::lost).collect(),
+                addresses: local.specific_to(&name),
                 interface: name,
             }
         };

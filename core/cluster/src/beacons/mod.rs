@@ -146,9 +146,10 @@ impl Beacons {
 
     fn configure(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
         let (config, own, local) = (&parts.settings.config, parts.settings.endpoint.ip(), parts.local);
-        let mut names: BTreeSet<String> =
-            config.addresses.iter().flat_map(|one| &one.interfaces).cloned().collect();
-        if config.witnesses.contains(&own) {
+        let (served, only_votes): (Vec<_>, _) = (config.addresses_for(own).collect(), config.only_votes(own));
+        let mut names: BTreeSet<String> = served.iter().flat_map(|one| &one.interfaces).cloned().collect();
+        if only_votes {
+            names.extend(config.addresses.iter().flat_map(|one| &one.interfaces).cloned());
             // A witness on the clients' link can tell which of two servers is cut off, whatever its interface is called.
             let all = config.additional_addresses.get(&own).into_iter().flatten().chain([&own]);
             names.extend(all.filter_map(|address| local.interface_of(*address)));
@@ -158,7 +159,8 @@ impl Beacons {
             self.links.retain(|name, _| self.requested.contains(name));
             self.failures.retain(|name, _| self.requested.contains(name));
         }
-        self.rivals.configure(cx.now, config.addresses_of(own));
+        self.rivals.configure(cx.now, &served);
+        self.ports.configure(config, &served);
         if let Some(partner) = &mut self.partner {
             let mut groups: BTreeMap<Result<&String, IpAddr>, Vec<IpAddr>> = BTreeMap::new();
             for address in local.guarded() {
@@ -167,7 +169,7 @@ impl Beacons {
             }
             partner.rule.configure(groups.into_values().collect());
         }
-        let places: Vec<_> = config.addresses.iter().map(|one| (one.address, &one.interfaces)).collect();
+        let places: Vec<_> = served.iter().map(|one| (one.address, &one.interfaces)).collect();
         if self.partner.is_some()
             && differs(&mut self.followed.places, Some(digest(format!("{places:?}").as_bytes())))
         {

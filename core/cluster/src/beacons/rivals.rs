@@ -75,7 +75,7 @@ fn votes_with(own: &Sender, sender: &Sender, peers: &Peers) -> bool {
 }
 
 impl Rivals {
-    pub(super) fn configure(&mut self, now: Instant, all: &[AddressConfig]) {
+    pub(super) fn configure(&mut self, now: Instant, all: &[&AddressConfig]) {
         // A group would leave a holder that withholds its new member.
         let grouped = || all.iter().filter_map(|one| Some((one.group.as_ref()?, one.address)));
         let served: BTreeSet<_> =

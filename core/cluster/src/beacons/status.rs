@@ -1,6 +1,7 @@
 //! What beacons add to the status and to the history of moves.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
@@ -32,7 +33,8 @@ impl Beacons {
         settings: &Settings,
         peers: &Peers,
     ) {
-        let addresses = settings.config.addresses_of(settings.endpoint.ip());
+        let (config, own) = (&settings.config, settings.endpoint.ip());
+        let addresses: Vec<_> = config.addresses_for(own).collect();
         for one in status.addresses.iter_mut().filter(|one| one.node.is_none()) {
             one.node = self.unheard_holder(now, one.address, peers).map(|member| member.0);
         }
@@ -53,8 +55,13 @@ impl Beacons {
         };
         status.beacons = self.requested.iter().filter(|_| !addresses.is_empty()).map(of_interface).collect();
         status.protected = self.partner_address().map(|partner| {
-            !addresses.is_empty()
-                && addresses.iter().all(|one| one.interfaces.iter().any(|name| reaches(name, partner)))
+            // An address that only one of the two may serve needs no beacons.
+            let limits = config.node_limits();
+            let mut shared = addresses
+                .iter()
+                .filter(|one| limits.get(&one.address).is_none_or(|it| it.contains(&partner)));
+            !config.addresses_of(own).is_empty()
+                && shared.all(|one| one.interfaces.iter().any(|name| reaches(name, partner)))
         });
         let served = self.rivals.served().into_iter().filter(|_| status.majority == Some(true));
         status.warnings.extend(served.map(|(holder, addresses)| Warning::OtherCluster { holder, addresses }));

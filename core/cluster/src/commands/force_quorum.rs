@@ -155,7 +155,7 @@ fn force_objection(now: Instant, probes: bool, overview: &Overview<'_>) -> Optio
         Some(Refusal::Removed) => "the other nodes have removed this one; if they are all gone, add it to `nodes` \
             and run `standin reload` first".into(),
         None if !probes => return None,
-        None if settings.config.witnesses.contains(&settings.endpoint.ip()) => {
+        None if settings.config.only_votes(settings.endpoint.ip()) => {
             match overview.views().iter().find(|view| !view.state.witness) {
                 Some(server) => format!(
                     "a witness cannot ask the clients' network who answers for the addresses: run this on node {}",
@@ -189,7 +189,7 @@ fn places_to_probe(settings: &Settings, addresses: &Addresses) -> Vec<Placed> {
     let mut working = addresses.local().interfaces();
     working.retain(|interface| interface.up && interface.problem.is_none());
     let mut places = Vec::new();
-    for one in settings.config.addresses_of(settings.endpoint.ip()) {
+    for one in settings.config.addresses_for(settings.endpoint.ip()) {
         let names = one.interfaces.iter().filter(|name| working.iter().any(|it| it.name == **name));
         let (address, prefix) = (one.address, one.prefix);
         places.extend(names.map(|name| Placed { interface: name.clone(), address, prefix }));

@@ -39,7 +39,7 @@ impl HealthChecks {
         if !is_exiting {
             self.checks.configure(
                 cx,
-                settings.config.checks_of(settings.endpoint.ip()),
+                &settings.config.checks_for(settings.endpoint.ip()),
                 first_runs,
                 |name| self.criteria.names(name),
             );

@@ -67,7 +67,7 @@ fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStat
     });
     let serves_last = status.addresses.iter().any(|one| one.last_resort.contains(&node.number));
     let [mut holds, mut wants, mut offers, mut failed] = [const { Vec::new() }; 4];
-    for address in config.addresses_of(node.address).iter().map(|one| one.address) {
+    for address in config.addresses_for(node.address).map(|one| one.address) {
         let known = status.address(address);
         if let Some(held) = known.filter(|one| one.assigned_to() == Some(node.number)) {
             holds.push(address);
@@ -79,7 +79,7 @@ fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStat
             Some(one) if one.standby.contains(&node.number) => offers.push(address),
             Some(one) if one.eligible.contains(&node.number) => offers.push(address),
             Some(one) if one.last_resort.contains(&node.number) => failed.push(address),
-            Some(_) if !lacks_addresses => {}
+            Some(one) if !lacks_addresses && one.permits(node.number) => {}
             _ if is_eligible => offers.push(address),
             _ => failed.extend(serves_last.then_some(address)),
         }

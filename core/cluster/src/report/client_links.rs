@@ -41,7 +41,11 @@ fn seems_well(view: &View<'_>) -> bool {
 /// Floating addresses may have a network of their own, and one link may carry several networks. So this takes other nodes
 /// that are in the addresses' network, and that no beacon has reached.
 fn is_in_other_network(link: &LinkReport, views: &[View<'_>]) -> bool {
-    let is_inside = |other: &LinkReport| other.interface == link.interface && other.in_network == Some(true);
+    let is_same_link = |other: &LinkReport| match link.addresses.is_empty() {
+        true => other.interface == link.interface,
+        false => link.addresses.iter().any(|one| other.addresses.binary_search(one).is_ok()),
+    };
+    let is_inside = |other: &LinkReport| other.in_network == Some(true) && is_same_link(other);
     let inside = views.iter().filter(|view| links(view).iter().any(is_inside));
     link.in_network == Some(false)
         && inside.map(|view| link.reached.contains(&view.name.address)).max() == Some(false)

@@ -60,7 +60,7 @@ pub(super) fn preempt(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Inva
 }
 
 /// TOML reads a key with dots, such as an IPv4 address, as nested tables unless it is in quotes.
-fn entries<'a>(value: &Value<'a>) -> Result<Vec<(&'a str, Value<'a>, Value<'a>)>, InvalidValue> {
+pub(super) fn entries<'a>(value: &Value<'a>) -> Result<Vec<(&'a str, Value<'a>, Value<'a>)>, InvalidValue> {
     let entries = value.entries()?;
     match entries.iter().find(|(.., value)| value.value.is_table()) {
         Some((_, key, _)) => Err(InvalidValue::says("a key that contains a dot must be in quotes").at(key)),

@@ -10,17 +10,24 @@ use super::tls::Trusted;
 use super::user::Account;
 use crate::config::toml_value::{in_order, problem, text_of};
 
-/// Looks for them. Blocks.
+/// Looks for those of the checks that this host `runs`. Blocks.
 ///
 /// # Errors
 /// Each that is missing, with its place in the file at `path`, which has these bytes.
-pub(crate) fn check_requirements(path: &Path, bytes: &[u8]) -> Result<(), String> {
+pub(crate) fn check_requirements(
+    path: &Path,
+    bytes: &[u8],
+    runs: impl Fn(&str) -> bool,
+) -> Result<(), String> {
     let text = text_of(bytes).unwrap_or_default();
     let text = text.trim_start_matches('\u{feff}');
     let (table, _) = DeTable::parse_recoverable(text);
     let Some(section) = table.get_ref().get("check") else { return Ok(()) };
     let checks = section.get_ref().as_array().map_or(std::slice::from_ref(section), |list| &list[..]);
-    let found = checks.iter().filter_map(|check| unmet(text, check.get_ref())).collect();
+    let own = checks
+        .iter()
+        .filter(|check| check.get_ref().get("name").and_then(|it| it.get_ref().as_str()).is_none_or(&runs));
+    let found = own.filter_map(|check| unmet(text, check.get_ref())).collect();
     in_order(found).into_result(()).map_err(|problems| problems.render(&path.to_string_lossy(), bytes))
 }
 

@@ -91,6 +91,8 @@ async fn http_checks_judge_status_and_body_and_survive_any_server() {
                 "".into(),
             ),
             "/cut" => ("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nok".into(), String::new()),
+            "/line" => ("HTTP/1.1 200 OK\r\n".into(), String::new()),
+            "/many" => (format!("HTTP/1.1 200 OK\r\n{}\r\n", "X: y\r\n".repeat(120)), String::new()),
             "/ssh" => ("SSH-2.0-x\r\n".into(), String::new()),
             "/endless" => ("HTTP/1.1 200 OK\r\n\r\n".into(), "ok".repeat(4096)),
             "/headers" => ("HTTP/1.1 200 OK\r\nX: ".into(), "x".repeat(4096)),
@@ -114,6 +116,8 @@ async fn http_checks_judge_status_and_body_and_survive_any_server() {
         ("/503", "status = 503", PASSES),
         ("/moved", "", "HTTP status 302"),
         ("/cut", "", "no valid response"),
+        ("/line", "", "and an empty line"),
+        ("/many", "", "at most 100"),
         ("/ssh", "", "no valid response"),
         ("/endless", "body = 'ok'", "larger than 1 MiB"),
         ("/headers", "", "too large"),
@@ -163,11 +167,11 @@ async fn https_checks_verify_the_issuer_the_name_and_the_dates() {
     for (port, ca_file, host, wanted) in [
         (signed, "ca", "shop.test", PASSES),
         (signed, "ca", "127.0.0.1", "not valid for name"),
-        (signed, "own", "shop.test", "UnknownIssuer"),
+        (signed, "own", "shop.test", "issuer is unknown"),
         (signed, "gone", "shop.test", "cannot be run: cannot read"),
         (self_signed, "own", "shop.test:443", PASSES),
         (self_signed, "own", "other.test", "not valid for name"),
-        (self_signed, "ca", "shop.test", "TLS handshake failed"),
+        (self_signed, "ca", "shop.test", "is self-signed"),
         (expired, "old", "shop.test", "expired"),
     ] {
         let ca_file = directory.path().join(ca_file);
@@ -179,7 +183,36 @@ async fn https_checks_verify_the_issuer_the_name_and_the_dates() {
     expect(&format!("http = 'https://127.0.0.1:{expired}/'\nverify = false"), PASSES).await;
     let by_system =
         result(&probes(), &format!("http = 'https://127.0.0.1:{signed}/'\nhost = 'shop.test'"), LONG).await;
-    assert!(by_system.contains("UnknownIssuer") || by_system.contains("no bundle"), "{by_system}");
+    assert!(by_system.contains("issuer is unknown") || by_system.contains("no bundle"), "{by_system}");
+}
+
+#[tokio::test]
+async fn https_checks_accept_p521_and_explain_what_they_refuse() {
+    if !test_has(usable()) {
+        return;
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let (v3, v1) = ("-x509", "| openssl x509 -req -signkey key");
+    for (curve, signing, server, unverified, verified) in [
+        ("P-521", v3, "-tls1_3", PASSES, "P-521 key"),
+        ("P-521", v3, "-tls1_2", PASSES, "P-521 key"),
+        ("P-256", v3, "-tls1_2 -cipher ECDHE-ECDSA-AES128-SHA", "such as CBC", "such as CBC"),
+        ("P-256", v3, "", PASSES, "its CN does not count"),
+        ("P-256", v1, "", PASSES, "; reissue it"),
+    ] {
+        let script = format!(
+"openssl ecparam -genkey -name {curve} >key; openssl req -new -key key -subj /CN=web {signing} >cert
+             exec openssl s_server -accept 127.0.0.1:0 -key key -cert cert -www {server}"
+);
+        let mut command = Command::new("sh");
+        command.args(["-c", &script]).current_dir(&directory).stdout(std::process::Stdio::piped());
+        let mut server = Service(command.spawn().unwrap());
+        let mut lines = std::io::BufRead::lines(std::io::BufReader::new(server.0.stdout.as_mut().unwrap()));
+        let address = lines.find_map(|line| Some(line.ok()?.strip_prefix("ACCEPT ")?.to_owned())).unwrap();
+        let check = format!("http = 'https://{address}/'\nhost = 'web'");
+        expect(&format!("{check}\nverify = false"), unverified).await;
+        expect(&format!("{check}\nca-file = {:?}", directory.path().join("cert")), verified).await;
+    }
 }
 
 #[tokio::test]
@@ -377,7 +410,7 @@ fn bad_options_are_refused_once_with_line_and_cause() {
         (format!("{https} = '/etc/passwd'"), "f:5:11: /etc/passwd contains no certificate"),
         ("command = 'true'\nuser = 'root:no-such'".into(), "f:5:8: there is no group `no-such` here"),
     ] {
-        let found = check_requirements(Path::new("f"), file(&options).as_bytes()).unwrap_err();
+        let found = check_requirements(Path::new("f"), file(&options).as_bytes(), |_| true).unwrap_err();
         assert!(found.starts_with(wanted), "{found}");
     }
 }

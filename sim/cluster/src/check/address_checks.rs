@@ -24,6 +24,8 @@ use crate::daemon::Simulated;
 pub(super) struct Demands<'a> {
     seen: &'a Observer,
     group: Vec<IpAddr>,
+    /// The option `nodes` of each section that has it.
+    limits: Vec<&'a [IpAddr]>,
     required: Vec<&'a CheckConfig>,
     priority: SortedMap<IpAddr, u8>,
     weights: SortedMap<&'a String, i16>,
@@ -37,6 +39,7 @@ impl<'a> Demands<'a> {
         Self {
             seen,
             group: group.iter().map(|one| one.address).collect(),
+            limits: group.iter().map(|one| &one.nodes[..]).filter(|nodes| !nodes.is_empty()).collect(),
             required: file.checks.iter().filter(is_required).collect(),
             priority: group.iter().flat_map(|one| one.priority.clone()).collect(),
             weights: group
@@ -48,20 +51,27 @@ impl<'a> Demands<'a> {
         }
     }
 
+    fn includes(&self, host: HostId) -> bool {
+        self.limits.iter().all(|nodes| nodes.contains(&self.seen.layout.address(host)))
+    }
+
     fn is_up(&self, host: HostId, check: &str, from: Moment) -> Option<bool> {
         self.seen.hosts.get(host).eligibility.is_up(check, from)
     }
 
-    /// Whether all required checks have surely been up on a host since `from`.
+    /// Whether a host is among the nodes, and all required checks have surely been up there since `from`.
     pub(super) fn are_met(&self, host: HostId, from: Moment) -> bool {
-        self.required.iter().all(|check| self.is_up(host, &check.name, from) == Some(true))
+        self.includes(host)
+            && self.required.iter().all(|check| self.is_up(host, &check.name, from) == Some(true))
     }
 
     /// The same for those without `serve-last`.
     pub(super) fn permit(&self, host: HostId, from: Moment) -> bool {
-        self.required
-            .iter()
-            .all(|check| check.serve_last || self.is_up(host, &check.name, from) == Some(true))
+        self.includes(host)
+            && self
+                .required
+                .iter()
+                .all(|check| check.serve_last || self.is_up(host, &check.name, from) == Some(true))
     }
 
     pub(super) fn has_scores(&self) -> bool {
@@ -129,7 +139,8 @@ pub(super) fn check_alarms(
     let servers = nodes.filter(|host| !file.witnesses.contains(&seen.layout.address(host)));
     let mut expected = BTreeSet::new();
     for check in file.checks.iter().filter(|check| is_for_addresses(file, &check.name)) {
-        let results = servers.iter().map(|host| seen.hosts.get(host).eligibility.is_up(&check.name, from));
+        let runners = servers.filter(|host| file.checks_for(seen.layout.address(host)).contains(check));
+        let results = runners.iter().map(|host| seen.hosts.get(host).eligibility.is_up(&check.name, from));
         let Some(results) = results.collect::<Option<Vec<_>>>() else { return Ok(()) };
         let is_alarming = results.contains(&false)
             && (check.alarm == Alarm::AnyDown || check.alarm == Alarm::AllDown && !results.contains(&true));

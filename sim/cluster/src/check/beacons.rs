@@ -23,6 +23,7 @@ use super::{Rule, TICK, Verdict};
 use crate::beacons::reaches_client;
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
+use crate::options::permits;
 
 /// A dead port costs at most 4 s. This is two ticks less: one to see it fail, and one to see the result.
 const DEAD_PORT: Duration = Duration::from_millis(3_500);
@@ -179,7 +180,11 @@ impl Beacons {
                 && seen.hosts.link(host, other).since <= from
                 && seen.client_link.connects(host, other, from)
                 && seen.hosts.get(host).file.witnesses.is_empty();
+            let file = &seen.hosts.get(host).file;
+            let is_shared =
+                |address| [host, other].iter().all(|it| permits(file, address, seen.layout.address(*it)));
             if (is_closed || is_open)
+                && file.addresses.iter().any(|one| is_shared(one.address))
                 && world.clone_of(other).is_none()
                 && let Some(shown) = host::status(world, host).and_then(|status| status.protected)
             {

@@ -11,11 +11,11 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
-use super::super::options::{is_for_addresses, members_of_group};
+use super::super::options::{is_for_addresses, limits_nodes, members_of_group, permits};
 use super::super::{host, provider};
 use super::address_checks::{Demands, check_alarms, check_holder};
 use super::host_set::HostSet;
-use super::observer::Observer;
+use super::observer::{Holders, Observer};
 use super::requests::Move;
 use super::timeline::before;
 use super::{Rule, Verdict};
@@ -53,8 +53,30 @@ fn may_wait_for_claim(world: &World<impl Simulated>, file: &Config, group: &[IpA
     let calls = host::provider(world);
     group.iter().any(|address| provider::has_claim(file, *address))
         && (calls.was_meddled_with
+            || provider::spacing_time(file) > Duration::ZERO
             || calls.calls.iter().any(|call| call.fault.is_some())
             || provider::queue_time(file, provider::CALL.1) > Duration::ZERO)
+}
+
+/// Whatever happens to the others, a host has no address that its file leaves to other nodes.
+fn check_limits(seen: &Observer, world: &World<impl Simulated>, from: Moment) -> Verdict {
+    for host in seen.hosts.steady(from).iter() {
+        let it = seen.hosts.get(host);
+        if it.loaded > from || !limits_nodes(&it.file) {
+            continue;
+        }
+        for (address, holders) in seen.addresses(world) {
+            if holders.value == Holders::One(host)
+                && holders.since > it.started
+                && !world.is_added_by_hand(host, address)
+                && !permits(&it.file, address, seen.layout.address(host))
+            {
+                let what = format!("{host} serves {address}, although it is not one of its nodes");
+                return Err(Violation::safety("address-on-its-nodes", what));
+            }
+        }
+    }
+    Ok(())
 }
 
 impl Placement {
@@ -165,6 +187,7 @@ impl Rule for Placement {
 
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let now = world.now();
+        seen.horizon(now).map_or(Ok(()), |from| check_limits(seen, world, from))?;
         while let Some(one) = seen.requests.moves.get(self.judged) {
             match one.answer {
                 Some((at, done)) if !done || at + MOVE <= now => {

@@ -240,6 +240,12 @@ impl LocalAddresses {
         shares
     }
 
+    /// The addresses of an interface that not every node has on one of that name, in ascending order.
+    pub(crate) fn specific_to(&self, name: &String) -> Vec<IpAddr> {
+        let specific = self.configured.values().filter(|one| one.interfaces_differ || !one.nodes.is_empty());
+        specific.filter(|one| one.interfaces.contains(name)).map(|one| one.address).collect()
+    }
+
     /// Whether some address may be on either of two interfaces, which are therefore on one link.
     pub(crate) fn are_alternatives(&self, one: &String, other: &String) -> bool {
         let has_both = |names: &[String]| names.contains(one) && names.contains(other);
