@@ -92,6 +92,16 @@ fn slow_the_aws_script_keeps_the_contract() {
     run(0, ROUTED, &format!("route {second} take"), 0, "");
     run(1, ROUTED, &format!("{both} verify"), 1, &second);
 
+    for (given, canonical) in
+        [("192.0.2.77/26", "192.0.2.64/26"), ("2001:0DB8:0:1:0::5/64", "2001:db8:0:1::/64")]
+    {
+        run(0, ROUTED, &format!("route {given} {second} take"), 0, "");
+        run(0, ROUTED, &format!("route {canonical} {second} verify"), 0, "");
+    }
+    run(0, ROUTED, &format!("route 192.0.2/24 {second} take"), 64, "not a valid destination");
+    aws.check_source(&aws.interfaces[2], true);
+    run(2, ROUTED, &format!("{both} take"), 1, "source/destination check");
+
     let elastic = |host, action: &str, status, text: &str| {
         run(host, ELASTIC, &format!("elastic-ip {} {action}", aws.allocation), status, text);
     };
@@ -101,6 +111,16 @@ fn slow_the_aws_script_keeps_the_contract() {
     elastic(0, "release", 0, "");
     elastic(0, "verify", 1, &aws.interfaces[1]);
     elastic(1, "verify", 0, "");
+    let other = aws.create("AllocateAddress&Domain=vpc", "allocationId");
+    run(1, ELASTIC, &format!("elastic-ip {other} take"), 1, &format!("would evict the elastic IP {ELASTIC}"));
+    aws.reader.on(0, &format!("echo NETWORK_INTERFACE={} >>/etc/standin/aws", aws.interfaces[1]));
+    for action in ["take", "verify", "release"] {
+        elastic(0, action, 1, "is not on this host");
+    }
+    for action in ["take", "verify"] {
+        run(0, ROUTED, &format!("route {} {action}", aws.table), 1, "is not on this host");
+    }
+    aws.reader.on(0, "sed -i '$d' /etc/standin/aws");
     // Another host takes it between the lookup and the change of a release.
     aws.fault(1, "hold");
     std::thread::scope(|scope| {
@@ -177,11 +197,20 @@ impl Aws {
         for host in 0..3 {
             let interface =
                 aws.create(&format!("CreateNetworkInterface&SubnetId={subnet}"), "networkInterfaceId");
+            let mac = aws
+                .create(&format!("DescribeNetworkInterfaces&NetworkInterfaceId.1={interface}"), "macAddress");
+            aws.reader.on(host, &format!("ip link add eni address {mac} type veth peer name eni-peer"));
+            aws.check_source(&interface, false);
             let file = aws.reader.bed.root(host).unwrap().join("etc/standin/aws");
             fs::write(file, settings.replace("eni-0example", &interface) + MOCK_ONLY).unwrap();
             aws.interfaces.push(interface);
         }
         Some(aws)
+    }
+
+    fn check_source(&self, interface: &str, is_on: bool) {
+        let action = "ModifyNetworkInterfaceAttribute";
+        self.call(&format!("{action}&NetworkInterfaceId={interface}&SourceDestCheck.Value={is_on}"));
     }
 
     /// Follows a part of the guide, with the mock's IDs.
