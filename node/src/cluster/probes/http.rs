@@ -14,6 +14,7 @@ use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper::{Request, Response, Uri};
 use standin_core::cluster::{CommandEnd, HttpProbe};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::TlsConnector;
 
 use super::network::Server;
 use super::{Verdict, failed, not_started, tls};
@@ -71,17 +72,22 @@ pub(super) async fn get(probe: HttpProbe, limit: Duration) -> Verdict {
         return exchange(Box::new(url.server.connect(limit).await?), request, &probe).await;
     }
     let name = Server::parse(host, Some(443)).map_err(not_started)?.host;
-    let connector = tls::connector(&probe).await.map_err(not_started)?;
-    let stream = url.server.connect(limit).await?;
-    // The request follows the handshake's last message without a reply in between.
-    let _ = stream.set_nodelay(true);
-    let stream = connector.connect(name.try_into().map_err(not_started)?, stream).await;
-    exchange(
-        Box::new(stream.map_err(|error| failed(format!("TLS handshake failed: {error}")))?),
-        request,
-        &probe,
-    )
-    .await
+    let (server, name) = (&url.server, &name);
+    let handshake = |connector: TlsConnector| async move {
+        let stream = server.connect(limit).await?;
+        // The request follows the handshake's last message without a reply in between.
+        let _ = stream.set_nodelay(true);
+        Ok::<_, CommandEnd>(connector.connect(name.clone().try_into().map_err(not_started)?, stream).await)
+    };
+    let mut stream = handshake(tls::connector(&probe).await.map_err(not_started)?).await?;
+    if probe.insecure && stream.as_ref().is_err_and(tls::is_offer_rejected) {
+        stream = handshake(tls::p521_connector().map_err(not_started)?).await?.or(stream);
+    }
+    let stream = stream.map_err(|error| {
+        let why = tls::explain(&error, probe.insecure).map_or_else(|| error.to_string(), str::to_owned);
+        failed(format!("TLS handshake failed: {why}"))
+    })?;
+    exchange(Box::new(stream), request, &probe).await
 }
 
 async fn exchange(stream: Box<dyn Stream>, request: Request<String>, probe: &HttpProbe) -> Verdict {
@@ -135,7 +141,18 @@ fn is_eof(error: &hyper::Error) -> bool {
 }
 
 fn invalid(error: hyper::Error) -> CommandEnd {
-    failed(format!("no valid response: {}", error.source().unwrap_or(&error)))
+    let why = match error.source().unwrap_or(&error).to_string() {
+        // Without its feature `server`, hyper has no method that tells this.
+        text if error.is_parse() && text.contains("too large") => {
+            "its headers are too large (expected at most 100, in 64 KiB); use a `command` with curl".into()
+        }
+        _ if error.is_incomplete_message() => {
+            "the server closed the connection early (expected a status line, any headers, and an empty line)"
+                .into()
+        }
+        text => text,
+    };
+    failed(format!("no valid response: {why}"))
 }
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}

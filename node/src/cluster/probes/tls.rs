@@ -1,21 +1,23 @@
-//! Which certificates an HTTPS check accepts.
+//! Which certificates an HTTPS check accepts, and how it explains a refusal.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use standin_core::cluster::HttpProbe;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
 use tokio_rustls::rustls::crypto::ring::default_provider;
+use tokio_rustls::rustls::crypto::{ActiveKeyExchange, CryptoProvider, SupportedKxGroup};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+    AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, Error, NamedGroup,
+    RootCertStore, SignatureScheme,
 };
 
 use crate::os::blocking::on_file;
@@ -36,7 +38,7 @@ const REREAD_AFTER: Duration = Duration::from_secs(10);
 pub(super) async fn connector(probe: &HttpProbe) -> Result<TlsConnector, String> {
     static RECENT: Mutex<BTreeMap<Option<String>, (Instant, TlsConnector)>> = Mutex::new(BTreeMap::new());
     if probe.insecure {
-        return connector_with(Verifier(None));
+        return connector_with(default_provider(), Verifier(None));
     }
     lock(&RECENT).retain(|_, (read, _)| read.elapsed() < REREAD_AFTER);
     if let Some((_, connector)) = lock(&RECENT).get(&probe.ca_file) {
@@ -45,13 +47,88 @@ pub(super) async fn connector(probe: &HttpProbe) -> Result<TlsConnector, String>
     let file = probe.ca_file.clone();
     let path = Path::new(probe.ca_file.as_deref().unwrap_or(SYSTEM_BUNDLES[0]));
     let trusted = on_file(path, move |_| Trusted::read(file.as_deref())).await;
-    let connector = connector_with(Verifier(Some(trusted.map_err(|error| error.to_string())??)))?;
+    let connector =
+        connector_with(default_provider(), Verifier(Some(trusted.map_err(|error| error.to_string())??)))?;
     lock(&RECENT).insert(probe.ca_file.clone(), (Instant::now(), connector.clone()));
     Ok(connector)
 }
 
-fn connector_with(verifier: Verifier) -> Result<TlsConnector, String> {
-    let builder = ClientConfig::builder_with_provider(default_provider().into());
+/// For a second attempt without verification: with TLS 1.2, a server uses a P-521 key only if the client lists that curve.
+/// The first attempt omits it, because a server might also choose it for the key exchange.
+pub(super) fn p521_connector() -> Result<TlsConnector, String> {
+    let mut provider = default_provider();
+    provider.kx_groups.push(&ListedP521);
+    connector_with(provider, Verifier(None))
+}
+
+#[derive(Debug)]
+struct ListedP521;
+
+impl SupportedKxGroup for ListedP521 {
+    fn start(&self) -> Result<Box<dyn ActiveKeyExchange>, Error> {
+        Err(Error::General("no key exchange on P-521".into()))
+    }
+
+    fn name(&self) -> NamedGroup {
+        NamedGroup::secp521r1
+    }
+}
+
+/// Whether the server has found nothing that it supports in the client's offer.
+pub(super) fn is_offer_rejected(error: &io::Error) -> bool {
+    use AlertDescription::{HandshakeFailure, InsufficientSecurity};
+    matches!(cause(error), Some(Error::AlertReceived(HandshakeFailure | InsufficientSecurity)))
+}
+
+fn cause(error: &io::Error) -> Option<&Error> {
+    error.get_ref()?.downcast_ref()
+}
+
+/// Why a handshake has failed and what to do, where the library's own text does not say that.
+pub(super) fn explain(error: &io::Error, insecure: bool) -> Option<&'static str> {
+    Some(match cause(error) {
+        _ if is_offer_rejected(error) && insecure => {
+            "the server needs a cipher (such as CBC), a curve or a client certificate that this check lacks; use a \
+             `command` with curl"
+        }
+        _ if is_offer_rejected(error) => {
+            "the server has a P-521 key (set `verify = false`), or needs a cipher such as CBC or a client certificate \
+             (use a `command` with curl)"
+        }
+        Some(Error::AlertReceived(AlertDescription::ProtocolVersion)) => {
+            "the server supports neither TLS 1.2 nor 1.3; use a `command` with curl"
+        }
+        Some(Error::InvalidMessage(_)) => "the answer is not valid TLS; should the URL start with http://?",
+        Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
+            "the certificate's issuer is unknown (expected the authority that has signed it in `ca-file`, or \
+             `verify = false`)"
+        }
+        Some(Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))
+            if presented.is_empty() =>
+        {
+            "the certificate has no subjectAltName, and a name in its CN does not count; reissue it, or set \
+             `verify = false`"
+        }
+        // These are errors of webpki, whose type rustls does not export.
+        Some(Error::InvalidCertificate(other)) => match format!("{other:?}") {
+            name if name.contains("UnsupportedCertVersion") => {
+                "the certificate is X.509 version 1; reissue it with a subjectAltName, or set `verify = false`"
+            }
+            name if name.contains("CaUsedAsEndEntity") => {
+                "the certificate is self-signed or an authority's (expected it in `ca-file`, or `verify = false`)"
+            }
+            name if name.contains("UnsupportedSignatureAlgorithm") => {
+                "this check cannot verify the certificate's signature (such as P-521 or SHA-1); set `verify = false`, \
+                 or use a `command` with curl"
+            }
+            _ => return None,
+        },
+        _ => return None,
+    })
+}
+
+fn connector_with(provider: CryptoProvider, verifier: Verifier) -> Result<TlsConnector, String> {
+    let builder = ClientConfig::builder_with_provider(provider.into());
     let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
     let mut config =
         builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier)).with_no_client_auth();
@@ -135,6 +212,11 @@ impl ServerCertVerifier for Verifier {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        default_provider().signature_verification_algorithms.supported_schemes()
+        let mut schemes = default_provider().signature_verification_algorithms.supported_schemes();
+        // ring cannot verify these.
+        if self.0.is_none() {
+            schemes.extend([SignatureScheme::ECDSA_NISTP521_SHA512, SignatureScheme::ED448]);
+        }
+        schemes
     }
 }
