@@ -10,6 +10,8 @@ use std::io::{self, Write as _};
 use std::ops::Range;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
 use nix::errno::Errno;
 use tokio::sync::Mutex;
@@ -21,25 +23,36 @@ use crate::config::toml_options::DefaultValue;
 use crate::os::blocking::on_file;
 use crate::runtime::jobs::files;
 
+/// How long a client waits for the file system.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
 /// The daemon's file.
 #[derive(Debug)]
 pub(super) struct ConfigRewriter {
     file: PathBuf,
     /// What the file is known to say, by Redis' names; one at a time writes it.
-    said: Mutex<Vec<(String, String)>>,
+    said: Arc<Mutex<Vec<(String, String)>>>,
+    timeout: Duration,
 }
 
 impl ConfigRewriter {
     /// For a file that a daemon has started from, with these options.
     pub(super) fn new(file: PathBuf, said: Vec<(String, String)>) -> Self {
-        Self { file, said: Mutex::new(said) }
+        Self { file, said: Arc::new(Mutex::new(said)), timeout: TIMEOUT }
     }
 
     /// Brings the file up to date with those of these options, by Redis' names and in Redis' words,
     /// that have changed since the start or were last brought up to date. The error is for a person
-    /// to read; the file is as it was then.
+    /// to read; the file is as it was then, except that a write which has timed out may still complete.
     pub(super) async fn keep(&self, told: &[(String, String)]) -> Result<(), String> {
-        let mut said = self.said.lock().await;
+        tokio::time::timeout(self.timeout, self.update(told)).await.unwrap_or_else(|_| {
+            let (file, limit) = (self.file.display(), self.timeout);
+            Err(format!("no answer from the file system of {file} within {limit:?}"))
+        })
+    }
+
+    async fn update(&self, told: &[(String, String)]) -> Result<(), String> {
+        let mut said = Arc::clone(&self.said).lock_owned().await;
         let changed: Vec<_> = told.iter().filter(|option| !said.contains(option)).cloned().collect();
         // A link stays one.
         let found = on_file(&self.file, |file| Ok((fs::canonicalize(file)?, fs::metadata(file)?))).await;
@@ -56,10 +69,12 @@ impl ConfigRewriter {
             *said = told.to_vec();
             return Ok(());
         }
-        let write =
-            move |file: &Path| replace(file, &new, &before).map_err(|error| files::told(file, &error));
+        // The thread keeps the lock, so that a write which has timed out cannot overwrite a later one.
+        let told = told.to_vec();
+        let write = move |file: &Path| {
+            replace(file, &new, &before).map(|()| *said = told).map_err(|error| files::told(file, &error))
+        };
         on_file(&file, write).await.map_err(|error| reason(&error))?.map_err(|error| error.to_string())?;
-        *said = told.to_vec();
         tracing::info!(file = %file.display(), "CONFIG REWRITE: brought up to date");
         Ok(())
     }
@@ -277,6 +292,25 @@ mod tests {
         assert_eq!(fs::read_to_string(&file).unwrap(), "port = 7000\nnode-timeout = \"5s\"\n");
         fs::remove_file(&file).unwrap();
         assert!(keep(&file, &[]).unwrap_err().starts_with("No such file or directory"));
+    }
+
+    #[tokio::test]
+    async fn config_rewrite_answers_although_a_write_hangs() {
+        let directory = tempfile::tempdir().unwrap();
+        let (file, pipe) = (directory.path().join("w.toml"), directory.path().join("w.toml.standind-new"));
+        fs::write(&file, "").unwrap();
+        // Opening it blocks until it has a reader.
+        nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        let mut rewriter = ConfigRewriter::new(file.clone(), told(&[]));
+        rewriter.timeout = Duration::from_millis(200);
+        let changed = told(&[("cluster-node-timeout", "5000")]);
+        while rewriter.said.try_lock().is_ok() {
+            assert!(rewriter.keep(&changed).await.unwrap_err().starts_with("no answer from the file system"));
+        }
+        fs::read(&pipe).unwrap();
+        rewriter.timeout = Duration::from_secs(60);
+        assert_eq!(rewriter.keep(&changed).await, Ok(()));
+        assert_eq!(fs::read_to_string(&file).unwrap(), "node-timeout = \"5s\"\n");
     }
 
     #[test]
