@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::machine::JobId;
-use standin_base::time::Duration;
-use standin_cluster::{ClaimAction, ClaimResult, CommandEnd, Config, Done};
+use standin_base::time::{Duration, Instant};
+use standin_cluster::{ClaimAction, ClaimOptions, ClaimResult, CommandEnd, Config, Done};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
@@ -33,6 +33,8 @@ pub(crate) enum ProviderFault {
     Slow(Duration),
     /// Calls are answered at once, and take effect so much later.
     Late(Duration),
+    /// A move takes so long. Meanwhile, a `take` for another host fails with an unknown result. `release` does nothing.
+    Busy(Duration),
 }
 
 /// One call, as it was decided when it started.
@@ -45,6 +47,8 @@ pub(super) struct Call {
     pub(super) address: IpAddr,
     pub(super) action: ClaimAction,
     pub(super) started: Moment,
+    /// The same by the daemon's clock.
+    pub(super) clock: Option<Instant>,
     /// When it ends, unless it is killed.
     pub(super) ends: Moment,
     pub(super) result: ClaimResult,
@@ -107,13 +111,19 @@ pub fn queue_time(file: &Config, call: Duration) -> Duration {
     if rounds > 1 { call.times(rounds) } else { Duration::ZERO }
 }
 
+/// How much later a `take` that was undone is repeated and verified, if a file spaces its calls.
+pub(super) fn spacing_time(file: &Config) -> Duration {
+    let every = file.claims.verify_after_move;
+    if every > ClaimOptions::default().verify_after_move { every.times(3) } else { Duration::ZERO }
+}
+
 /// How much longer than others a cluster with this file takes to recover: a hanging call ends, a lost claim is found, and a
 /// move that was forwarded to a dead node is given up.
 pub(super) fn recovery_time(file: &Config) -> Duration {
     let (timeout, verify_every) = (file.claims.timeout, file.claims.verify_every);
-    claimed(file)
-        .next()
-        .map_or(Duration::ZERO, |_| timeout + verify_every.max(timeout) + queue_time(file, CALL.1).times(3))
+    claimed(file).next().map_or(Duration::ZERO, |_| {
+        timeout + verify_every.max(timeout) + spacing_time(file) + queue_time(file, CALL.1).times(3)
+    })
 }
 
 /// Follows the hosts' files: clients reach an address with a claim only where the provider routes it.
@@ -139,9 +149,17 @@ pub(super) fn call(
     let longer = if let Some(ProviderFault::Slow(longer)) = fault { longer } else { Duration::ZERO };
     let takes = host::provider(world).latency.unwrap_or_else(|| world.draw_effort(CALL)) + longer;
     let is_owner = host::provider(world).routes_to(address) == Some(host);
+    let is_busy = matches!(fault, Some(ProviderFault::Busy(_)));
+    let mut moves = host::provider(world).pending.values().filter(|(one, _)| *one == address);
     let (status, output, route) = match action {
         _ if fault == Some(ProviderFault::Throttles) => (THROTTLED, "request limit exceeded", None),
         ClaimAction::Take if fault == Some(ProviderFault::Refuses) => (1, "not authorised", None),
+        ClaimAction::Take if is_busy => match moves.next_back() {
+            Some((_, to)) if *to == Some(host) => (0, "", None),
+            Some(_) => (THROTTLED, "a move is in progress", None),
+            None => (0, "", (!is_owner).then_some(Some(host))),
+        },
+        ClaimAction::Release if is_busy => (0, "", None),
         ClaimAction::Take => (0, "", Some(Some(host))),
         // It looks first and acts later, so it can undo the next holder's call.
         ClaimAction::Release => (0, "", is_owner.then_some(None)),
@@ -160,6 +178,7 @@ pub(super) fn call(
         address,
         action,
         started: now,
+        clock: daemon(world, host).map(|(_, now)| now),
         ends: now + lasts,
         result: ClaimResult::of(&end),
         fault,
@@ -174,8 +193,13 @@ pub(super) fn call(
     provider.running = running;
     provider.calls.push(call);
     if let Some(to) = route {
-        let at =
-            now + takes + if let Some(ProviderFault::Late(delay)) = fault { delay } else { Duration::ZERO };
+        let at = now
+            + takes
+            + if let Some(ProviderFault::Late(delay) | ProviderFault::Busy(delay)) = fault {
+                delay
+            } else {
+                Duration::ZERO
+            };
         provider.pending.insert((at, provider.calls.len()), (address, to));
         world.wake_model_at(at);
     }

@@ -105,6 +105,9 @@ pub(crate) struct Claims {
     releases: BTreeMap<IpAddr, (Target, Instant)>,
     running: BTreeMap<IpAddr, Call>,
     penalties: BTreeMap<IpAddr, Penalty>,
+    /// How long the provider needed to apply the last `take` that was verified.
+    #[cfg_attr(feature = "serde", serde(default))]
+    last_move: Duration,
     /// How many calls have started ahead of one that has waited longer.
     overtaken: u32,
     /// [`poll`](Self::poll) has nothing to do before this.
@@ -248,7 +251,9 @@ impl Claims {
         {
             result = ClaimResult::Yes;
         }
-        let before = progress.problem.clone();
+        let (before, pending_for) = (progress.problem.clone(), progress.pending_for(started));
+        progress.experience.own_failures = self.penalties.get(&address).map_or(0, |penalty| penalty.times);
+        progress.experience.last_move = self.last_move;
         let event = progress.finished((started, cx.now), (result, failure), &self.options);
         if progress.is_verified && self.plants.has(Plant::ClaimIsVerifiedOnce) {
             progress.due = Instant::NEVER;
@@ -260,6 +265,8 @@ impl Claims {
         }
         match event {
             Some(Event::Verified) => {
+                self.last_move = pending_for.unwrap_or(self.last_move);
+                progress.experience.other_node_failed = false;
                 cx.notice(Notice::Claimed { address, took: cx.now.since(progress.since) });
                 self.failures_changed |= self.penalties.remove(&address).is_some();
             }
@@ -279,12 +286,13 @@ impl Claims {
     }
 
     /// Starts the calls that are due. `lease` is the incarnation of this node's lease, if it has one. `is_free` tells
-    /// whether no other node can have claimed an address yet.
+    /// whether no other node can have claimed an address yet, and `failed_elsewhere` whether one has given it up.
     pub(crate) fn poll(
         &mut self,
         cx: &mut Context<'_>,
         lease: Option<u64>,
         is_free: impl Fn(IpAddr) -> bool,
+        failed_elsewhere: impl Fn(IpAddr) -> bool,
     ) {
         let now = cx.now;
         if self.due.is_none_or(|due| now < due) && (lease.is_some() || self.releases.is_empty()) {
@@ -303,6 +311,9 @@ impl Claims {
         while lease.is_some()
             && let Some(address) = self.next(cx)
         {
+            if let Some(claim) = self.held.get_mut(&address).filter(|claim| !claim.progress.is_verified) {
+                claim.progress.experience.other_node_failed |= failed_elsewhere(address);
+            }
             self.start(cx, address);
         }
         // What is due and has not started waits for a call to end.

@@ -11,17 +11,31 @@ use super::host::CommandEnd;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct ClaimOptions {
-    /// After this a call is killed, and its result is unknown. The provider has as long to apply a call that it accepted.
+    /// After this a call is killed, and its result is unknown. A provider that needs longer to apply a call is reported
+    /// as slow, and has at least twice as long before another node tries.
     pub timeout: Duration,
     /// How soon a lost claim is repaired, once the first minute after a move is over.
     pub verify_every: Duration,
+    /// How often an address is verified in that minute. More than the default also spaces the calls that wait for a move.
+    #[cfg_attr(feature = "serde", serde(default = "default_verify_after_move"))]
+    pub verify_after_move: Duration,
     /// The most calls that a node runs at a time.
     pub at_once: u32,
 }
 
+/// With a `verify` and a `take` of 1.5 s each, a late call is repaired within 5 s.
+const fn default_verify_after_move() -> Duration {
+    Duration::from_millis(1_500)
+}
+
 impl Default for ClaimOptions {
     fn default() -> Self {
-        Self { timeout: Duration::from_secs(30), verify_every: Duration::from_secs(30), at_once: 8 }
+        Self {
+            timeout: Duration::from_secs(30),
+            verify_every: Duration::from_secs(30),
+            verify_after_move: default_verify_after_move(),
+            at_once: 8,
+        }
     }
 }
 
@@ -30,6 +44,11 @@ impl ClaimOptions {
     #[must_use]
     pub const fn move_timeout(&self) -> Duration {
         self.timeout.times(2)
+    }
+
+    /// `verify_after_move`, if it has been raised to save calls.
+    pub(crate) fn spacing(&self) -> Option<Duration> {
+        Some(self.verify_after_move).filter(|time| *time > default_verify_after_move())
     }
 }
 

@@ -98,6 +98,7 @@ mod tests {
             ("claim = ['a', 1]", "5:15: "),
             ("[claims]\nat-once = 0", "6:11: `0` is not between 1 and 64"),
             ("[claims]\nverify-every = 30", "has no unit"),
+            ("[claims]\nverify-after-move = '2m'", "6:21: "),
         ] {
             let problems = file("192.0.2.1/32", options).unwrap_err();
             assert!(problems.contains(problem), "{options}: {problems}");

@@ -12,8 +12,8 @@ pub(super) const CLAIMS: &[Spec] = &[
         .takes("a duration from \"1s\" to \"5m\"")
         .default("\"30s\"")
         .says(&[
-            "A call that takes longer is killed, and its result is unknown. The provider has as long to apply a `take`",
-            "that it has accepted.",
+            "A call that takes longer is killed, and its result is unknown. A provider that needs longer to apply a `take`",
+            "is reported as slow. After twice this time another node tries, and each further attempt waits longer.",
         ])
         .read(|value, parsed| {
             let range = Duration::from_secs(1)..=Duration::from_secs(300);
@@ -22,10 +22,22 @@ pub(super) const CLAIMS: &[Spec] = &[
     Spec::new("verify-every")
         .takes("a duration from \"2s\" to \"1h\"")
         .default("\"30s\"")
-        .says(&["How often a served address is verified. In the first minute after a move, it is every 1.5 s."])
+        .says(&["How often a served address is verified, once the first minute after a move is over."])
         .read(|value, parsed| {
             let range = Duration::from_secs(2)..=Duration::from_secs(3_600);
             duration(value, range).map(|time| parsed.file.claim_options.verify_every = time)
+        }),
+    Spec::new("verify-after-move")
+        .takes("a duration from \"1500ms\" to \"1m\"")
+        .default("\"1500ms\"")
+        .says(&[
+            "How often an address is verified in the first minute after a move, unless `verify-every` is shorter. Raise it",
+            "for a provider with a quota: it then also spaces the calls that wait for a move. A former holder's late call",
+            "can interrupt the address for this long.",
+        ])
+        .read(|value, parsed| {
+            let range = Duration::from_millis(1_500)..=Duration::from_secs(60);
+            duration(value, range).map(|time| parsed.file.claim_options.verify_after_move = time)
         }),
     Spec::new("at-once")
         .takes("a number from 1 to 64")

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
-use standin_base::time::Duration;
+use standin_base::time::{Duration, Instant};
 use standin_cluster::{ClaimAction, ClaimResult, Config, Notice};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
@@ -12,11 +12,11 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
-use super::super::provider::{CALL, Call, ProviderFault, has_claim, queue_time};
+use super::super::provider::{CALL, Call, ProviderFault, has_claim, queue_time, spacing_time};
 use super::address_checks::Demands;
 use super::observer::{Daemon, Holders, Observer};
 use super::{Rule, Verdict};
-use crate::daemon::{RunsCluster as _, Simulated};
+use crate::daemon::{RunsCluster as _, Simulated, daemon};
 
 /// How soon a late call is repaired, for how long after a move, and how long calls may take for that.
 const REPAIR: Duration = Duration::from_secs(5);
@@ -26,6 +26,8 @@ const CALL_MAX: Duration = Duration::from_millis(1_500);
 const BACKOFF_MAX: Duration = Duration::from_secs(16);
 /// After so many refusals an address moves.
 const TRIES: u32 = 3;
+/// The longest that a daemon waits for a move.
+const WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// How often a status is compared, and how old it may be for another node's address.
 const EVERY: Duration = Duration::from_secs(1);
 
@@ -43,6 +45,8 @@ struct Tenure {
     refusals: u32,
     counted_from: Moment,
     refused: Option<Moment>,
+    /// The first accepted one: when it started, also by the daemon's clock.
+    accepted: Option<(Moment, Instant)>,
 }
 
 /// How the provider has treated a host.
@@ -61,6 +65,8 @@ pub(super) struct Claims {
     open: Vec<Call>,
     tenures: BTreeMap<(HostId, IpAddr), Tenure>,
     services: SortedMap<HostId, Service>,
+    /// How often each start of a daemon has given an address up since it verified it, or was reloaded.
+    given_up: BTreeMap<(HostId, u32, IpAddr), u32>,
     /// When a status is compared next, and how many have been.
     due: Moment,
     compared: usize,
@@ -120,8 +126,11 @@ impl Claims {
         };
         if call.action == ClaimAction::Take {
             tenure.takes += 1;
-            tenure.refusals +=
-                u32::from(call.result == ClaimResult::No && call.started > tenure.counted_from);
+            let accepted = call.clock.filter(|_| call.result == ClaimResult::Yes);
+            tenure.accepted = tenure.accepted.or(accepted.map(|clock| (call.started, clock)));
+            // During a move, a refusal may only mean that the provider is busy.
+            let counts = call.started > tenure.counted_from && tenure.accepted.is_none();
+            tenure.refusals += u32::from(call.result == ClaimResult::No && counts);
             tenure.refused = tenure.refused.or(Some(call.ends)).filter(|_| tenure.refusals >= TRIES);
         } else if call.action == ClaimAction::Verify && call.result != ClaimResult::Unknown {
             let is_verified = call.result == ClaimResult::Yes;
@@ -129,7 +138,7 @@ impl Claims {
                 tenure.since = call.ends;
             }
             if is_verified {
-                (tenure.takes, tenure.refusals, tenure.refused) = (0, 0, None);
+                (tenure.takes, tenure.refusals, tenure.refused, tenure.accepted) = (0, 0, None, None);
             }
         }
     }
@@ -192,7 +201,7 @@ impl Claims {
         if tenure.takes > 1 {
             limit = limit + BACKOFF_MAX + REPAIR;
         }
-        limit = limit + self.queueing(host, &it.file);
+        limit = limit + self.queueing(host, &it.file) + spacing_time(&it.file);
         if world.now().since(from) > limit
             && has_claim(&it.file, address)
             && is_assigned(world, host, address)
@@ -222,6 +231,24 @@ impl Claims {
                     "{host} keeps {address}, which the provider refuses it, although {other} could try"
                 );
                 Err(Violation::liveness("refused-claim-moves", what))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A daemon gives an address up. Unless it waits longer each time, the nodes can undo each other's moves for ever.
+    fn check_wait(&mut self, world: &World<impl Simulated>, host: HostId, address: IpAddr) -> Verdict {
+        let times = self.given_up.entry((host, world.host(host).lives, address)).or_default();
+        let least =
+            host::active_config(world, host).claims.timeout.times(2 << (*times).min(16)).min(WAIT_MAX);
+        *times += 1;
+        let tenure = self.tenure(world, host, address);
+        let accepted = tenure.and_then(|it| it.accepted.filter(|(started, _)| *started > it.counted_from));
+        match accepted.zip(daemon(world, host)).map(|((_, then), (_, now))| now.since(then)) {
+            Some(waited) if waited < least => {
+                let what =
+                    format!("{host} gives up an accepted move of {address} after {waited}, not {least}");
+                Err(Violation::safety("slow-move-is-awaited", what))
             }
             _ => Ok(()),
         }
@@ -267,7 +294,11 @@ impl Rule for Claims {
                 self.check_takes(host, Some(address))?;
             }
             Notice::LeaseLost => self.check_takes(host, None)?,
+            Notice::Claimed { address, .. } => {
+                self.given_up.remove(&(host, world.host(host).lives, address));
+            }
             Notice::Reloaded { .. } => {
+                self.given_up.retain(|(at, ..), _| *at != host);
                 for (_, tenure) in self.tenures.iter_mut().filter(|((at, _), _)| *at == host) {
                     (tenure.refusals, tenure.refused, tenure.counted_from) = (0, None, now);
                 }
@@ -279,6 +310,7 @@ impl Rule for Claims {
                     format!("{host} gives up serving {address}, although the provider's last answer was yes");
                 return Err(Violation::safety("unknown-moves-nothing", what));
             }
+            Notice::ClaimRefused { address, .. } => self.check_wait(world, host, address)?,
             _ => {}
         }
         Ok(())
@@ -315,7 +347,8 @@ impl Rule for Claims {
             if routed != Some(host)
                 && has_claim(file, address)
                 && is_assigned(world, host, address)
-                && world.now().since(holders.since) > REPAIR + queue_time(file, CALL.1).times(3)
+                && world.now().since(holders.since)
+                    > REPAIR + queue_time(file, CALL.1).times(3) + spacing_time(file)
             {
                 let what =
                     format!("after healing {host} holds {address}, and the provider does not route it there");

@@ -10,6 +10,8 @@ use standin_sim_engine::plan::fault_families::{pick, spread};
 use super::super::provider::claimed;
 use super::script::{Script, joined, sample};
 
+const STREAM: u64 = 6_094;
+
 /// The value of the setting `claims`: mostly all addresses.
 pub(super) fn addresses(rng: &mut Rng, file: &Config) -> String {
     let all: Vec<IpAddr> = file.addresses.iter().map(|one| one.address).collect();
@@ -100,4 +102,19 @@ pub(super) fn move_to_refused_host(it: &mut Script<'_>) {
         it.say(&format!("move {address} {host}"));
         it.wait(10_000, 45_000);
     });
+}
+
+/// In a few runs, the provider makes one move at a time, and needs longer for it than `timeout`.
+pub(super) fn draw_busy_provider(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
+    let (mut rng, file, name) = (Rng::new(seed, STREAM), it.config(), "provider-fails");
+    let is_drawn = wanted.contains(&name) && rng.chance(100_000);
+    let Some(address) = address(&mut rng, file).filter(|_| is_drawn) else { return };
+    it.begin(name, rng);
+    let (host, time) = (it.node(), it.rng.between(4_000, 25_000));
+    it.during(&format!("provider-busy all {time}ms"), |it| {
+        it.wait(10, 2_000);
+        it.say(&format!("move {address} {host}"));
+        it.wait(time, time * 4);
+    });
+    it.end();
 }

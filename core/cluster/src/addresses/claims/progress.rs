@@ -9,9 +9,6 @@ use crate::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult};
 
 /// For this long after a move, a call of a former holder is likely to arrive late. It is a minute, with a margin.
 const WATCH_FOR: Duration = Duration::from_secs(65);
-/// The time from one verification's start to the next meanwhile. With a `verify` and a `take` of 1.5 s each, a late call is
-/// repaired within 5 s.
-const WATCH_EVERY: Duration = Duration::from_millis(1_500);
 /// If the provider has not applied an accepted `take` after this, it is repeated: a late call may have undone it.
 const RETAKE_AFTER: Duration = Duration::from_secs(2);
 const AFTER_REFUSAL: Duration = Duration::from_millis(500);
@@ -22,6 +19,8 @@ const PAUSE_MAX: Duration = Duration::from_secs(15);
 const TRIES: u32 = 3;
 /// If their results are unknown, they must also have lasted this long.
 const UNKNOWN_FOR: Duration = Duration::from_secs(30);
+/// The longest that a node waits for the provider before another one tries.
+const WAIT_MAX: Duration = Duration::from_secs(3_600);
 
 /// `first`, doubled for each time after the first, but at most `limit`.
 pub(super) fn doubled(first: Duration, times: u32, limit: Duration) -> Duration {
@@ -38,6 +37,26 @@ pub(super) enum Event {
     Refused,
     /// No `take` has had an answer for a long time, and nothing suggests that the provider routes the address here.
     Unanswered,
+}
+
+/// What suggests that the provider is slow. A node that gives up too early has the next one undo its move, so each of
+/// these makes it wait longer.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Experience {
+    /// How often this node has given the address up since it last verified it.
+    pub(super) own_failures: u32,
+    pub(super) other_node_failed: bool,
+    /// How long the provider needed for this node's last move.
+    pub(super) last_move: Duration,
+}
+
+impl Experience {
+    /// How long to wait in place of `first`.
+    fn extend(self, first: Duration) -> Duration {
+        let times = self.own_failures.saturating_add(if self.other_node_failed { 3 } else { 1 });
+        doubled(first.max(self.last_move.times(2)), times, WAIT_MAX)
+    }
 }
 
 /// What has happened since the address was last verified.
@@ -72,6 +91,11 @@ pub(super) struct Progress {
     watch_until: Option<Instant>,
     /// How long the last accepted `take` has run.
     take_lasts: Duration,
+    /// When a failed `take` is repeated, while a `verify` finds out whether an earlier one has been applied.
+    #[cfg_attr(feature = "serde", serde(default))]
+    retake_at: Option<Instant>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) experience: Experience,
 }
 
 impl Progress {
@@ -89,11 +113,18 @@ impl Progress {
             unknown_since: now,
             watch_until: None,
             take_lasts: Duration::ZERO,
+            retake_at: None,
+            experience: Experience::default(),
         }
     }
 
     pub(super) const fn may_be_served(&self) -> bool {
         self.may_be_served
+    }
+
+    /// For how long the provider has had an accepted `take` that is not verified yet.
+    pub(super) fn pending_for(&self, now: Instant) -> Option<Duration> {
+        self.attempt.first_accepted.map(|at| now.since(at))
     }
 
     /// Another node may have made a call just now.
@@ -119,6 +150,11 @@ impl Progress {
         (result, failure): (ClaimResult, Option<String>),
         options: &ClaimOptions,
     ) -> Option<Event> {
+        if let Some(due) = self.retake_at.take().filter(|_| result != ClaimResult::Yes) {
+            (self.action, self.due) = (ClaimAction::Take, due.max(now));
+            return self.judge_delay(now, options).filter(|_| result == ClaimResult::No);
+        }
+        let take_failed = self.action == ClaimAction::Take && result != ClaimResult::Yes;
         let failure = failure.map(|failure| format!("`{}` {failure}", self.action.name()));
         if result != ClaimResult::Unknown
             && core::mem::take(&mut self.unknown) > 0
@@ -126,7 +162,7 @@ impl Progress {
         {
             self.problem = None;
         }
-        match (self.action == ClaimAction::Take, result) {
+        let event = match (self.action == ClaimAction::Take, result) {
             (_, ClaimResult::Unknown) => self.unanswered((started, now), failure, options),
             (true, ClaimResult::Yes) => {
                 self.attempt.accepted = self.attempt.accepted.saturating_add(1);
@@ -148,7 +184,30 @@ impl Progress {
                 (!core::mem::replace(&mut self.is_verified, true)).then_some(Event::Verified)
             }
             (false, ClaimResult::No) => self.routed_elsewhere(now, options),
+        };
+        // A provider may reject further calls during a move, or finish one whose call was killed.
+        let is_pending = self.attempt.first_accepted.is_some();
+        if take_failed && (is_pending || self.unknown > 1 && now.since(started) >= options.timeout) {
+            self.retake_at = Some(self.due.max(now + options.spacing().unwrap_or_default()));
+            (self.action, self.due) = (ClaimAction::Verify, now);
         }
+        if is_pending && matches!(event, Some(Event::Refused | Event::Unanswered)) {
+            return self.judge_delay(now, options).and(event);
+        }
+        event
+    }
+
+    /// Reports a provider that has not applied an accepted `take` in time, and later gives up on it.
+    fn judge_delay(&mut self, now: Instant, options: &ClaimOptions) -> Option<Event> {
+        let waited = self.pending_for(now)?;
+        if waited < options.timeout || self.attempt.accepted < TRIES && waited < UNKNOWN_FOR {
+            return None;
+        }
+        self.problem = Some(format!(
+            "`take` succeeded, but `verify` still says no after {}; if the provider is that slow, raise `timeout` in [claims]",
+            options.timeout
+        ));
+        (waited >= self.experience.extend(options.move_timeout())).then_some(Event::Refused)
     }
 
     fn unanswered(
@@ -169,7 +228,8 @@ impl Progress {
         if !self.is_verified || self.unknown > 1 {
             self.problem = failure;
         }
-        let is_hopeless = self.unknown >= TRIES && now.since(self.unknown_since) >= UNKNOWN_FOR;
+        let is_hopeless =
+            self.unknown >= TRIES && now.since(self.unknown_since) >= self.experience.extend(UNKNOWN_FOR);
         (is_hopeless && !self.may_be_served).then_some(Event::Unanswered)
     }
 
@@ -181,26 +241,25 @@ impl Progress {
             return Some(Event::Lost);
         }
         // The provider may apply calls asynchronously.
-        let Attempt { accepted, first_accepted, last_accepted, .. } = self.attempt;
-        let patience = doubled(RETAKE_AFTER, accepted, PAUSE_MAX);
-        if now.since(last_accepted) >= patience {
+        let Attempt { accepted, last_accepted, .. } = self.attempt;
+        let (pause, spacing) =
+            (doubled(RETAKE_AFTER, accepted, PAUSE_MAX), options.spacing().unwrap_or_default());
+        if now.since(last_accepted) >= pause.max(spacing.times(2)) {
             (self.action, self.due) = (ClaimAction::Take, now);
         } else {
-            self.due = now + Duration(patience.0 / 4);
+            self.due = now + Duration(pause.0 / 4).max(spacing);
         }
-        let is_overdue =
-            accepted >= TRIES && first_accepted.is_some_and(|at| now.since(at) >= options.timeout);
-        is_overdue.then(|| {
-            self.problem =
-                Some(format!("`take` succeeds, but `verify` still says no after {}", options.timeout));
-            Event::Refused
-        })
+        self.judge_delay(now, options)
     }
 
     /// The time from the start of a verification to the next. It leaves room for the two calls of a repair.
     fn interval(&self, (started, now): (Instant, Instant), options: &ClaimOptions) -> Duration {
         let (every, repair) = (options.verify_every.0, now.since(started) + self.take_lasts);
         let usual = Duration(every.saturating_sub(repair.0 + every / 50).max(every / 2));
-        if self.watch_until.is_some_and(|until| started < until) { usual.min(WATCH_EVERY) } else { usual }
+        if self.watch_until.is_some_and(|until| started < until) {
+            usual.min(options.verify_after_move)
+        } else {
+            usual
+        }
     }
 }
