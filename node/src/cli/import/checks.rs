@@ -38,7 +38,10 @@ pub(super) fn checks(
     let mut planned: Vec<Planned> = Vec::new();
     for (at, unit) in units.iter().enumerate() {
         for track in unit.hosts.iter().flat_map(tracks) {
-            let check = on_its_hosts(track, unit, notes);
+            let mut check = on_its_hosts(track, unit, notes);
+            if track.weight != 0 {
+                wait_for_adverts(&mut check, track.place, unit, notes);
+            }
             match planned.iter_mut().find(|known| known.check == check) {
                 Some(known) if known.units.last() == Some(&(at, track.weight)) => {}
                 Some(known) => known.units.push((at, track.weight)),
@@ -63,6 +66,23 @@ pub(super) fn checks(
             sections.push(section);
             continue;
         }
+        // A notify script may start the service on the holder only.
+        let runs_everywhere = |unit: &Unit<'_>| {
+            unit.nodes.len() == nodes.len() && unit.instances().all(|one| one.notify.is_empty())
+        };
+        let alarm = if check.is_flag {
+            Some("never")
+        } else if !check.invert
+            && check.probe.tests_presence()
+            && users.iter().all(|(at, _)| runs_everywhere(&units[*at]))
+        {
+            Some("any-down")
+        } else {
+            let what = "if this check should pass on all hosts, add `alarm = \"any-down\"`: otherwise a standby on which \
+                        it has never passed may go unreported";
+            notes.add(Kind::Different, place, what);
+            None
+        };
         for (at, weight) in users {
             if weight == 0 {
                 named[at].required.push(name.clone());
@@ -70,9 +90,25 @@ pub(super) fn checks(
                 named[at].weights.push((name.clone(), weight));
             }
         }
-        sections.push(section.linked("alarm", check.is_flag.then(|| quoted("never"))));
+        sections.push(section.linked("alarm", alarm.map(quoted)));
     }
     Ok((sections, named))
+}
+
+/// In VRRP a changed priority moves nothing until the backup's timer has run out, so a shorter change has no effect.
+fn wait_for_adverts(check: &mut Check, place: Place, unit: &Unit<'_>, notes: &mut Notes) {
+    let wait = unit.instances().map(|one| one.master_down.as_micros()).max().unwrap_or(0);
+    let runs = (wait / check.every.as_micros()) as i64;
+    for count in [&mut check.down_after, &mut check.up_after] {
+        *count = (*count + runs).min(1_000);
+    }
+    if runs > 0 {
+        let what = format!(
+            "`down-after` and `up-after` are raised by {runs}, for the time that keepalived waits before a weight moves \
+             an address: lower them to fail over sooner"
+        );
+        notes.add(Kind::Different, place, what);
+    }
 }
 
 /// A fault of any instance of a sync group is a fault of all; the weights are those of the first.

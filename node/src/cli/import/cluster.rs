@@ -6,21 +6,26 @@ use std::net::IpAddr;
 use standin_core::leases::lists::exceeded_limit;
 
 use super::checks::checks;
-use super::commands::commands;
+use super::commands::{address_hooks, commands};
 use super::draft::{Draft, check_nodes, list, name, quoted, table};
 use super::keepalived::host::{Host, Instance};
+use super::keepalived::{real_servers, script_notes};
 use super::nodes::nodes;
 use super::notes::{Kind, Notes, Place, quoted as shown};
 use super::scores::{placement, scores};
+use super::timing::timing;
 use super::units::{self, Shared, shared, units};
 
 /// Makes one cluster.
 ///
 /// # Errors
 /// If the files do not say which nodes there are, or exceed a limit.
-pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Result<Draft, String> {
+pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -> Result<Draft, String> {
     let (nodes, owners) = nodes(hosts, named)?;
     check_nodes(&nodes)?;
+    real_servers::adopt(hosts, &nodes, notes);
+    let hosts = &*hosts;
+    script_notes::review(hosts, notes);
     if hosts.len() < nodes.len() {
         let what = "the files of the other hosts were not given: their priorities are guessed, and they get the same \
                     interfaces and scripts";
@@ -31,12 +36,19 @@ pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Re
         return Err(format!("{} addresses are too many for a cluster (expected {expected})", shared.len()));
     }
     shared.retain(|one| {
-        let problem = one.section().problem(&nodes);
+        let problem = one.section(&nodes).problem(&nodes);
         problem.inspect(|why| notes.add(Kind::Missing, one.first.place, format!("omitted: {why}"))).is_none()
     });
     report_instances_without_addresses(hosts, &owners, &shared, notes);
-    let units = units(hosts, &owners, &mut shared, notes);
+    let units = units(hosts, &owners, &nodes, &mut shared, notes);
     let scores: Vec<_> = units.iter().map(|unit| scores(unit, &owners, &nodes, notes)).collect();
+    let unranked =
+        units.iter().zip(&scores).filter(|(_, one)| one.priority.is_empty() && one.prefer.is_empty());
+    for (unit, _) in unranked.skip(1) {
+        let what = "instances that prefer no host are spread over the hosts, while keepalived leaves them on the first \
+                    that starts: give addresses that belong together one `group`";
+        notes.add(Kind::Different, unit.hosts[0].first.place, what);
+    }
     let (checks, named) = checks(&units, &nodes, notes)?;
     let mut taken = Vec::new();
     let groups: Vec<_> =
@@ -45,8 +57,12 @@ pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Re
     let (mut sections, mut firsts) = (Vec::new(), Vec::new());
     let (mut instances_seen, mut units_seen) = (BTreeSet::new(), BTreeSet::new());
     for one in &shared {
-        let mut section = one
-            .section()
+        let allowed = &units[one.unit].nodes;
+        let mut section = one.section(allowed);
+        if allowed.len() < nodes.len() {
+            section = section.required("nodes", list(allowed));
+        }
+        section = section
             .optional("group", groups[one.unit].as_deref().map(quoted))
             .optional("label", one.first.label.as_deref().map(quoted));
         // What belongs to an instance comes and goes with its first address.
@@ -55,6 +71,7 @@ pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Re
             section = section
                 .optional("routes", entries(one, "routes", |instance| &instance.routes, &nodes, notes))
                 .optional("rules", entries(one, "rules", |instance| &instance.rules, &nodes, notes));
+            section = address_hooks(section, one);
             firsts.push((one, !named[one.unit].required.is_empty()));
         }
         // These apply to the whole group.
@@ -63,17 +80,18 @@ pub(super) fn cluster(hosts: &[Host], named: &[IpAddr], notes: &mut Notes) -> Re
             let is_ranked = !scores.priority.is_empty() || !named.weights.is_empty();
             section = section
                 .linked("priority", table(&scores.priority))
+                .linked("prefer", (!scores.prefer.is_empty()).then(|| list(&scores.prefer)))
                 .linked("weights", table(&named.weights))
                 .linked("preempt", (is_ranked && !scores.preempts).then(|| "false".to_owned()))
                 .linked("checks", (!named.required.is_empty()).then(|| list(&named.required)));
         }
         sections.push(section);
-        sections.extend(one.repeats.iter().map(|repeat| units::section(repeat, &[&repeat.interface])));
+        sections.extend(one.repeats.iter().map(|repeat| units::section(repeat, None)));
     }
     sections.extend(placement(&scores, notes));
     sections.extend(checks);
     sections.push(commands(hosts, &owners, &firsts, notes));
-    Ok(Draft { nodes, sections })
+    Ok(Draft { nodes, timing: timing(hosts, notes), sections })
 }
 
 /// In clouds an instance often has no address, and its `notify_master` claims one through the provider's API.
@@ -130,7 +148,7 @@ fn entries(
     }
     let mut kept = Vec::new();
     for (place, text) in of(one.instance()) {
-        match one.section().required(option, list(&[text])).problem(nodes) {
+        match one.section(nodes).required(option, list(&[text])).problem(nodes) {
             Some(why) => {
                 notes.add(Kind::Missing, *place, format!("this line is omitted from `{option}`: {why}"));
             }

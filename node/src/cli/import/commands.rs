@@ -1,4 +1,4 @@
-//! Notify scripts → `[commands]`. keepalived runs them for each instance, Standin for each address: the first address of
+//! Notify scripts → hooks. keepalived runs them for each instance, Standin for each address: the first address of
 //! an instance stands for it.
 //!
 //! A host that fails runs both `unfit` and `address-down`, where keepalived enters only FAULT. A marker file therefore
@@ -14,7 +14,24 @@ use super::probe::is_one_of;
 use super::units::Shared;
 use crate::cluster::RUN;
 
-/// The section; it is empty if no command is run. `instances` has the first address of each instance, and whether that
+/// Adds the hooks of an instance to the section of its first address.
+pub(super) fn address_hooks(section: Section, one: &Shared<'_>) -> Section {
+    let [master, backup, fault] =
+        [State::Master, State::Backup, State::Fault].map(|state| scripts(one, state, &[]));
+    let down = backup.map(|backup| match fault {
+        Some(_) => format!("if [ ! -e {} ]; then\n{backup}\nfi", marker()),
+        None => backup,
+    });
+    section
+        .optional("address-up", master.as_deref().map(quoted))
+        .optional("address-down", down.as_deref().map(quoted))
+}
+
+fn marker() -> String {
+    format!("{RUN}/notify-fault")
+}
+
+/// `[commands]`; it is empty if no command is run. `instances` has the first address of each instance, and whether that
 /// address requires checks of its own.
 pub(super) fn commands(
     hosts: &[Host],
@@ -22,20 +39,11 @@ pub(super) fn commands(
     instances: &[(&Shared<'_>, bool)],
     notes: &mut Notes,
 ) -> Section {
-    let marker = format!("{RUN}/notify-fault");
-    let (mut up, mut down, mut faults, mut backups) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let (marker, mut faults, mut backups) = (marker(), Vec::new(), Vec::new());
     for (one, has_own_checks) in instances {
         report(one, *has_own_checks, notes);
-        let [master, backup, fault] =
-            [State::Master, State::Backup, State::Fault].map(|state| scripts(one, state));
-        let address = one.first.address;
-        up.extend(master.map(|master| (address, master)));
-        down.extend(backup.as_ref().map(|backup| match fault {
-            Some(_) => (address, format!("if [ ! -e {marker} ]; then\n{backup}\nfi")),
-            None => (address, backup.clone()),
-        }));
-        faults.extend(fault);
-        backups.extend(backup);
+        faults.extend(scripts(one, State::Fault, owners));
+        backups.extend(scripts(one, State::Backup, owners));
     }
     let startup: Vec<_> =
         owners.iter().zip(hosts).map(|(node, host)| (*node, host.startup.clone())).collect();
@@ -48,26 +56,20 @@ pub(super) fn commands(
         // keepalived begins as a backup.
         start.extend([format!("rm -f {marker}"), backups]);
     }
-    let is_alone = hosts.iter().all(|host| host.addresses().count() == 1) && instances.len() == 1;
-    let for_addresses = |cases: Vec<(IpAddr, String)>| {
-        if let ([(_, only)], true) = (&cases[..], is_alone) {
-            return Some(quoted(only));
-        }
-        let cases: String = cases.iter().map(|(address, run)| format!("{address})\n{run}\n;;\n")).collect();
-        (!cases.is_empty()).then(|| quoted(&format!("case \"$STANDIN_ADDRESS\" in\n{cases}esac\n")))
-    };
+    let has_scripts = !start.is_empty()
+        || instances.iter().flat_map(|(one, _)| &one.hosts).any(|(_, one)| !one.notify.is_empty());
     let for_host = |lines: Vec<String>| (!lines.is_empty()).then(|| quoted(&lines.join("\n")));
     let place = instances.first().map_or_else(Place::default, |(one, _)| one.instance().place);
     Section::new("[commands]", place)
-        .optional("address-up", for_addresses(up))
-        .optional("address-down", for_addresses(down))
+        // keepalived sets no limit, and this is the longest.
+        .optional("timeout", has_scripts.then(|| quoted("1h")))
         .optional("unfit", for_host(faults))
         .optional("fit", for_host(fit))
         .optional("start", for_host(start))
 }
 
-/// The shell lines for one state of an instance.
-fn scripts(one: &Shared<'_>, state: State) -> Option<String> {
+/// The shell lines for one state of an instance. They do nothing on those of `owners` that lack the instance.
+fn scripts(one: &Shared<'_>, state: State, owners: &[IpAddr]) -> Option<String> {
     let priority = one.instance().priority;
     let of_hosts = one.hosts.iter().map(|(node, instance)| {
         let scripts = instance.notify.iter().filter(|script| script.state == state);
@@ -77,7 +79,8 @@ fn scripts(one: &Shared<'_>, state: State) -> Option<String> {
         });
         (*node, lines.collect())
     });
-    merged(&of_hosts.collect::<Vec<_>>())
+    let others = owners.iter().filter(|owner| one.hosts.iter().all(|(node, _)| node != *owner));
+    merged(&of_hosts.chain(others.map(|node| (*node, Vec::new()))).collect::<Vec<_>>())
 }
 
 /// One text from the lines of all hosts, in which each line runs only on the hosts that have it.
@@ -103,7 +106,8 @@ fn report(one: &Shared<'_>, has_own_checks: bool, notes: &mut Notes) {
     for script in scripts() {
         let mut add = |what: &str| notes.add(Kind::Different, script.place, what);
         add(
-            "the scripts of an event run one after the other, and are killed after 10 s: see `timeout` in [commands]",
+            "a script waits for the previous one, and is killed after an hour (`timeout` in [commands]). If it fails, \
+             `standin status` reports that",
         );
         if script.takes_priority {
             add("the last argument of `notify` is always the `priority` of the first file");

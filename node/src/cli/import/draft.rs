@@ -1,7 +1,7 @@
 //! The new `standin.toml`, option by option. Each is tried with the reader that `standin check` uses: what that refuses is
 //! told and left out, so that the file is always accepted.
 
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 use std::net::IpAddr;
 
 use standin_core::time::Duration;
@@ -57,6 +57,7 @@ impl Section {
 #[derive(Debug)]
 pub(super) struct Draft {
     pub(super) nodes: Vec<IpAddr>,
+    pub(super) timing: Option<String>,
     pub(super) sections: Vec<Section>,
 }
 
@@ -69,6 +70,7 @@ impl Draft {
         let top = top(&self.nodes);
         check_nodes(&self.nodes)?;
         let mut text = top.clone();
+        text.extend(self.timing.iter().map(|timing| format!("timing = {timing}\n")));
         for section in &self.sections {
             let fits = |kept: &[&str]| refused(&(top.clone() + &section.written(kept)));
             let all = section.required.iter().chain(&section.optional).map(String::as_str);
@@ -151,9 +153,9 @@ pub(super) fn list(texts: &[impl ToString]) -> String {
     format!("[{}]", joined(texts.iter().map(|text| quoted(&text.to_string())), ", "))
 }
 
-/// An inline table of numbers; none if it is empty.
-pub(super) fn table(entries: &[(impl ToString, i64)]) -> Option<String> {
-    let entry = |(key, value): &(_, i64)| format!("{} = {value}", quoted(&ToString::to_string(key)));
+/// An inline table; none if it is empty.
+pub(super) fn table(entries: &[(impl ToString, impl Display)]) -> Option<String> {
+    let entry = |(key, value): &(_, _)| format!("{} = {value}", quoted(&ToString::to_string(key)));
     (!entries.is_empty()).then(|| format!("{{ {} }}", joined(entries.iter().map(entry), ", ")))
 }
 

@@ -1,7 +1,7 @@
 //! `standin import`: a `standin.toml` from what keepalived or CTDB went by, and what has no counterpart there.
 //!
 //! Reading order: this file, `keepalived` (its language), `ctdb`, `cluster` (the hosts' files → one cluster), `nodes`,
-//! `units` (addresses that move together), `scores`, `checks`, `probe`, `commands`, `draft` (the new file, which is always
+//! `units` (addresses that move together), `scores`, `timing`, `checks`, `probe`, `commands`, `draft` (the new file, which is always
 //! accepted), `notes` (what a person has to know).
 
 mod checks;
@@ -14,6 +14,7 @@ mod nodes;
 mod notes;
 mod probe;
 mod scores;
+mod timing;
 mod units;
 
 use std::net::IpAddr;
@@ -60,7 +61,7 @@ pub fn import(paths: &[PathBuf], nodes: &[IpAddr]) -> Result<Imported, String> {
         for path in paths {
             hosts.extend(keepalived::host::hosts(&file_of(path)?, &mut notes)?);
         }
-        cluster::cluster(&hosts, nodes, &mut notes)?
+        cluster::cluster(&mut hosts, nodes, &mut notes)?
     };
     let text = draft.write(&mut notes)?;
     let from: Vec<_> =

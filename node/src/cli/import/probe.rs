@@ -1,6 +1,6 @@
 //! What an imported check tests, as options of `[[check]]` or as a line for the shell.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use standin_core::time::Duration;
 
@@ -50,6 +50,13 @@ pub(super) enum Probe {
     Shell(String),
     /// A process of this name, in any network namespace.
     Process(String),
+    Tcp(SocketAddr),
+    /// Certificates are not verified. Without `statuses`, 200 to 299 pass.
+    Http {
+        url: String,
+        host: Option<String>,
+        statuses: Vec<u16>,
+    },
     /// The number in a file is within these bounds.
     File {
         path: String,
@@ -67,10 +74,27 @@ impl Probe {
             Self::Process(name) => {
                 section.required("process", quoted(name)).required("any-namespace", "true")
             }
+            Self::Tcp(server) => section.required("tcp", quoted(&server.to_string())),
+            Self::Http { url, host, statuses } => section
+                .required("http", quoted(url))
+                .optional("host", host.as_deref().map(quoted))
+                .optional("status", (!statuses.is_empty()).then(|| format!("{statuses:?}")))
+                .optional("verify", url.starts_with("https").then(|| "false".to_owned())),
             Self::File { path, least, most } => section
                 .required("file", quoted(path))
                 .optional("at-least", least.map(|least| least.to_string()))
                 .optional("at-most", most.map(|most| most.to_string())),
+        }
+    }
+
+    /// Whether it only tests that a process runs or a link is up, and so cannot tell a primary from a replica.
+    pub(super) fn tests_presence(&self) -> bool {
+        match self {
+            Self::Process(_) | Self::Tcp(_) => true,
+            Self::Program(words) => ["pidof", "pgrep", "killall", "pkill", "systemctl", "service"]
+                .contains(&words[0].rsplit('/').next().unwrap_or_default()),
+            Self::File { path, .. } => path.starts_with("/sys/class/net/"),
+            Self::Shell(_) | Self::Http { .. } => false,
         }
     }
 
@@ -80,6 +104,16 @@ impl Probe {
             Self::Program(words) => joined(words.iter().map(|one| word(one)), " "),
             Self::Shell(line) => line.clone(),
             Self::Process(name) => format!("pgrep -x {}", word(&literal_pattern(name))),
+            Self::Tcp(server) => format!("bash -c '</dev/tcp/{}/{}'", server.ip(), server.port()),
+            Self::Http { url, host, statuses } => {
+                let host = host.as_ref().map_or(String::new(), |host| format!(" -H Host:{}", word(host)));
+                let codes = if statuses.is_empty() {
+                    "2..".to_owned()
+                } else {
+                    joined(statuses.iter().map(u16::to_string), "|")
+                };
+                format!("curl -gks -o /dev/null -w '%{{http_code}}'{host} {} | grep -qE '{codes}'", word(url))
+            }
             Self::File { path, least, most } => {
                 let least = least.map(|least| format!("int(n) < {least}"));
                 let outside =

@@ -19,6 +19,8 @@ const DELAY_MAX: Duration = Duration::from_secs(3_600);
 pub(super) struct Scores {
     /// Empty if all are equal.
     pub(super) priority: Vec<(IpAddr, i64)>,
+    /// The hosts with `state MASTER`, if that decides a tie.
+    pub(super) prefer: Vec<IpAddr>,
     pub(super) preempts: bool,
     /// How long each host that can take the unit from another waits first.
     delays: Vec<(Place, Duration)>,
@@ -28,7 +30,8 @@ pub(super) struct Scores {
 pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes: &mut Notes) -> Scores {
     report_members(unit, notes);
     let has_unknown_hosts = owners.len() < nodes.len();
-    let mut priority = priorities(unit, owners, nodes);
+    let mut priority = priorities(unit, owners, &unit.nodes);
+    let prefer = masters_in_a_tie(unit, &priority);
     let weighted: Vec<&Track> = unit.hosts.iter().flat_map(|host| weights(host.first)).collect();
     // Equal priorities matter only where weights make scores reach the limits.
     let common = if owners.len() == 1 || !weighted.is_empty() { DEFAULT } else { priority[0].1 };
@@ -45,7 +48,7 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
     // Preemption is a setting of the host that would take over, so only hosts that can outrank another count.
     let can_outrank = |host: &&Member<'_>| {
         let mut others = unit.hosts.iter().filter(|other| other.node != host.node);
-        let is_alone = has_unknown_hosts || unit.hosts.len() < owners.len();
+        let is_alone = has_unknown_hosts || unit.hosts.len() < unit.nodes.len();
         is_alone || others.any(|other| range(host.first).1 > range(other.first).0)
     };
     let challengers: Vec<&Member<'_>> = unit.hosts.iter().filter(can_outrank).collect();
@@ -100,10 +103,21 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
     let delays: Vec<_> = challengers.iter().filter(|_| preempts && is_ranked).map(delay).collect();
     for (place, _) in delays.iter().filter(|(_, delay)| *delay > Duration::ZERO && !weighted.is_empty()) {
         let what = "`preempt_delay` applies to a host that has started or recovered; a change of a weighted check \
-                    moves the addresses at once";
+                    does not wait for it";
         notes.add(Kind::Different, *place, what);
     }
-    Scores { priority, preempts: preempts || !is_ranked, delays }
+    Scores { priority, prefer, preempts: preempts || !is_ranked, delays }
+}
+
+/// Among hosts with one priority that start together, that with `state MASTER` is the first to take the addresses.
+fn masters_in_a_tie(unit: &Unit<'_>, priorities: &[(IpAddr, i64)]) -> Vec<IpAddr> {
+    let is_master = |node: IpAddr| unit.hosts.iter().any(|host| host.node == node && host.first.is_master);
+    let has_backup = |own: i64| priorities.iter().any(|(node, other)| *other == own && !is_master(*node));
+    priorities
+        .iter()
+        .filter(|(node, own)| is_master(*node) && has_backup(*own))
+        .map(|(node, _)| *node)
+        .collect()
 }
 
 /// A host whose file is missing gets the lowest known priority. A single file tells only whether its host is preferred.
@@ -138,8 +152,7 @@ fn range(instance: &Instance) -> (i64, i64) {
 
 /// The instances of a sync group each have their own priorities and weights; a group in Standin has one set.
 fn report_members(unit: &Unit<'_>, notes: &mut Notes) {
-    let has_weights =
-        unit.hosts.iter().flat_map(|host| &host.instances).any(|one| weights(one).next().is_some());
+    let has_weights = unit.instances().any(|one| weights(one).next().is_some());
     let listed = |instance| weights(instance).map(|track| (&track.check, track.weight)).collect::<Vec<_>>();
     for host in &unit.hosts {
         for instance in &host.instances {

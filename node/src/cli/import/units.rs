@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use super::draft::{Section, interfaces, quoted};
+use super::draft::{Section, list, quoted, table};
 use super::keepalived::addresses::Address;
 use super::keepalived::host::{Host, Instance};
 use super::notes::{Kind, Notes};
@@ -12,7 +12,8 @@ use super::notes::{Kind, Notes};
 pub(super) struct Shared<'a> {
     /// As in the first file that has it.
     pub(super) first: &'a Address,
-    interfaces: Vec<&'a str>,
+    /// Its interface on each node that has it.
+    interfaces: BTreeMap<IpAddr, &'a str>,
     /// The same link-local address on further interfaces of the first host that has it.
     pub(super) repeats: Vec<&'a Address>,
     /// The nodes that have it, with its instance there. Never empty.
@@ -28,6 +29,15 @@ pub(super) struct Unit<'a> {
     pub(super) size: usize,
     /// The nodes that have it. Never empty.
     pub(super) hosts: Vec<Member<'a>>,
+    /// The nodes that may serve it: those that have any of its addresses, and those whose files were not given.
+    pub(super) nodes: Vec<IpAddr>,
+}
+
+impl Unit<'_> {
+    /// Its instances on all hosts.
+    pub(super) fn instances(&self) -> impl Iterator<Item = &Instance> {
+        self.hosts.iter().flat_map(|host| host.instances.iter().copied())
+    }
 }
 
 /// A unit on one host.
@@ -45,17 +55,20 @@ impl<'a> Shared<'a> {
         self.hosts[0].1
     }
 
-    /// Its section, with only the required options.
-    pub(super) fn section(&self) -> Section {
-        section(self.first, &self.interfaces)
+    /// Its section for these nodes, with only the required options.
+    pub(super) fn section(&self, nodes: &[IpAddr]) -> Section {
+        let first = self.first.interface.as_str();
+        let differs = self.repeats.is_empty() && self.interfaces.values().any(|name| *name != first);
+        let of = |node: &IpAddr| (*node, quoted(self.interfaces.get(node).unwrap_or(&first)));
+        section(self.first, table(&nodes.iter().filter(|_| differs).map(of).collect::<Vec<_>>()))
     }
 }
 
-/// The section of an address on one of these interfaces, with only the required options.
-pub(super) fn section(address: &Address, names: &[&str]) -> Section {
+/// The section of an address, with only the required options. A table `by_node` replaces its own interface.
+pub(super) fn section(address: &Address, by_node: Option<String>) -> Section {
     Section::new("[[address]]", address.place)
         .required("address", quoted(&format!("{}/{}", address.address, prefix_length(address))))
-        .required("interface", interfaces(names))
+        .required("interface", by_node.unwrap_or_else(|| quoted(&address.interface)))
 }
 
 /// Each address once. `owners` are the nodes of the files.
@@ -80,7 +93,7 @@ pub(super) fn shared<'a>(
             if at == shared.len() {
                 shared.push(Shared {
                     first: address,
-                    interfaces: Vec::new(),
+                    interfaces: BTreeMap::new(),
                     repeats: Vec::new(),
                     hosts: Vec::new(),
                     unit: 0,
@@ -90,7 +103,7 @@ pub(super) fn shared<'a>(
             if one.hosts.iter().any(|(known, _)| known == owner) {
                 let is_link_local = matches!(ip, IpAddr::V6(six) if six.is_unicast_link_local());
                 let is_same = |known: &Address| known.interface == address.interface;
-                if !is_link_local || one.interfaces.contains(&address.interface.as_str()) {
+                if !is_link_local || one.interfaces[owner] == address.interface {
                     notes.mistake(place, format!("{ip} is a duplicate: this line is omitted"));
                     continue;
                 }
@@ -104,9 +117,7 @@ pub(super) fn shared<'a>(
                 }
                 continue;
             }
-            if !one.interfaces.contains(&address.interface.as_str()) {
-                one.interfaces.push(&address.interface);
-            }
+            one.interfaces.insert(*owner, &address.interface);
             one.hosts.push((*owner, instance));
             if (address.bits, &address.label) != (one.first.bits, &one.first.label) {
                 let what = "the prefix length or label differs between the hosts: the first file's is used";
@@ -121,12 +132,6 @@ pub(super) fn shared<'a>(
     }
     for one in &shared {
         let (Address { address, place, bits, .. }, length) = (one.first, prefix_length(one.first));
-        if one.hosts.len() < hosts.len() {
-            let what = format!(
-                "{address} is not in the files of all hosts: the others now serve it as a last resort"
-            );
-            notes.add(Kind::Different, *place, what);
-        }
         if length != *bits {
             let what = format!(
                 "{address}/{bits} is not a host's address in a network: it is imported with /{length}"
@@ -154,6 +159,7 @@ fn key(instance: &Instance) -> (&str, bool) {
 pub(super) fn units<'a>(
     hosts: &'a [Host],
     owners: &[IpAddr],
+    nodes: &[IpAddr],
     shared: &mut [Shared<'a>],
     notes: &mut Notes,
 ) -> Vec<Unit<'a>> {
@@ -164,7 +170,7 @@ pub(super) fn units<'a>(
     let (mut units, mut indices) = (Vec::<Unit<'a>>::new(), BTreeMap::new());
     // The first address of each instance and of each unit, by host. The hosts must agree on them.
     let (mut of_instance, mut of_unit) = (BTreeMap::new(), BTreeMap::new());
-    for one in shared {
+    for one in &mut *shared {
         let mut expected = None;
         for (node, instance) in &one.hosts {
             let firsts = (
@@ -188,10 +194,27 @@ pub(super) fn units<'a>(
             units.push(Unit {
                 name: key(one.instance()).0,
                 size: 0,
+                nodes: nodes[owners.len()..].to_vec(),
                 hosts: one.hosts.iter().map(member).collect(),
             });
         }
-        units[one.unit].size += 1;
+        let unit = &mut units[one.unit];
+        unit.size += 1;
+        unit.nodes = nodes
+            .iter()
+            .copied()
+            .filter(|node| unit.nodes.contains(node) || one.interfaces.contains_key(node))
+            .collect();
+    }
+    for one in shared.iter().filter(|one| one.hosts.len() < hosts.len()) {
+        let allowed = &units[one.unit].nodes;
+        let result = match allowed[..] {
+            [only] => format!("only {only} serves it, so it never fails over"),
+            _ if allowed.len() < nodes.len() => format!("it has `nodes = {}`", list(allowed)),
+            _ => "the others now serve it too, with the rest of its group".to_owned(),
+        };
+        let what = format!("{} is not in the files of all hosts: {result}", one.first.address);
+        notes.add(Kind::Different, one.first.place, what);
     }
     units
 }

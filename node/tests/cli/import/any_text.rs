@@ -8,13 +8,16 @@ use standin_node::cluster_file;
 use standin_node::import::import;
 
 /// What files are made of, and what breaks them.
-const PIECES: [&str; 66] = [
+const PIECES: [&str; 69] = [
     "vrrp_instance",
     "vrrp_script",
     "vrrp_sync_group",
     "vrrp_track_process",
     "global_defs",
     "virtual_server",
+    "virtual_server a 1 { real_server 10.0.0.1 { notify_down /a\nTCP_CHECK {",
+    "advert_int 0.001\n",
+    "advert_int 9\n",
     "virtual_ipaddress",
     "virtual_routes",
     "virtual_rules",

@@ -65,7 +65,7 @@ fn two_firewalls_keep_their_group_and_delay() {
         "group = \"GATEWAY\"",
         "return-home-after = \"60s\"",
         "file = \"/sys/class/net/eth0/carrier\"",
-        "/etc/conntrackd/primary-backup.sh primary",
+        "address-up = \"/etc/conntrackd/primary-backup.sh primary\"",
     ];
     becomes(
         &["firewalls/fw1.conf", "firewalls/fw2.conf"],
@@ -82,7 +82,7 @@ fn three_hosts_of_a_control_plane_become_a_cluster() {
         "nodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]",
         "address = \"192.0.2.14/32\"",
         r#"priority = { "10.0.0.1" = 101, "10.0.0.2" = 100, "10.0.0.3" = 99 }"#,
-        "down-after = 10",
+        "down-after = 11",
     ];
     becomes(&files.each_ref().map(String::as_str), &[], &lines, &["create a cluster key with `standin key`"]);
 }

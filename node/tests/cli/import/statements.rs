@@ -6,6 +6,7 @@ use std::process::Command;
 use standin_node::import::{Imported, import, report};
 
 /// Imports two hosts with the priorities 150 and 100. `top` begins on line 1, and `own` follows it inside the instance.
+/// `HOST` stands for 1 or 2.
 fn imported(top: &str, own: [&str; 2]) -> (String, String) {
     let directory = tempfile::tempdir().unwrap();
     let files = [(1, 150), (2, 100)].map(|(host, priority)| {
@@ -17,7 +18,7 @@ fn imported(top: &str, own: [&str; 2]) -> (String, String) {
             3 - host
         );
         let file = directory.path().join(format!("{host}.conf"));
-        fs::write(&file, text).unwrap();
+        fs::write(&file, text.replace("HOST", &host.to_string())).unwrap();
         file
     });
     let Imported { toml, notes } = import(&files, &[]).unwrap();
@@ -163,4 +164,79 @@ fn a_link_local_address_stays_on_each_of_its_interfaces() {
     let top = "vrrp_instance B {\ninterface eth0\nvirtual_router_id 2\n";
     let texts = ["fe80::1/64\"\ninterface = \"eth1\"", "fe80::1/64\"\ninterface = \"eth2\""];
     becomes(&format!("{top}{own}\n}}"), "", &texts, &["2.conf:6: fe80::1 is on several interfaces"]);
+}
+
+#[test]
+fn scripts_are_read_and_never_run() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let placed = |text: &str| text.replace("DIR", directory.path().to_str().unwrap());
+    nix::unistd::mkfifo(&path("fifo"), nix::sys::stat::Mode::S_IRWXU).unwrap();
+    fs::write(path("lib"), "UNIT=keepalived\nsystemctl stop \"${UNIT}\"").unwrap();
+    fs::write(path("large"), "#".repeat(2 << 20)).unwrap();
+    let said = |command: &str, script: &str| {
+        fs::write(path("s"), placed(&format!("{script}\ntouch DIR/ran"))).unwrap();
+        imported(&placed(&format!("vrrp_script s {{ script \"{command}\" }}")), ["track_script { s }"; 2]).1
+    };
+    for (command, script, note) in [
+        ("sh -c 'false || service keepalived stop'", "", "this command controls keepalived"),
+        ("timeout 5 bash -e DIR/s", "p=$(cat DIR/keepalived.pid)\nkill $p", "line 2 of `DIR/s` controls"),
+        ("sh -c 'true; sh DIR/s'", ". \"$(dirname \"$0\")/lib\"", "`DIR/lib` (used by `DIR/s`) controls"),
+        ("python3 DIR/s", "run(['systemctl', 'stop', 'keepalived'])", "`DIR/s` controls"),
+        ("sh DIR/s", "ps ax | grep [k]eepalived", "`DIR/s` mentions"),
+        ("sh DIR/s", ". DIR/s\nsleep 1", "line 2 of `DIR/s` sleeps"),
+        ("sh DIR/s", ". $LIB", "its name is computed"),
+        ("DIR/s", "", "is not executable"),
+        ("sh DIR/fifo", "", "`DIR/fifo` cannot be read: it is not a regular file"),
+        ("sh DIR/large", "", "at most 1 MiB"),
+        ("sh DIR/none", "", "`DIR/none` cannot be read"),
+    ] {
+        let said = said(command, script);
+        assert!(said.contains(&placed(note)), "{command}, {script}:\n{said}");
+    }
+    let harmless = "# stop keepalived\ncd /etc/keepalived\necho 'stop keepalived' | tee DIR/keepalived.log";
+    assert_eq!(said("sh DIR/s", harmless), said("true", ""));
+    assert!(!path("ran").exists());
+    becomes("", "notify_fault \"pkill keepalived\"", &["timeout = \"1h\""], &["`standin drain`"]);
+}
+
+#[test]
+fn adverts_set_the_timing_and_delay_weights() {
+    becomes("", "advert_int 5", &["timing = \"5s\""], &["about 15 s"]);
+    becomes("", "advert_int 0.1", &["timing = \"fast\""], &[]);
+    becomes("global_defs { vrrp_down_timer_adverts 4 }", "", &["timing = \"4s\""], &[]);
+    assert!(!imported("", ["advert_int 1"; 2]).0.contains("timing"));
+    let top = "vrrp_script s { script \"pidof haproxy\"\ninterval 2 }";
+    becomes(top, "track_script { s weight 60 }", &["down-after = 2", "alarm = \"any-down\""], &[]);
+    becomes(top, "track_script { s }", &["down-after = 1"], &[]);
+}
+
+#[test]
+fn hosts_keep_their_states_interfaces_and_instances() {
+    let top = "$S1=BACKUP\n$S2=MASTER\nvrrp_instance B { state $SHOST\ninterface ethHOST\nvirtual_ipaddress { 192.0.2.2 } }";
+    becomes(top, "", &[r#"prefer = ["10.0.0.2"]"#, r#"{ "10.0.0.1" = "eth1", "10.0.0.2" = "eth2" }"#], &[]);
+    let top = "vrrp_instance B { virtual_ipaddress { 192.0.2.HOST } }";
+    becomes(top, "", &[r#"nodes = ["10.0.0.2"]"#], &["never fails over"]);
+}
+
+#[test]
+fn a_real_server_that_stops_its_own_keepalived_is_a_check() {
+    let top = |server: &str, script: &str, checker: &str| {
+        format!(
+            "virtual_server 192.0.2.10 80 {{ real_server {server} 81 {{ notify_down \"{script}\"\n{checker} }} }}"
+        )
+    };
+    let (stop, tcp) = ("pkill keepalived", "TCP_CHECK { retry 3 }");
+    becomes(
+        &top("10.0.0.HOST", stop, tcp),
+        "",
+        &["tcp = \"127.0.0.1:81\"", "down-after = 4"],
+        &["no longer run"],
+    );
+    let https = top("192.0.2.HOST", "/no/such", "SSL_GET { url { path /a\nstatus_code 200-201 } }");
+    becomes(&https, "", &["https://127.0.0.1:81/a", "[200, 201]", "verify = false"], &["presumably"]);
+    for top in [top("192.0.2.99", stop, tcp), top("10.0.0.HOST", "logger down", tcp)] {
+        let (toml, said) = imported(&top, [""; 2]);
+        assert!(!toml.contains("[[check]]") && said.contains("`notify_down` stays"), "{toml}{said}");
+    }
 }

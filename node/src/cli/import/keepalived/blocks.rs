@@ -39,6 +39,11 @@ impl Statement {
         self.block.iter().find(|line| line.keyword() == keyword)
     }
 
+    /// All lines of its block with a keyword.
+    pub(super) fn all(&self, keyword: &'static str) -> impl Iterator<Item = &Self> {
+        self.block.iter().filter(move |line| line.keyword() == keyword)
+    }
+
     /// The first word behind the keyword.
     pub(super) fn first(&self) -> &str {
         self.words.get(1).map_or("", String::as_str)
@@ -123,6 +128,8 @@ impl Parser<'_> {
                 self.skip();
                 Vec::new()
             }
+            // A `virtual_server` has real servers, which have checkers, which have URLs.
+            Some(Section::Unchecked) => self.unchecked(3),
             Some(inner) => {
                 self.tokens.next();
                 self.section(inner, &words.join(" "))
@@ -130,6 +137,24 @@ impl Parser<'_> {
         };
         let is_read = !matches!(meaning, Meaning::Without(..));
         is_read.then_some(Statement { place, words, block })
+    }
+
+    /// Reads a block by its braces alone, with so many levels of blocks in it.
+    fn unchecked(&mut self, levels: usize) -> Vec<Statement> {
+        self.tokens.next();
+        let mut lines: Vec<Statement> = Vec::new();
+        loop {
+            if matches!(self.tokens.peek(), Some(Token::Open(_))) {
+                match lines.last_mut().filter(|_| levels > 0) {
+                    Some(line) => line.block = self.unchecked(levels - 1),
+                    None => self.skip(),
+                }
+            } else if let Some(Token::Line(place, words)) = self.tokens.next() {
+                lines.push(Statement { place, words, block: Vec::new() });
+            } else {
+                return lines;
+            }
+        }
     }
 
     /// Leaves a block out, with those in it.

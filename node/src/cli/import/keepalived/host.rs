@@ -24,6 +24,8 @@ pub(in super::super) struct Host {
     pub(in super::super) instances: Vec<Instance>,
     /// Shell lines that run when keepalived starts.
     pub(in super::super) startup: Vec<String>,
+    pub(super) blocks: Vec<Statement>,
+    pub(super) defaults: Defaults,
 }
 
 impl Host {
@@ -49,6 +51,10 @@ pub(in super::super) struct Instance {
     pub(in super::super) preempt_delay: Duration,
     /// The line of `nopreempt` or `preempt_delay`, else that of the instance.
     pub(in super::super) preempt_place: Place,
+    /// How long a backup waits before it replaces a master that is silent or has a lower priority.
+    pub(in super::super) master_down: Duration,
+    /// The line that sets that time, if any.
+    pub(in super::super) advert_place: Option<Place>,
     /// This host's address.
     pub(in super::super) own: Option<IpAddr>,
     /// The other hosts' addresses.
@@ -75,16 +81,17 @@ struct Group<'a> {
 /// What cannot be read, or is beyond a limit.
 pub(in super::super) fn hosts(path: &Path, notes: &mut Notes) -> Result<Vec<Host>, String> {
     let read = source::read(path, notes)?;
-    Ok(read.into_iter().map(|tokens| host(&blocks(tokens, notes), notes)).collect())
+    Ok(read.into_iter().map(|tokens| host(blocks(tokens, notes), notes)).collect())
 }
 
-fn host(blocks: &[Statement], notes: &mut Notes) -> Host {
+fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
     let mut host = Host::default();
     let (mut trackers, mut defaults) = (Trackers::default(), Defaults::default());
     let (mut instances, mut groups) = (Vec::new(), Vec::new());
     let mut default_interface = "eth0";
     let mut names = BTreeSet::new();
-    for block in blocks {
+    let adverts = blocks.iter().rev().find_map(|block| block.last("vrrp_down_timer_adverts"));
+    for block in &blocks {
         match block.keyword() {
             "global_defs" => {
                 let user = block.last("script_user").and_then(|line| scripts::user(&line.words[1..]));
@@ -113,6 +120,10 @@ fn host(blocks: &[Statement], notes: &mut Notes) -> Host {
                 }
                 let mut instance = instance(block, default_interface, notes);
                 instance.notify = notify(block, &defaults, notes);
+                let (interval, adverts) =
+                    (block.last("advert_int"), block.last("down_timer_adverts").or(adverts));
+                instance.master_down = master_down(interval, adverts, notes);
+                instance.advert_place = interval.or(adverts).map(|line| line.place);
                 let mut entries = trackers.entries(block, notes);
                 if let Some(line) = block.last("interface") {
                     // Standin already requires the link of an address's own interface.
@@ -127,6 +138,7 @@ fn host(blocks: &[Statement], notes: &mut Notes) -> Host {
                 }
                 instances.push((instance, entries));
             }
+            "virtual_server" => {}
             _ => trackers.define(block, &defaults, notes),
         }
     }
@@ -152,9 +164,22 @@ fn host(blocks: &[Statement], notes: &mut Notes) -> Host {
     for script in groups.iter().flat_map(|group| &group.notify) {
         notes.add(Kind::Missing, script.place, "the sync group has no address, so this script is never run");
     }
-    would_not_start(&host.instances, blocks, notes);
+    would_not_start(&host.instances, &blocks, notes);
     host.startup.splice(..0, trackers.finish(notes));
-    host
+    Host { blocks, defaults, ..host }
+}
+
+/// `advert_int` times `down_timer_adverts`.
+fn master_down(interval: Option<&Statement>, adverts: Option<&Statement>, notes: &mut Notes) -> Duration {
+    let time = interval.and_then(|line| seconds(line.first())).filter(|time| *time > Duration::ZERO);
+    if let (Some(line), None) = (interval, time) {
+        notes.mistake(
+            line.place,
+            format!("`advert_int` takes seconds, not {}: 1 is used", quoted(line.first())),
+        );
+    }
+    let adverts = adverts.map_or(3, |line| number(line, 1..=100, 3, notes));
+    Duration::from_micros(time.map_or(1_000_000, Duration::as_micros) * adverts as u64)
 }
 
 /// The index of each instance's group, by the instance's name.
@@ -233,9 +258,7 @@ fn instance(block: &Statement, default_interface: &str, notes: &mut Notes) -> In
         }
     }
     let is_v4 = instance.addresses.first().is_none_or(|first| first.address.is_ipv4());
-    let lines = |keyword: &'static str| {
-        block.block.iter().filter(move |list| list.keyword() == keyword).flat_map(|list| &list.block)
-    };
+    let lines = |keyword| block.all(keyword).flat_map(|list| &list.block);
     instance.routes = lines("virtual_routes").map(|line| (line.place, route(line, is_v4, notes))).collect();
     instance.rules = lines("virtual_rules").map(|line| (line.place, rule(line, notes))).collect();
     let waits = !instance.preempts || instance.preempt_delay > Duration::ZERO;

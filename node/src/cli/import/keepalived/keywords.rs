@@ -15,6 +15,8 @@ pub(super) enum Section {
     Instance,
     /// Each line is a value of its own.
     List,
+    /// Any keyword is accepted, and may have a block.
+    Unchecked,
     /// Nothing of it is read.
     Skipped,
 }
@@ -70,7 +72,7 @@ const SNMP: Meaning = instead(
 const FIFO: Meaning = instead(
     "no events are written to a FIFO: `standin watch --json` prints them, and [commands] are run for them",
 );
-const BALANCER: &str = "IPVS load balancing stays with keepalived: keep these blocks in keepalived.conf, remove the \
+pub(super) const BALANCER: &str = "IPVS load balancing stays with keepalived: keep these blocks in keepalived.conf, remove the \
     vrrp_instance blocks, and see docs/guides/migrate.md";
 const STATIC: &str = "static addresses, routes and rules do not move between hosts: put them into the host's own network configuration";
 pub(super) const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and gratuitous ARP or \
@@ -83,10 +85,8 @@ const TOP: &[Row] = &[
     (&["vrrp_track_file", "track_file"], Block(Section::File)),
     (&["vrrp_sync_group"], Block(Section::Group)),
     (&["vrrp_instance"], Block(Section::Instance)),
-    (
-        &["virtual_server", "virtual_server_group", "SSL"],
-        Without(Kind::Missing, BALANCER, Some(Section::Skipped)),
-    ),
+    (&["virtual_server"], Block(Section::Unchecked)),
+    (&["virtual_server_group", "SSL"], Without(Kind::Missing, BALANCER, Some(Section::Skipped))),
     (
         &["static_ipaddress", "static_routes", "static_rules"],
         Without(Kind::Missing, STATIC, Some(Section::Skipped)),
@@ -131,7 +131,11 @@ const TOP: &[Row] = &[
 
 const GLOBALS: &[Row] = &[
     (&["script_user", "startup_script"], Line),
-    (&["default_interface"], Line),
+    (&["default_interface", "vrrp_down_timer_adverts"], Line),
+    (
+        &["vrrp_startup_delay"],
+        instead("`vrrp_startup_delay`: set ExecStartPre=/bin/sleep SECONDS in `systemctl edit standin`"),
+    ),
     (&["vrrp_strict"], STRICT),
     (&["enable_script_security"], Flag),
     (
@@ -196,13 +200,11 @@ const GLOBALS: &[Row] = &[
             "router_id",
             "vrrp_mcast_group4",
             "vrrp_mcast_group6",
-            "vrrp_down_timer_adverts",
             "vrrp_lower_prio_no_advert",
             "vrrp_higher_prio_send_advert",
             "vrrp_version",
             "vrrp_check_unicast_src",
             "vrrp_skip_check_adv_addr",
-            "vrrp_startup_delay",
             "log_unknown_vrids",
             "vmac_prefix",
             "vmac_addr_prefix",
@@ -402,7 +404,6 @@ const INSTANCE: &[Row] = &[
             "unicast_fault_no_peer",
             "unicast_ttl",
             "old_unicast_checksum",
-            "down_timer_adverts",
             "lower_prio_no_advert",
             "higher_prio_send_advert",
             "accept",
@@ -414,10 +415,7 @@ const INSTANCE: &[Row] = &[
         ],
         VRRP,
     ),
-    (
-        &["advert_int"],
-        needless("failover takes half a second; for another time set `timing`, from \"30ms\" to \"5s\""),
-    ),
+    (&["advert_int", "down_timer_adverts"], Line),
 ];
 
 impl Section {
@@ -430,7 +428,7 @@ impl Section {
             Self::File => FILE,
             Self::Group => GROUP,
             Self::Instance => INSTANCE,
-            Self::List | Self::Skipped => &[],
+            Self::List | Self::Unchecked | Self::Skipped => &[],
         }
     }
 

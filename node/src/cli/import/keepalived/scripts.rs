@@ -1,7 +1,8 @@
 //! How keepalived runs a script: without a shell, and as which user.
 
 use std::env;
-use std::path::Path;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
 
 use nix::unistd::User;
 
@@ -113,20 +114,28 @@ pub(super) fn program(text: &str, place: Place, notes: &mut Notes) -> Option<Pro
 /// keepalived drops a check whose program is missing, so such a configuration can seem to work for years.
 pub(super) fn report_if_missing(probe: &Probe, place: Place, notes: &mut Notes) {
     let Probe::Program(words) = probe else { return };
-    let path = env::var_os("PATH").unwrap_or_default();
-    let found = if words[0].contains('/') {
-        Path::new(&words[0]).is_file()
-    } else {
-        env::split_paths(&path).any(|directory| directory.join(&words[0]).is_file())
+    let problem = match find_program(&words[0]) {
+        Some(path) if is_executable(&path) => return,
+        Some(_) => format!("{} is not executable: on such a host", quoted(&words[0])),
+        None => format!("this machine has no program {}: on a host without it", quoted(&words[0])),
     };
-    if !found {
-        let what = format!(
-            "this machine has no program {}: on a host without it, keepalived ignores the script, while Standin's \
-             check fails",
-            quoted(&words[0])
-        );
-        notes.add(Kind::Different, place, what);
+    notes.add(
+        Kind::Different,
+        place,
+        format!("{problem}, keepalived ignores the script, while Standin's check fails"),
+    );
+}
+
+/// The file of a program on this machine.
+pub(super) fn find_program(name: &str) -> Option<PathBuf> {
+    if name.contains('/') {
+        return Some(PathBuf::from(name)).filter(|path| path.is_file());
     }
+    env::split_paths(&env::var_os("PATH")?).map(|directory| directory.join(name)).find(|path| path.is_file())
+}
+
+pub(super) fn is_executable(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.permissions().mode() & 0o111 != 0)
 }
 
 /// The arguments that keepalived makes of a text, and whether a shell would see operators in it.

@@ -158,7 +158,7 @@ impl Source<'_> {
         }
         let path = self.folder.join(pattern);
         let found = glob::glob(&path.to_string_lossy());
-        let mut files: Vec<_> = found.into_iter().flatten().flatten().filter(|path| !path.is_dir()).collect();
+        let mut files: Vec<_> = found.into_iter().flatten().flatten().filter(|path| path.is_file()).collect();
         files.sort_unstable();
         if files.is_empty() {
             let what = format!(

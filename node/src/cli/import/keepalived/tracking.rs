@@ -219,7 +219,12 @@ impl Entry {
                 let path = path.clone();
                 self.weighted_file(&path, weight, notes)
             }
-            Probe::File { .. } | Probe::Program(_) | Probe::Shell(_) | Probe::Process(_) => {
+            Probe::File { .. }
+            | Probe::Program(_)
+            | Probe::Shell(_)
+            | Probe::Process(_)
+            | Probe::Tcp(_)
+            | Probe::Http { .. } => {
                 // With `reverse` and a weight, failure on all hosts is as normal as success.
                 let inverted = Check { is_flag: weight != 0, ..check.inverted() };
                 vec![(if is_reverse { inverted } else { check }, weight)]
