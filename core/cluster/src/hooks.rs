@@ -6,7 +6,7 @@
 //!
 //! `at-once` limits the running `address-up` hooks, and separately the `address-down` hooks. So that slow hooks do not hold
 //! up the latter, three things change after [`HookConfig::SLOW`]: a running one no longer counts towards the limit; a waiting
-//! one cancels the `address-up` hooks of its address that cannot start; and it passes node hooks that have a long timeout.
+//! one cancels the `address-up` hooks of its address that have not started; and it passes node hooks that have a long timeout.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString as _};
@@ -216,10 +216,10 @@ impl Hooks {
         if self.node.is_empty() || config.timeout > SHORT_TIMEOUT {
             for queue in self.addresses.values_mut() {
                 if let Some(at) = queue.iter().position(Hook::is_down)
-                    && queue[0].job.is_some()
                     && queue[at].is_overdue(cx.now)
                 {
-                    queue.drain(..at);
+                    let running = usize::from(queue[0].job.is_none());
+                    queue.drain(running.min(at)..at);
                 }
             }
         }
