@@ -16,7 +16,7 @@ pub struct ClaimOptions {
     pub timeout: Duration,
     /// How soon a lost claim is repaired, once the first minute after a move is over.
     pub verify_every: Duration,
-    /// How often an address is verified in that minute. More than the default also spaces the calls that wait for a move.
+    /// The longest pause between verifications in that minute. More than the default also spaces those that await a move.
     #[cfg_attr(feature = "serde", serde(default = "default_verify_after_move"))]
     pub verify_after_move: Duration,
     /// The most calls that a node runs at a time.

@@ -31,9 +31,9 @@ pub(super) const CLAIMS: &[Spec] = &[
         .takes("a duration from \"1500ms\" to \"1m\"")
         .default("\"1500ms\"")
         .says(&[
-            "How often an address is verified in the first minute after a move, unless `verify-every` is shorter. Raise it",
-            "for a provider with a quota: it then also spaces the calls that wait for a move. A former holder's late call",
-            "can interrupt the address for this long.",
+            "In the first minute after a move, the pause between verifications grows from 1.5 s to this. Raise it for a",
+            "provider with a quota: it then also spaces the calls that wait for a move. A former holder's late call can",
+            "interrupt the address for this long.",
         ])
         .read(|value, parsed| {
             let range = Duration::from_millis(1_500)..=Duration::from_secs(60);

@@ -188,7 +188,7 @@ impl Progress {
         // A provider may reject further calls during a move, or finish one whose call was killed.
         let is_pending = self.attempt.first_accepted.is_some();
         if take_failed && (is_pending || self.unknown > 1 && now.since(started) >= options.timeout) {
-            self.retake_at = Some(self.due.max(now + options.spacing().unwrap_or_default()));
+            self.retake_at = Some(self.due.max(now + self.spacing(now, options)));
             (self.action, self.due) = (ClaimAction::Verify, now);
         }
         if is_pending && matches!(event, Some(Event::Refused | Event::Unanswered)) {
@@ -242,8 +242,7 @@ impl Progress {
         }
         // The provider may apply calls asynchronously.
         let Attempt { accepted, last_accepted, .. } = self.attempt;
-        let (pause, spacing) =
-            (doubled(RETAKE_AFTER, accepted, PAUSE_MAX), options.spacing().unwrap_or_default());
+        let (pause, spacing) = (doubled(RETAKE_AFTER, accepted, PAUSE_MAX), self.spacing(now, options));
         if now.since(last_accepted) >= pause.max(spacing.times(2)) {
             (self.action, self.due) = (ClaimAction::Take, now);
         } else {
@@ -252,14 +251,19 @@ impl Progress {
         self.judge_delay(now, options)
     }
 
+    /// The least pause between calls while a move is awaited. It grows, so that a quick move is still noticed soon.
+    fn spacing(&self, now: Instant, options: &ClaimOptions) -> Duration {
+        options.spacing().unwrap_or_default().min(Duration(now.since(self.since).0 / 2))
+    }
+
     /// The time from the start of a verification to the next. It leaves room for the two calls of a repair.
     fn interval(&self, (started, now): (Instant, Instant), options: &ClaimOptions) -> Duration {
         let (every, repair) = (options.verify_every.0, now.since(started) + self.take_lasts);
         let usual = Duration(every.saturating_sub(repair.0 + every / 50).max(every / 2));
-        if self.watch_until.is_some_and(|until| started < until) {
-            usual.min(options.verify_after_move)
-        } else {
-            usual
-        }
+        let Some(until) = self.watch_until.filter(|until| started < *until) else { return usual };
+        // Most late calls arrive just after the move, so the first pauses are short even with a quota.
+        let watched = Duration(WATCH_FOR.0.saturating_sub(until.since(started).0));
+        let growing = watched.times(2).max(ClaimOptions::default().verify_after_move);
+        usual.min(growing).min(options.verify_after_move)
     }
 }
