@@ -42,6 +42,8 @@ enum Phase {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Unit {
     phase: Phase,
+    /// An address here needs it, so it is no stray if an earlier unit pulls it in.
+    is_wanted: bool,
     /// The answer to a query that began before this is outdated.
     job_ended: Instant,
     /// Its place in the order of starts.
@@ -159,7 +161,8 @@ impl Units {
         let mut due = Instant::NEVER;
         self.all.retain(|name, unit| unit.phase != Phase::Stopped || self.configured.contains(name));
         for (name, unit) in &mut self.all {
-            if !demand.wanted.contains(name) {
+            unit.is_wanted = demand.wanted.contains(name);
+            if !unit.is_wanted {
                 unit.request_stop(cx);
             }
             let is_down = matches!(unit.phase, Phase::Starting(_) | Phase::Failed { .. });
@@ -248,7 +251,7 @@ impl Units {
                     unit.stop_problem = None;
                     unit.fail(cx, &name, why);
                 }
-                (Phase::Stopped, _) if !self.is_paused => {
+                (Phase::Stopped, _) if !self.is_paused && !unit.is_wanted => {
                     self.last_rank += 1;
                     (unit.phase, unit.rank) = (Phase::StopPending, self.last_rank);
                     if unit.stop_problem.is_none() {
