@@ -120,7 +120,10 @@ impl Addresses {
         let is_apart = !self.claims.is_idle() && pace.is_apart(cx, quorum);
         let is_free =
             |address| !is_apart && peers.iter().all(|(_, peer)| !peer.lists.holds.contains(&address));
-        let failed_elsewhere = |address| peers.iter().any(|(_, peer)| peer.lists.refused.contains(&address));
+        let failed_elsewhere = |address| {
+            let details = peers.iter().filter_map(|(_, peer)| peer.details.as_ref());
+            details.flat_map(|(details, _)| &details.claims).any(|it| it.withheld && it.address == address)
+        };
         self.claims.poll(cx, lease, is_free, failed_elsewhere);
         let changes = self.claims.take_changes()?;
         Some((changes.addresses.into_iter().collect(), Changed::OFFERS.when(changes.failures)))

@@ -21,6 +21,8 @@ const TRIES: u32 = 3;
 const UNKNOWN_FOR: Duration = Duration::from_secs(30);
 /// The longest that a node waits for the provider before another one tries.
 const WAIT_MAX: Duration = Duration::from_secs(3_600);
+/// A move that took longer than this has probably met an outage of the provider.
+const LAST_MOVE_MAX: Duration = Duration::from_secs(300);
 
 /// `first`, doubled for each time after the first, but at most `limit`.
 pub(super) fn doubled(first: Duration, times: u32, limit: Duration) -> Duration {
@@ -55,7 +57,7 @@ impl Experience {
     /// How long to wait in place of `first`.
     fn extend(self, first: Duration) -> Duration {
         let times = self.own_failures.saturating_add(if self.other_node_failed { 3 } else { 1 });
-        doubled(first.max(self.last_move.times(2)), times, WAIT_MAX)
+        doubled(first, times, WAIT_MAX)
     }
 }
 
@@ -207,7 +209,8 @@ impl Progress {
             "`take` succeeded, but `verify` still says no after {}; if the provider is that slow, raise `timeout` in [claims]",
             options.timeout
         ));
-        (waited >= self.experience.extend(options.move_timeout())).then_some(Event::Refused)
+        let first = options.move_timeout().max(self.experience.last_move.min(LAST_MOVE_MAX).times(2));
+        (waited >= self.experience.extend(first)).then_some(Event::Refused)
     }
 
     fn unanswered(
