@@ -342,6 +342,11 @@ impl Hooks {
         }
     }
 
+    /// Whether a hook of an address runs or waits.
+    pub(super) fn has_any_for(&self, address: IpAddr) -> bool {
+        self.addresses.contains_key(&address) || self.deferred.contains_key(&address)
+    }
+
     pub(super) fn is_idle(&self) -> bool {
         self.node.is_empty() && self.addresses.is_empty()
     }

@@ -69,8 +69,9 @@ impl Addresses {
         cx: &mut Context<'_>,
         is_paused: bool,
         shutdown: &Shutdown,
+        has_hooks: impl Fn(IpAddr) -> bool,
     ) -> Changed {
-        let (released, changed) = self.services.poll(cx, is_paused, shutdown.has_begun());
+        let (released, changed) = self.services.poll(cx, is_paused, shutdown.has_begun(), has_hooks);
         released.into_iter().for_each(|address| self.local.mark(address));
         changed
     }

@@ -86,6 +86,7 @@ impl Node {
                 cx,
                 self.maintenance.is_paused(),
                 &self.shutdown,
+                |address| self.hooks.has_any_for(address),
             ));
             self.poll_shutdown(cx);
             let is_due = self.has_news() || cx.now >= self.quorum.leases().next_deadline();

@@ -50,7 +50,7 @@ pub(super) const ONLY_ON_HOLDER: Spec = Spec::new("only-on-holder")
 pub(super) const START_WITHIN: Spec = Spec::new("start-within")
     .takes("a duration from \"100ms\" to \"1h\"")
     .default("\"10s\"")
-    .says(&["With `only-on-holder`: how long the check may take to pass once, after the address has arrived and its units run."])
+    .says(&["With `only-on-holder`: how long the check may take to pass once, after the address's units and hooks have run."])
     .read(|value, parsed| {
         let time = duration(value, Duration::from_millis(100)..=Duration::from_secs(3_600))?;
         parsed.check_options().start_within = Some(time);

@@ -292,7 +292,7 @@ impl Observer {
             self.refresh_assumptions(world);
         } else if matches!(notice, Notice::ClaimRefused { .. }) {
             self.hosts.all[host.index()].eligibility.claim_refused.update(world.now(), true, Duration::ZERO);
-        } else if matches!(notice, Notice::UnitFailed { .. })
+        } else if matches!(notice, Notice::UnitFailed { .. } | Notice::UnitNotStopped { .. })
             || matches!(notice, Notice::CheckDown { check, .. } if self.hosts.get(host).file.holder_checks.iter().any(|one| one.check.name == *check))
         {
             self.hosts.all[host.index()].eligibility.service_failed = true;

@@ -265,7 +265,7 @@ fn a_hook_that_starts_too_early_or_fails_unseen_is_found() {
             log.record(
                 name.into(),
                 &[("STANDIN_ADDRESS".into(), address.into())],
-                now..now + super::TICK,
+                now..now + TICK,
                 &standin_cluster::Done::Finished,
             );
         }

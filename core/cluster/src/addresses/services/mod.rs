@@ -24,6 +24,7 @@ use crate::context::Context;
 
 /// How long units wait for the other addresses of their group.
 const GROUP_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
+const HOOKS_POLLED_EVERY: Duration = Duration::from_millis(100);
 
 /// A group, or an address without one.
 #[derive(Clone, Debug, Default)]
@@ -141,6 +142,7 @@ impl Services {
         cx: &mut Context<'_>,
         is_paused: bool,
         is_exiting: bool,
+        has_hooks: impl Fn(IpAddr) -> bool,
     ) -> (Vec<IpAddr>, Changed) {
         let now = cx.now;
         self.units.is_paused = is_paused;
@@ -163,6 +165,11 @@ impl Services {
                 due = due.min(first + GROUP_ARRIVES_WITHIN);
             } else if here().all(|it| !it.is_kept) && !is_exiting {
                 demand.lists.push(&group.units);
+                // A hook may be what starts the service.
+                if !group.checks.is_empty() && group.addresses.iter().any(|one| has_hooks(*one)) {
+                    due = due.min(now + HOOKS_POLLED_EVERY);
+                    continue;
+                }
                 checks.extend(
                     group.checks.iter().filter(|_| group.units.iter().all(|unit| self.units.runs(unit))),
                 );

@@ -19,6 +19,7 @@ const QUERY_EVERY: Duration = Duration::from_millis(500);
 const IDLE_QUERY_EVERY: Duration = Duration::from_secs(5);
 /// How long a restart by an operator or a package upgrade may take.
 const RESTART_MAX: Duration = Duration::from_secs(10);
+const OVERDUE: &str = "it has not stopped within `stop-timeout`";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -35,7 +36,8 @@ enum Phase {
     },
     /// It waits for later units to stop, and is then stopped even if it is wanted again.
     StopPending,
-    Stopping(JobId),
+    /// With the time after which nothing waits for it.
+    Stopping(Instant),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -165,15 +167,23 @@ impl Units {
             if !unit.is_wanted {
                 unit.request_stop(cx);
             }
+            if matches!(unit.phase, Phase::Stopping(limit) if cx.now >= limit) {
+                unit.stop_failed(cx, name, OVERDUE.into());
+            }
             let is_down = matches!(unit.phase, Phase::Starting(_) | Phase::Failed { .. });
             due = due.min(unit.backoff.poll(cx.now, is_down));
         }
         self.stop_next(cx, demand.is_exiting);
+        for unit in self.all.values().filter(|unit| unit.stop_problem.is_none()) {
+            if let Phase::Stopping(limit) = unit.phase {
+                due = due.min(limit);
+            }
+        }
         // A unit that replaces another may need its port.
         let is_retiring = self
             .all
             .iter()
-            .any(|(name, unit)| !self.configured.contains(name) && unit.phase != Phase::Stopped);
+            .any(|(name, unit)| !self.configured.contains(name) && unit.stop_problem.is_none());
         for list in demand.lists.iter().filter(|_| !is_retiring) {
             let Some(name) = list.iter().find(|name| !self.runs(name)) else { continue };
             let Some(unit) = self.all.get_mut(name) else { continue };
@@ -198,13 +208,16 @@ impl Units {
         let waits = |name: &String, unit: &Unit| {
             let mut stopping =
                 self.all.values().filter(|it| matches!(it.phase, Phase::StopPending | Phase::Stopping(_)));
-            stopping.any(|later| later.rank > unit.rank && later.after.contains(name))
+            stopping.any(|later| {
+                later.stop_problem.is_none() && later.rank > unit.rank && later.after.contains(name)
+            })
         };
         let next =
             self.all.iter().filter(|(name, unit)| unit.phase == Phase::StopPending && !waits(name, unit));
         for name in next.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
-            let job = cx.start(Purpose::Unit(name.clone()), Job::StopUnit { unit: name.clone(), is_exiting });
-            self.all.entry(name).or_default().phase = Phase::Stopping(job);
+            cx.start(Purpose::Unit(name.clone()), Job::StopUnit { unit: name.clone(), is_exiting });
+            let unit = self.all.entry(name).or_default();
+            unit.phase = Phase::Stopping(cx.now + unit.stop_timeout);
         }
     }
 
@@ -299,7 +312,7 @@ impl Units {
     /// An address is released although this unit has not stopped.
     pub(super) fn stop_timed_out(&mut self, cx: &mut Context<'_>, name: &str) {
         if let Some(unit) = self.all.get_mut(name) {
-            unit.stop_failed(cx, name, "it has not stopped in time, and its address was released".into());
+            unit.stop_failed(cx, name, OVERDUE.into());
         }
     }
 
@@ -312,7 +325,7 @@ impl Units {
     }
 
     pub(super) fn has_failed(&self, name: &str) -> bool {
-        self.all.get(name).is_some_and(|unit| unit.backoff.problem.is_some())
+        self.all.get(name).is_some_and(|unit| unit.backoff.problem.is_some() || unit.stop_problem.is_some())
     }
 
     pub(super) fn statuses(&self) -> impl Iterator<Item = ServiceStatus> {
