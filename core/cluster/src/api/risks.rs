@@ -53,9 +53,9 @@ problems! {
             addresses: Vec<IpAddr>,
             /// How many that one has had.
             failovers: u32,
-            /// The reason for its last move.
+            /// The reason for the last of them.
             why: String,
-        } => "flapping: {failovers} failovers of {} in {RECENT_MINUTES} min (last move: {why}); `standin why` lists \
+        } => "flapping: {failovers} failovers of {} in {RECENT_MINUTES} min (last: {why}); `standin why` lists \
             the causes", summarise(addresses.iter().copied()).unwrap_or_default();
     }
 }
@@ -137,7 +137,7 @@ impl Status {
         Some(Risk::Flapping {
             addresses: all.iter().map(|one| one.address).collect(),
             failovers: worst.recent_failovers,
-            why: worst.last_move.as_ref().map(|last| last.why.clone()).unwrap_or_default(),
+            why: worst.recent_failure.clone().unwrap_or_default(),
         })
     }
 }

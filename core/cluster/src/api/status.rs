@@ -236,6 +236,9 @@ pub struct AddressStatus {
     /// Its unplanned moves and outages of the last ten minutes.
     #[cfg_attr(feature = "serde", serde(default))]
     pub recent_failovers: u32,
+    /// The reason for the last of those.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub recent_failure: Option<String>,
     /// Its last move or outage since this node's daemon started.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub last_move: Option<LastMove>,
@@ -302,6 +305,7 @@ impl AddressStatus {
             follows_role: false,
             failing_checks: Vec::new(),
             recent_failovers: 0,
+            recent_failure: None,
             last_move: None,
         }
     }

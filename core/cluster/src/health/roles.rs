@@ -43,8 +43,8 @@ struct Observed {
     results: SortedMap<IpAddr, bool>,
     /// The nodes on which it has ever been down.
     has_failed: SortedSet<IpAddr>,
-    /// When it last went up or down on any node.
-    switched: Option<Instant>,
+    /// When it last went up or down on each node.
+    switched: SortedMap<IpAddr, Instant>,
     /// The two nodes on which it passes, and since when.
     overlap: Option<([IpAddr; 2], Instant)>,
 }
@@ -70,7 +70,7 @@ impl Observed {
         for (node, status) in all {
             let Some(up) = status.up else { continue };
             if self.results.insert(node, up) == Some(!up) {
-                self.switched = Some(now);
+                self.switched.insert(node, now);
             }
             if !up {
                 self.has_failed.insert(node);
@@ -148,9 +148,9 @@ impl Roles {
             && self.checks.get(check).is_some_and(|one| one.config.alarm != Alarm::AnyDown)
     }
 
-    /// Whether a role has just changed hands. The checks of other addresses, such as the replicas', change with it.
-    pub(crate) fn is_switching(&self, now: Instant) -> bool {
+    /// Whether a node has just gained or lost a role. Its other checks, such as that for a replica, change with that.
+    pub(crate) fn is_switching(&self, now: Instant, node: IpAddr) -> bool {
         let mut roles = self.checks.values().filter(|one| !one.is_service());
-        roles.any(|one| one.switched.is_some_and(|at| now.since(at) < lag(&one.config) + OVERLAP))
+        roles.any(|one| one.switched.get(&node).is_some_and(|at| now.since(*at) < lag(&one.config) + OVERLAP))
     }
 }

@@ -315,8 +315,10 @@ impl Moves {
             let is_member = !overview.quorum.membership().is_removed();
             moves.retain(|one| one.to.is_some() || is_member && configured.contains(&one.address));
         }
-        let (is_switching, mut entries) = (overview.health.roles().is_switching(now), Vec::new());
+        let mut entries = Vec::new();
         for one in moves {
+            let left = one.from.filter(|_| one.from != one.to).and_then(|from| self.host(from));
+            let is_switching = left.is_some_and(|(_, node)| overview.health.roles().is_switching(now, node));
             let is_failure = is_failure(&one.reason, is_switching);
             let entry = self.interpret(now, one, overview);
             self.recent.record(now, &entry, is_failure);

@@ -1,6 +1,7 @@
 //! The last move of each address, and how often failures have moved it lately.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -29,6 +30,8 @@ struct OfAddress {
     last: LastMove,
     began: Instant,
     failovers: Vec<Instant>,
+    /// The reason for the last of those.
+    failure: String,
 }
 
 /// Whether a reason is a failure. While a role `is_switching`, the checks of addresses are expected to change.
@@ -70,6 +73,13 @@ impl Recent {
         let unplanned = is_failure && entry.cause != Reason::Unobserved.label();
         let [from, to] = [entry.from, entry.to].map(|host| host.map(|(_, address)| address));
         let one = self.addresses.entry(entry.address).or_default();
+        // What seemed the beginning of a switchover was a failure if the role returns to the same node.
+        let has_returned =
+            from.is_none() && to == one.last.from && one.last.cause == "check" && !one.last.unplanned;
+        let unplanned = unplanned || has_returned;
+        if unplanned {
+            one.failure.clone_from(if has_returned { &one.last.why } else { &entry.why });
+        }
         one.last = LastMove {
             from,
             to,
@@ -102,13 +112,14 @@ impl Recent {
 
     pub(crate) fn add_to_status(&self, now: Instant, status: &mut Status, host: &HostFacts) {
         for one in &mut status.addresses {
-            let Some(OfAddress { last, began, failovers }) = self.addresses.get(&one.address) else {
+            let Some(OfAddress { last, began, failovers, failure }) = self.addresses.get(&one.address) else {
                 continue;
             };
             let seconds_ago = u32::try_from(now.since(*began).as_secs()).unwrap_or(u32::MAX);
             one.last_move =
                 Some(LastMove { unix_micros: host.unix_micros(*began), seconds_ago, ..last.clone() });
             one.recent_failovers = failovers.iter().filter(|at| now.since(**at) < WINDOW).count() as u32;
+            one.recent_failure = (one.recent_failovers > 0).then(|| failure.clone());
         }
     }
 

@@ -51,6 +51,7 @@ impl Overview<'_> {
             timing_misfit: self.pace.misfit(),
             blocked_streams: transport.blocked_streams().into(),
             shared_checks: self.health.roles().shared().cloned().collect(),
+            redials: true,
             links: self.beacons.link_reports().into(),
             unrouted: self.addresses.routes().withheld().map(|(address, _)| address).collect(),
             route_problem: self

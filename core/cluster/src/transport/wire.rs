@@ -73,6 +73,9 @@ pub(crate) struct Details {
     pub(crate) shared_checks: Vec<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) links: Vec<LinkReport>,
+    /// It dials again if another node reports its stream as blocked. Release 0.3.0 does not.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) redials: bool,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.
@@ -252,7 +255,7 @@ layouts! {
     counted in OnStream;
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
-        + timing_misfit + blocked_streams + shared_checks + links }
+        + timing_misfit + blocked_streams + shared_checks + links + redials }
     BlockedStream { from, to }
     LinkReport { interface, has_existed, in_network, reached, lost }
     ClaimFailure { address, withheld, problem }

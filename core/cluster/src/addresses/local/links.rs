@@ -223,7 +223,9 @@ impl LocalAddresses {
                 && !is_link_local(*address)
         };
         let mut shares = BTreeMap::new();
-        for own in self.kernel.addresses().filter(is_own).flat_map(|address| self.kernel.places_of(address)) {
+        let places =
+            self.kernel.addresses().filter(is_own).flat_map(|address| self.kernel.places_of(address));
+        for own in places.filter(|own| self.interfaces.contains_key(&own.interface)) {
             // A provider routes a claimed address to any network.
             let floating = self.configured.values().filter(|one| {
                 one.claim.is_none() && !is_link_local(one.address) && one.interfaces.contains(&own.interface)
