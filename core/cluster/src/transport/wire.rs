@@ -74,6 +74,9 @@ pub(crate) struct Details {
     pub(crate) shared_checks: Vec<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) links: Vec<LinkReport>,
+    /// It dials again if another node reports its stream as blocked. Release 0.3.0 does not.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) redials: bool,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) services: Vec<ServiceStatus>,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -273,7 +276,7 @@ layouts! {
     counted in OnStream;
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
-        + timing_misfit + blocked_streams + shared_checks + links + services + failed_hook + lacks_guard }
+        + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard }
     FailedHook { hook, address, problem, others }
     BlockedStream { from, to }
     ServiceStatus { name, is_check, state, problem; node }
