@@ -7,6 +7,7 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
 use standin_cluster::{Alarm, CheckConfig, Config};
 use standin_sim_engine::check::Violation;
+use standin_sim_engine::kit_helpers::pass;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::{Fault, Target};
 use standin_sim_engine::world::ids::HostId;
@@ -99,15 +100,12 @@ fn lost_with(
     limit: Duration,
     grant: Duration,
 ) -> Option<IpAddr> {
-    let mut copy = world.clone();
+    let mut copy = world.scratch_copy();
     copy.inject(&Fault::PowerOff(Target::One(victim)));
     // The other nodes' leases outlast the loss of a vote that they need.
-    let mut until = world.now() + grant;
-    while !addresses.is_empty() && until < world.now() + limit {
-        until += TICK;
-        while copy.advance(until) {
-            copy.news.clear();
-        }
+    pass(&mut copy, grant);
+    while !addresses.is_empty() && copy.now() < world.now() + limit {
+        pass(&mut copy, TICK);
 
         addresses.retain(|address| !is_reached(&copy, *address));
     }

@@ -429,6 +429,15 @@ impl<M: Machine> World<M> {
         self.advance_within(until, u64::MAX)
     }
 
+    /// A copy for a checker's experiment, which nobody observes.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn scratch_copy(&self) -> Self {
+        let mut copy = self.clone();
+        (copy.stops_at_writes, copy.write_begun, copy.log_from) = (false, None, Moment::NEVER);
+        copy
+    }
+
     /// From here on delays, losses and torn files are drawn from another seed.
     pub(crate) fn reseed(&mut self, seed: u64) {
         let stream = |stream: Stream| Rng::new(seed, stream as u64);
