@@ -231,7 +231,7 @@ fn a_real_server_that_stops_its_own_keepalived_is_a_check() {
         &top("10.0.0.HOST", stop, tcp),
         "",
         &["tcp = \"127.0.0.1:81\"", "down-after = 4"],
-        &["no longer run"],
+        &["no longer run", "balanc"],
     );
     let https = top("192.0.2.HOST", "/no/such", "SSL_GET { url { path /a\nstatus_code 200-201 } }");
     becomes(&https, "", &["https://127.0.0.1:81/a", "[200, 201]", "verify = false"], &["presumably"]);

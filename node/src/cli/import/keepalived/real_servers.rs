@@ -31,10 +31,10 @@ pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut 
                 let is_foreign = nodes.contains(&ip) || service.first().parse() == Ok(ip);
                 ip.is_loopback()
                     || ip == nodes[at]
-                    || is_sole && !is_foreign && hosts.iter().filter(names_it).count() == 1
+                    || is_sole && !is_foreign && hosts.len() > 1 && hosts.iter().filter(names_it).count() == 1
             };
             let found = of_service(service, is_sole, is_own, &hosts[at].defaults, notes);
-            if found.is_empty() || !is_sole {
+            if found.is_empty() || !is_sole || does_more(service) {
                 notes.add(Kind::Missing, service.place, BALANCER);
             }
             tracks.extend(found);
@@ -45,6 +45,14 @@ pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut 
 
 fn services(host: &Host) -> impl Iterator<Item = &Statement> {
     host.blocks.iter().filter(|block| block.keyword() == "virtual_server")
+}
+
+/// Whether a service with one server translates the port, or has a fallback or a script for its recovery.
+fn does_more(service: &Statement) -> bool {
+    let translates =
+        |server: &Statement| server.words.get(2).is_some_and(|port| service.words.get(2) != Some(port));
+    ["sorry_server", "quorum_up"].iter().any(|keyword| service.last(keyword).is_some())
+        || service.all("real_server").any(|server| translates(server) || server.last("notify_up").is_some())
 }
 
 fn of_service(
