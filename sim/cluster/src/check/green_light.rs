@@ -100,7 +100,7 @@ fn lost_with(
     limit: Duration,
     grant: Duration,
 ) -> Option<IpAddr> {
-    let mut copy = world.clone();
+    let mut copy = world.scratch_copy();
     copy.inject(&Fault::PowerOff(Target::One(victim)));
     // The other nodes' leases outlast the loss of a vote that they need.
     pass(&mut copy, grant);
