@@ -18,10 +18,9 @@ use standin_base::time::{Duration, Instant};
 
 use crate::addresses::serials::Serial;
 use crate::api::config::{Config, HookConfig};
-use crate::api::host::Job;
+use crate::api::host::{FailedHook, Job};
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
-use crate::transport::wire::FailedHook;
 
 /// The most hooks in one queue. Beyond that the two oldest that wait are dropped: an event and its opposite.
 const QUEUED_MAX: usize = 64;

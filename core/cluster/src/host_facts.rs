@@ -6,12 +6,11 @@ use alloc::vec::Vec;
 use standin_base::host;
 use standin_base::time::Instant;
 
-use crate::api::host::Fact;
+use crate::api::host::{Fact, FailedHook};
 use crate::api::notice::Notice;
 use crate::api::status::{KeyStatus, OtherHolder};
 use crate::changes::Changed;
 use crate::context::Context;
-use crate::transport::wire::FailedHook;
 
 /// What the host has reported beside its interfaces and addresses.
 #[derive(Clone, Debug, Default)]

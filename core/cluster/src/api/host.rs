@@ -251,6 +251,17 @@ impl fmt::Display for CommandEnd {
     }
 }
 
+/// A hook whose last run has failed on the reporting node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct FailedHook {
+    pub(crate) hook: String,
+    pub(crate) address: Option<IpAddr>,
+    pub(crate) problem: String,
+    /// How many more have failed.
+    pub(crate) others: u32,
+}
+
 /// What the host observes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

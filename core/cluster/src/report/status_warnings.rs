@@ -12,10 +12,11 @@ use super::log_levels::differing_sections;
 use super::view::View;
 use crate::addresses::reachability::{link_problem, with_interfaces_of};
 use crate::api::config::Alarm;
+use crate::api::host::FailedHook;
 use crate::api::status::{InterfaceStatus, NodeName, Status, Warning};
 use crate::api::timing_status::Misfit;
 use crate::health::criteria::result_of;
-use crate::transport::wire::{Details, FailedHook};
+use crate::transport::wire::Details;
 
 impl Overview<'_> {
     pub(super) fn warnings(&self, status: &Status, views: &[View<'_>]) -> Vec<Warning> {

@@ -15,6 +15,7 @@ use standin_base::bytes::{DecodeError, Framing, Reader, Writer};
 use crate::api::config::Fence;
 use crate::api::control::Maintenance;
 use crate::api::host::Connection;
+use crate::api::host::FailedHook;
 use crate::api::service_types::{ServiceState, ServiceStatus};
 use crate::api::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::api::timing_status::Misfit;
@@ -83,17 +84,6 @@ pub(crate) struct Details {
     pub(crate) failed_hook: Option<FailedHook>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) lacks_guard: bool,
-}
-
-/// A hook whose last run has failed on the reporting node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct FailedHook {
-    pub(crate) hook: String,
-    pub(crate) address: Option<IpAddr>,
-    pub(crate) problem: String,
-    /// How many more have failed.
-    pub(crate) others: u32,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.

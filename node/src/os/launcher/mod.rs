@@ -162,7 +162,14 @@ impl State {
     fn receive(&mut self, socket: &UnixStream) -> io::Result<()> {
         for reply in self.buffers.receive(socket)? {
             match reply {
-                Reply::Started(id) => drop(self.calls.get_mut(&id).map(|call| call.retry.take())),
+                // The last hook of an address is repeated if need be, or its service would stay.
+                Reply::Started(id) => {
+                    if let Some(call) = self.calls.get_mut(&id) {
+                        call.retry.take_if(|program| {
+                            !matches!(program.kind, Kind::Hook { replaces_cleanup: true })
+                        });
+                    }
+                }
                 Reply::Ended(id, ended) => drop(self.calls.remove(&id).map(|call| call.result.send(ended))),
                 Reply::CleanupQueued(id, key) => {
                     if self.cleanups.get(&key).is_some_and(|(newest, _)| *newest == id) {
@@ -197,7 +204,13 @@ fn connect(memory: Option<&File>) -> io::Result<Connection> {
         return Ok((ours, None));
     };
     let mut command = Command::new("/proc/self/exe");
-    command.arg0(server::NAME).arg(server::ARGUMENT).arg(instance::run_directory().join("queues.lock"));
+    // systemd removes the run directory at a stop, which the launcher may outlive. A named instance has no addresses.
+    let beside = instance::name().is_none().then(|| instance::run_directory().with_extension("lock"));
+    command
+        .arg0(server::NAME)
+        .arg(server::ARGUMENT)
+        .args(beside)
+        .arg(instance::run_directory().join("queues.lock"));
     Ok((ours, Some(command.stdin(OwnedFd::from(theirs)).stdout(memory.try_clone()?).spawn()?)))
 }
 

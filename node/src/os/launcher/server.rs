@@ -27,7 +27,7 @@ use crate::os::log;
 
 /// The name of the process.
 pub(super) const NAME: &str = "standind-launch";
-/// Makes this program a launcher. The path of the lock file follows.
+/// Makes this program a launcher. Paths of the lock file follow, of which it uses the first that it can write.
 pub(super) const ARGUMENT: &str = "--launcher";
 
 /// If this process was started as a launcher, it is one until it exits. Its input is the socket, its output the deadlines.
@@ -48,8 +48,7 @@ pub(crate) fn run_if_asked_for() {
             daemon: Some(io::stdin().as_fd().try_clone_to_owned()?),
             exits: Some(SignalFd::with_flags(&Signal::SIGCHLD.into(), flags)?),
             locks: arguments
-                .next()
-                .and_then(|path| File::options().create(true).append(true).mode(0o600).open(path).ok()),
+                .find_map(|path| File::options().create(true).append(true).mode(0o600).open(path).ok()),
             ..Server::default()
         };
         Deadlines::map(io::stdout()).map(|deadlines| server.run(deadlines))
