@@ -144,8 +144,13 @@ impl Fencing {
             if let Some(packets) = &mut self.packets {
                 let held = packets.hold(&all);
                 self.completeness.send_if_modified(|known| std::mem::replace(known, held.clone()) != held);
-                let configured = cluster.config().addresses_for(cluster.address());
-                packets.fence.configure(configured.flat_map(|one| &one.interfaces).cloned().collect());
+                let own = || cluster.config().addresses_for(cluster.address());
+                // An address that a reload has removed may stay until its units have stopped, and needs the fence.
+                let any_leaves = cluster.guarded_addresses().count() > own().count();
+                let in_use = cluster.held_addresses().filter(|_| any_leaves).map(|place| &place.interface);
+                packets
+                    .fence
+                    .configure(own().flat_map(|one| &one.interfaces).chain(in_use).cloned().collect());
             }
             if let Some(guard) = &self.guard {
                 guard.hold(all);
