@@ -1,12 +1,14 @@
 //! The active configuration, and what was fixed when the daemon started.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
 use standin_leases::Plants;
 
-use crate::api::config::{Config, Fence, Startup};
+use crate::api::config::{AddressConfig, Config, Fence, Startup};
 
 /// Parts only read this. A reload replaces `config`.
 #[derive(Clone, Debug)]
@@ -19,6 +21,11 @@ pub(crate) struct Settings {
     /// The option `fence` at the start.
     pub(crate) configured_fence: Option<Fence>,
     pub(crate) plants: Plants,
+    /// The index of each address in `config`, and the nodes of those that are limited.
+    #[cfg_attr(feature = "serde", serde(default))]
+    indices: BTreeMap<IpAddr, usize>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    limits: BTreeMap<IpAddr, Vec<IpAddr>>,
 }
 
 impl Settings {
@@ -29,7 +36,25 @@ impl Settings {
             configured_port: startup.config.port,
             configured_fence: startup.config.fence,
             plants: startup.plants,
+            indices: indices(&startup.config),
+            limits: startup.config.node_limits(),
         }
+    }
+
+    /// Activates a configuration, and returns the previous one.
+    pub(crate) fn replace(&mut self, config: Config) -> Config {
+        (self.indices, self.limits) = (indices(&config), config.node_limits());
+        core::mem::replace(&mut self.config, config)
+    }
+
+    /// An address, unless the node is a witness.
+    pub(crate) fn address_of(&self, node: IpAddr, address: IpAddr) -> Option<&AddressConfig> {
+        self.config.addresses_of(node).get(*self.indices.get(&address)?)
+    }
+
+    /// Whether an address is limited to other nodes.
+    pub(crate) fn excludes(&self, node: IpAddr, address: IpAddr) -> bool {
+        self.limits.get(&address).is_some_and(|nodes| !nodes.contains(&node))
     }
 
     pub(crate) const fn socket_of(&self, node: IpAddr) -> SocketAddr {
@@ -47,4 +72,8 @@ impl Settings {
     pub(crate) const fn wants_packet_fence(&self) -> bool {
         matches!(self.configured_fence, None | Some(Fence::Packets))
     }
+}
+
+fn indices(config: &Config) -> BTreeMap<IpAddr, usize> {
+    config.addresses.iter().map(|one| one.address).zip(0..).collect()
 }

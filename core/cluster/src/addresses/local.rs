@@ -110,8 +110,8 @@ impl LocalAddresses {
         self.retired.retain(|address| !self.configured.contains_key(address));
         self.configured.keys().chain(&removed).for_each(|address| self.reconciler.mark(*address));
 
+        self.forget_unused_interfaces();
         let names: BTreeSet<&String> = self.configured.values().flat_map(|one| &one.interfaces).collect();
-        self.interfaces.retain(|name, _| names.contains(name));
         for name in names {
             if !self.interfaces.contains_key(name) {
                 let (up, load) =
@@ -377,7 +377,10 @@ impl LocalAddresses {
             return Outcome::Pending;
         }
         self.choose(address, None);
-        self.config_revision += u64::from(self.retired.remove(&address) && self.retired.is_empty());
+        if self.retired.remove(&address) && self.retired.is_empty() {
+            self.config_revision += 1;
+            self.forget_unused_interfaces();
+        }
         let place = self.held.remove(&address).map(|held| held.place);
         if self.kept.remove(&address).is_some() || place.is_some() {
             self.held_revision += 1;

@@ -147,7 +147,7 @@ impl Beacons {
     fn configure(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
         let (config, own, local) = (&parts.settings.config, parts.settings.endpoint.ip(), parts.local);
         let (served, only_votes): (Vec<_>, _) = (config.addresses_for(own).collect(), config.only_votes(own));
-        let mut names: BTreeSet<String> = served.iter().flat_map(|one| &one.interfaces).cloned().collect();
+        let mut names: BTreeSet<String> = local.interfaces().into_iter().map(|one| one.name).collect();
         if only_votes {
             names.extend(config.addresses.iter().flat_map(|one| &one.interfaces).cloned());
             // A witness on the clients' link can tell which of two servers is cut off, whatever its interface is called.

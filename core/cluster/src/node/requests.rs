@@ -205,7 +205,7 @@ impl Node {
 
     /// Uses this configuration from now on. Its `nodes` take effect when the cluster commits them.
     pub(super) fn reconfigure(&mut self, cx: &mut Context<'_>, config: Config, first_runs: &FirstRuns) {
-        let before = core::mem::replace(&mut self.settings.config, config);
+        let before = self.settings.replace(config);
         let (added, removed) = self.apply_config(cx, first_runs);
         if !before.additional_addresses.is_empty() || !self.settings.config.additional_addresses.is_empty() {
             self.transport.update_paths(cx, &self.settings, self.quorum.membership(), &self.peers);

@@ -39,18 +39,13 @@ impl Overview<'_> {
             Some((at, peer)) => View::of_peer(at, peer),
         };
         let NodeState { flags, stopping, .. } = view.state;
-        let config = self.settings.config.addresses_of(view.name.address);
         let interfaces = self
             .addresses
             .local()
             .configured(address)
-            .or_else(|| config.iter().find(|one| one.address == address))
+            .or_else(|| self.settings.address_of(view.name.address, address))
             .map(|one| with_interfaces_of(one, view.details()));
         let interfaces = interfaces.as_deref();
-        let is_excluded = || {
-            !config.is_empty()
-                && self.settings.config.addresses_for(view.name.address).all(|one| one.address != address)
-        };
         let unreachable = interfaces.zip(view.details()).and_then(|(one, details)| unreachable(one, details));
         let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
         let failing = self.failing_check(&view, address);
@@ -83,7 +78,9 @@ impl Overview<'_> {
                 return self.lower_score(&view, address).or(claim);
             }
             // An address that a reload has removed is no longer offered either.
-            None if interfaces.is_none() || is_excluded() => return None,
+            None if interfaces.is_none() || self.settings.excludes(view.name.address, address) => {
+                return None;
+            }
             None => Obstacle::Unknown,
         })
     }

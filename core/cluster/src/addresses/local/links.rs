@@ -3,7 +3,7 @@
 //! A link-local address belongs to its interfaces: elsewhere on the host the same bits are the host's own address. It
 //! may be on several links at once, under one lease. An interface that clients cannot reach is used last.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -28,6 +28,14 @@ const fn common_bits(one: IpAddr, other: IpAddr) -> Option<u32> {
 }
 
 impl LocalAddresses {
+    /// The interface of an address that a reload has removed stays until that has left, so that beacons still defend it.
+    pub(super) fn forget_unused_interfaces(&mut self) {
+        let leaving = self.retired.iter().filter_map(|address| self.chosen.get(address));
+        let used: BTreeSet<_> =
+            self.configured.values().flat_map(|one| &one.interfaces).chain(leaving).collect();
+        self.link_revision += self.interfaces.extract_if(.., |name, _| !used.contains(name)).count() as u64;
+    }
+
     /// Adds the configured interfaces to the scopes. Former ones stay until the address has left them.
     pub(super) fn widen_scopes(&mut self) {
         for one in self.configured.values().filter(|one| is_link_local(one.address)) {

@@ -1,0 +1,140 @@
+//! Tests of the messages on the stream.
+
+use proptest::prelude::*;
+
+use super::*;
+
+fn frame(message: &Message) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    message.encode(&mut bytes);
+    bytes
+}
+
+fn samples() -> Vec<Message> {
+    let (address, text) = (IpAddr::from([192, 0, 2, 10]), || String::from("wéb"));
+    let details = Details {
+        checks: [CheckStatus { name: text(), up: Some(false), failures: 2, ..CheckStatus::default() }].into(),
+        interfaces: [InterfaceStatus { name: text(), up: true, problem: Some(text()) }].into(),
+        addresses: 3,
+        sections: [(text(), text())].into(),
+        drain_left: Some(7),
+        drained_from: "fd00::1".parse().ok(),
+        udp_blocked: [address].into(),
+        other_holders: [OtherHolder::new(address, text())].into(),
+        fence: Some(Fence::Guard),
+        fence_fallback: Some(text()),
+        unannounced: [address].into(),
+        silent_paths: [SilentPath { node: address, local: address, remote: address }].into(),
+        unrouted: [address].into(),
+        route_problem: text(),
+        failed_checks: [FailedCheck { name: text(), passed: 1, down: 2 }].into(),
+        claims: [ClaimFailure { address, withheld: true, problem: text() }].into(),
+        timing_misfit: Some(Misfit { stall: true, measured_ms: 40, tolerated_ms: 13 }),
+        ..Details::default()
+    };
+    let end = SocketAddr::new(address, 445);
+    let (list, client) =
+        (ListId { address, node: address, serial: 7 }, Client::of(&Connection::new(end, end)));
+    Vec::from([
+        Message::Clients { list, replace: true, opened: [client].into(), closed: [client].into() },
+        Message::ClientsOffered { list, digest: 8 },
+        Message::ClientsWanted { list },
+        Message::ClientsReset { list },
+        Message::Details { details: details.into() },
+        Message::Lease { misses_udp: true, datagram: [1, 2].into() },
+        Message::Command { id: 1, command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) } },
+        Message::Command { id: 2, command: Command::MoveHere { address } },
+        Message::Command { id: 3, command: Command::DrainPersistently },
+        Message::CommandResult { id: 2, error: Some(text()) },
+        Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
+        Message::Repaired { address, from: text(), to: text(), downtime: 5 },
+        Message::Serials { serials: [AddressSerial { address, serial: 6 }].into() },
+        Message::Tunnel { bytes: [0].into() },
+        Message::Copy { run: 3, number: 4, frame: [0].into() },
+        Message::Command { id: 4, command: Command::Undrain { state: Maintenance::Stopped } },
+        Message::Relay { bytes: [5, 6].into() },
+    ])
+}
+
+/// The frames of `samples`, as the codec of release 0.3.0 writes them.
+const RELEASED: [&str; 17] = [
+    "5354444e42000000091200000000c000020a00c000020a070000000000000001010000000900000000c000020abd01bd\
+         01010000000900000000c000020abd01bd01",
+    "5354444e270000000a1200000000c000020a00c000020a07000000000000000800000000000000",
+    "5354444e1f0000000b1200000000c000020a00c000020a0700000000000000",
+    "5354444e1f0000000c1200000000c000020a00c000020a0700000000000000",
+    "5354444e17010000010a01000001000000170000000400000077c3a96201000002000000000000000000000001000000\
+         120000000400000077c3a96201010400000077c3a96203000000010000000400000077c3a9620400000077c3a9620107\
+         000000000000000101fd0000000000000000000000000000010100000000c000020a010000000d00000000c000020a04\
+         00000077c3a9620102010400000077c3a9620100000000c000020a010000000f00000000c000020a00c000020a00c000\
+         020a0100000000c000020a0400000077c3a962010000000e00000000c000020a010400000077c3a96201000000180000\
+         000400000077c3a96201000000000000000200000000000000010900000001280000000d000000",
+    "5354444e100000000201020000000102",
+    "5354444e1800000003010000000000000001030109000000",
+    "5354444e170000000302000000000000000300c000020a",
+    "5354444e120000000303000000000000000a",
+    "5354444e1a000000040200000000000000010400000077c3a962",
+    "5354444e200000000501010000000e00000000c000020abd0100c000020abd01",
+    "5354444e260000000600c000020a0400000077c3a9620400000077c3a9620500000000000000",
+    "5354444e1e00000028010000000d00000000c000020a0600000000000000",
+    "5354444e0e000000070100000000",
+    "5354444e1e00000008030000000000000004000000000000000100000000",
+    "5354444e130000000304000000000000000202",
+    "5354444e0f00000064020000000506",
+];
+
+#[test]
+fn messages_have_their_released_bytes() {
+    assert_eq!(samples().len(), RELEASED.len());
+    for (message, hex) in samples().into_iter().zip(RELEASED) {
+        let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+        let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+        if matches!(message, Message::Details { .. }) {
+            // They have grown at the end, which also changes the two lengths before the fields.
+            let fields = Frames::HEAD + 5;
+            assert_eq!(frame(&message)[fields..bytes.len()], bytes[fields..]);
+        } else {
+            assert_eq!(frame(&message), bytes, "{message:?}");
+        }
+        assert_eq!(Message::decode(&bytes), Ok(Some(message)));
+    }
+}
+
+#[test]
+fn messages_round_trip_and_may_grow() {
+    for message in samples() {
+        let bytes = frame(&message);
+        assert_eq!(Frames::frame_length(&bytes[..Frames::HEAD]), Ok(bytes.len()));
+        assert_eq!(Message::decode(&[&bytes[..], &[9, 9]].concat()), Ok(Some(message)));
+    }
+    assert_eq!(Message::decode(b"STDN\x09\0\0\0\xf0"), Ok(None));
+}
+
+#[test]
+fn details_of_an_earlier_release_end_before_the_timing() {
+    let message = Message::Details { details: Details::default().into() };
+    let mut bytes = frame(&message);
+    bytes.pop();
+    // The lengths of the frame and of the record.
+    bytes[4] -= 1;
+    bytes[Frames::HEAD + 1] -= 1;
+    assert_eq!(Message::decode(&bytes), Ok(Some(message)));
+}
+
+#[test]
+fn a_peers_text_has_no_control_characters() {
+    let result = |text: &str| Message::CommandResult { id: 1, error: Some(text.into()) };
+    assert_eq!(Message::decode(&frame(&result("a\x1b[2J"))), Ok(Some(result("a\u{fffd}[2J"))));
+}
+
+proptest! {
+    #[test]
+    fn a_damaged_frame_is_an_error_or_a_message_that_round_trips(sample in 0..samples().len(), at: usize, byte: u8) {
+        let mut bytes = frame(&samples()[sample]);
+        let at = at % bytes.len();
+        bytes[at] = byte;
+        if let Ok(Some(message)) = Message::decode(&bytes) {
+            prop_assert_eq!(Message::decode(&frame(&message)), Ok(Some(message)));
+        }
+    }
+}
