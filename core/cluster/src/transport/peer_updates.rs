@@ -185,8 +185,8 @@ mod tests {
     #[test]
     fn another_node_list_changes_the_status_once() {
         let mut peers = Peers::for_test();
-        assert_eq!(peers.other_list_heard(second(1), host(2)), Changed::STATUS);
-        assert_eq!(peers.other_list_heard(second(1), host(2)), Changed::NOTHING);
+        assert_eq!(peers.other_list_heard(second(1), host(2), &Message::Over { life: 1 }), Changed::STATUS);
+        assert_eq!(peers.other_list_heard(second(1), host(2), &Message::Over { life: 1 }), Changed::NOTHING);
     }
 
     #[test]
