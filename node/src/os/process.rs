@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 use tokio::process::{Child, Command};
 use tokio::runtime::Handle;
 
-use super::blocking;
+use super::{blocking, descendants};
 
 /// What a process gets to tidy up in, between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(2);
@@ -69,6 +69,20 @@ impl Process {
     /// The pipe it was given as standard output, once.
     pub(crate) fn take_stdout(&mut self) -> Option<tokio::process::ChildStdout> {
         self.child.as_mut()?.stdout.take()
+    }
+
+    /// Ends it with all that it has started, also what has left its group.
+    pub(crate) async fn end_all(self) {
+        let (id, (found, search)) = (self.id, tokio::sync::oneshot::channel());
+        let _ = std::thread::Builder::new().spawn(move || {
+            let all = descendants::of(id);
+            all.iter().for_each(|one| one.signal(Signal::SIGTERM));
+            let _ = found.send(());
+            std::thread::sleep(GRACE);
+            all.iter().for_each(|one| one.signal(Signal::SIGKILL));
+        });
+        // `/proc` blocks on a process that loads its program from a hung disk.
+        let _ = tokio::time::timeout(GRACE, search).await;
     }
 
     /// Waits for its end. What it has started lives on. May be given up and called again.

@@ -19,8 +19,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
 use nix::errno::Errno;
+use nix::sys::prctl::set_child_subreaper;
 use nix::unistd::Pid;
-use standin_core::cluster::CommandEnd;
 use standin_core::host::{FileError, Script, ScriptEnd};
 use standin_core::machine::Level;
 use tokio::process::Command;
@@ -30,7 +30,6 @@ use tracing::warn;
 
 use self::event_history::EventHistory;
 use self::output::Followed;
-use crate::os::launcher::{Launcher, Program};
 use crate::os::{blocking, log};
 
 pub use self::event_history::{Outcome, Ran, Run};
@@ -387,24 +386,26 @@ impl Scripts {
 }
 
 /// Runs a user's command by `/bin/sh -c`, with these variables beside the daemon's own, and says what it
-/// printed. When the limit has passed, or if this is dropped, it is ended like a hook: with all processes of its session.
+/// printed. When the limit has passed it is ended with all that it has started; if this is dropped, with its process group.
 pub async fn run_command(
     command: &str,
     environment: &[(&str, String)],
     limit: Duration,
 ) -> (Outcome, Vec<u8>) {
-    let mut shell = Program::shell(command.into(), limit).with_output();
-    shell.environment.extend(environment.iter().map(|(name, value)| ((*name).into(), value.clone())));
-    let ended = Launcher::default().run(shell).await;
-    let outcome = match ended.end {
-        CommandEnd::Exited(status) => Outcome::Exited(status),
-        CommandEnd::Signalled(signal) => Outcome::Signalled(signal as u8),
-        CommandEnd::TimedOut => Outcome::TimedOut,
-        CommandEnd::NotStarted(_) | CommandEnd::NoProcess | CommandEnd::Failed(_) | _ => {
-            Outcome::NotStarted(Errno::EIO as i32)
-        }
+    let mut shell = Command::new("/bin/sh");
+    // The text is not on the command line, where `pgrep -f` would find it.
+    shell.args(["-c", "eval \"unset _0; $_0\""]).env("_0", command).envs(environment.iter().cloned());
+    // SAFETY: it makes one system call, and touches no memory of ours.
+    unsafe { shell.pre_exec(|| Ok(set_child_subreaper(true)?)) };
+    let mut program = match Followed::start(shell, limit).await {
+        Ok(program) => program,
+        Err(error) => return (Outcome::not_started(&error), Vec::new()),
     };
-    (outcome, ended.output.into_bytes())
+    let ended = program.outcome().await;
+    if ended.0 == Outcome::TimedOut {
+        program.process.end_all().await;
+    }
+    ended
 }
 
 /// `ctdb event script disable` removes a link. A script that was listed and is gone when its turn comes therefore counts
