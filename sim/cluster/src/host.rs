@@ -258,7 +258,7 @@ pub(super) fn world<M: Simulated>(
     world.set_host_model(layout.clone());
     world.one_cable = layout.one_cable;
     // As the daemon sets it for the streams of other nodes.
-    world.accepted_keepalive = Some(Duration::from_secs(5));
+    world.accepted_idle_max = Some(Duration::from_secs(5));
     for (number, (address, config)) in (0..).zip(layout.hosts.iter().zip(&layout.files)) {
         let mut kernel = kernel(layout, *address, number);
         if let Some(second) = layout.interfaces.get(1) {

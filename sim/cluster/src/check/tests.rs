@@ -303,6 +303,15 @@ fn a_healthy_status_is_found_wrong_if_a_holder_or_all_standbys_do_not_answer() {
     }
 }
 
+#[test]
+fn a_mistyped_check_that_every_node_accepts_is_found() {
+    let mut cluster = CalmCluster::new(&[]);
+    cluster.act("edit all checks web mistyped and reload n1 and reload n2");
+    assert_eq!(cluster.broken_within(2), None);
+    cluster.ask_secretly(Request::ForceReload);
+    assert_eq!(cluster.broken_within(3), Some("reload-leaves-a-server"));
+}
+
 /// A report about the first address.
 fn moved(from: Option<u32>, to: Option<u32>, why: &str, unserved: Duration) -> Notice {
     let [from_address, to_address] =

@@ -271,7 +271,7 @@ pub struct World<M: Machine> {
     pub(crate) retransmit_max: Duration,
     /// After this much silence an accepted connection is probed, and after as long again closed. None: the system's default.
     #[doc(hidden, alias = "internal")]
-    pub accepted_keepalive: Option<Duration>,
+    pub accepted_idle_max: Option<Duration>,
     /// How long after it has exited with an error a daemon is started again.
     pub(crate) restarts_after: Option<Duration>,
     pub(crate) notes: notes::Notes<M>,
@@ -322,7 +322,7 @@ impl<M: Machine> World<M> {
             write_begun: None,
             sync_time: jobs::WRITE,
             retransmit_max: tcp::RTO_MAX,
-            accepted_keepalive: None,
+            accepted_idle_max: None,
             restarts_after: None,
             notes: notes::Notes::new(),
             log: Vec::new(),

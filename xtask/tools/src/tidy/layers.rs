@@ -93,7 +93,10 @@ const TABLE: &[Row] = &[
     Row { module: "cluster::shutdown", may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum"]] },
     Row {
         module: "cluster::addresses",
-        may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum", "cluster::shutdown"]],
+        may: &[
+            CLUSTER_SHARED,
+            &["cluster::transport", "cluster::quorum", "cluster::health", "cluster::shutdown"],
+        ],
     },
     Row {
         module: "cluster::beacons",
@@ -152,7 +155,13 @@ const TABLE: &[Row] = &[
         module: "cluster::commands",
         may: &[
             CLUSTER_SHARED,
-            &["cluster::transport", "cluster::quorum", "cluster::addresses", "cluster::report"],
+            &[
+                "cluster::transport",
+                "cluster::quorum",
+                "cluster::health",
+                "cluster::addresses",
+                "cluster::report",
+            ],
         ],
     },
     Row {

@@ -163,7 +163,7 @@ impl<M: Machine> World<M> {
     }
 
     fn watch_idle(&mut self, end: EndRef) {
-        self.schedule.push(self.now + self.keepalive(end).idle, Event::Idle { end, probes: 0 });
+        self.schedule.push(self.now + self.idle_probes(end).idle, Event::Idle { end, probes: 0 });
     }
 
     /// Hands a completed connection to the process that listens.

@@ -17,7 +17,7 @@ const TRIES_MAX: u32 = 15;
 const ORPHAN_TRIES_MAX: u32 = 8;
 
 /// `SO_KEEPALIVE`: idle time before the first probe, between probes, and how many.
-pub(super) struct Keepalive {
+pub(super) struct IdleProbes {
     pub(super) idle: Duration,
     every: Duration,
     count: u32,
@@ -88,16 +88,16 @@ impl<M: Machine> World<M> {
         }
     }
 
-    pub(super) fn keepalive(&self, at: EndRef) -> Keepalive {
-        match self.accepted_keepalive.filter(|_| at.side == Side::Acceptor) {
-            Some(idle) => Keepalive { idle, every: Duration(idle.0 / 3), count: 3 },
-            None => Keepalive { idle: Duration::from_secs(7_200), every: Duration::from_secs(75), count: 9 },
+    pub(super) fn idle_probes(&self, at: EndRef) -> IdleProbes {
+        match self.accepted_idle_max.filter(|_| at.side == Side::Acceptor) {
+            Some(idle) => IdleProbes { idle, every: Duration(idle.0 / 3), count: 3 },
+            None => IdleProbes { idle: Duration::from_secs(7_200), every: Duration::from_secs(75), count: 9 },
         }
     }
 
     /// Probes whether the peer of an idle connection is still there.
     pub(in crate::world) fn tcp_idle(&mut self, at: EndRef, probes: u32) {
-        let (now, Keepalive { idle, every, count }) = (self.now, self.keepalive(at));
+        let (now, IdleProbes { idle, every, count }) = (self.now, self.idle_probes(at));
         let Some(conn) = self.conns.get(at.conn) else { return };
         if !matches!(conn.owner(at.side), Owner::Machine(_) | Owner::Scripted(_)) {
             return;
