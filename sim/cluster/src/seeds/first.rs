@@ -7,6 +7,7 @@ use super::script::Script;
 use super::{claims, leaders, lost_lists, maintenance, membership, operations, reloads, serials, timings};
 
 const STREAM: u64 = 68;
+const FENCE_STREAM: u64 = 1_068;
 
 /// A sequence, in how many of a hundred runs it is drawn, whether it is possible in a cluster, and its steps.
 type Row = (&'static str, u64, fn(&Script<'_>) -> bool, fn(&mut Script<'_>));
@@ -96,6 +97,16 @@ pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
     if wanted.contains(name) && it.nodes.len() > 1 && is_possible(it) {
         it.begin(name, rng);
         write(it);
+        it.end();
+    }
+}
+
+/// Perhaps begins a run that has no sequence yet with a defeated fence.
+pub(super) fn draw_defeated_fence(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
+    let mut rng = Rng::new(seed, FENCE_STREAM);
+    if it.steps.is_empty() && it.nodes.len() > 2 && wanted.contains(&"defeat-fence") && rng.chance(200_000) {
+        it.begin("defeat-fence", rng);
+        operations::defeat_fence(it);
         it.end();
     }
 }

@@ -221,6 +221,7 @@ pub(super) fn draw_sequences(
     green_light::draw(&mut script, rng.clone().bits(), &allowed);
     services::draw(&mut script, rng.clone().bits(), &allowed);
     claims::draw_busy_provider(&mut script, rng.clone().bits(), &allowed);
+    first::draw_defeated_fence(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());
