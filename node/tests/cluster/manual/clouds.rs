@@ -20,7 +20,8 @@ const ROUTED: &str = "198.51.100.10";
 const ELASTIC: &str = "203.0.113.10";
 
 #[test]
-fn a_route_on_aws_survives_a_refusal_throttling_and_a_late_call() {
+#[ignore = "slow: each call of aws takes a second"]
+fn slow_a_route_on_aws_survives_a_refusal_throttling_and_a_late_call() {
     let Some(mut aws) = Aws::new("guide-aws") else { return };
     aws.fault(0, "UnauthorizedOperation");
     aws.follow("## AWS: a private address", "## AWS: an elastic IP");
