@@ -49,6 +49,8 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "service-stop n0 web and service-hang n2 web and service-start n1 web",
         "routes-refuse n0 and routes-accept n1 and routes-flush all",
         "kill-guard n0 and udp all off",
+        "firewall n0 stateful and firewall n1 in udp and firewall all out tcp and firewall n2 off",
+        "unit n0 web.service start",
         "uplink-down n0 and uplink-up all",
         "port-dead n0 n1 and port-fine n2",
         "beacons-drop n0 in and beacons-drop n1 out and beacons-drop all and beacons-pass n0",

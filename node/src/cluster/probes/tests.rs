@@ -191,7 +191,6 @@ async fn https_checks_accept_p521_and_explain_what_they_refuse() {
     if !test_has(usable()) {
         return;
     }
-    let directory = tempfile::tempdir().unwrap();
     let (v3, v1) = ("-x509", "| openssl x509 -req -signkey key");
     for (curve, signing, server, unverified, verified) in [
         ("P-521", v3, "-tls1_3", PASSES, "P-521 key"),
@@ -200,6 +199,8 @@ async fn https_checks_accept_p521_and_explain_what_they_refuse() {
         ("P-256", v3, "", PASSES, "its CN does not count"),
         ("P-256", v1, "", PASSES, "; reissue it"),
     ] {
+        // A CA file is cached by its path.
+        let directory = tempfile::tempdir().unwrap();
         let script = format!(
 "openssl ecparam -genkey -name {curve} >key; openssl req -new -key key -subj /CN=web {signing} >cert
              exec openssl s_server -accept 127.0.0.1:0 -key key -cert cert -www {server}"

@@ -48,9 +48,12 @@ fn cluster_file(entry: &str) -> String {
     };
     // The check that the sample values of an address refer to.
     let check = (section == "[[address]]").then_some("[[check]]\nname = 'web'\ncommand = 'true'");
-    let nodes = ["nodes = ['10.0.0.1', '10.0.0.2', '10.0.0.3']", section];
+    let nodes = [
+        if entry.starts_with("nodes ") { "" } else { "nodes = ['10.0.0.1', '10.0.0.2', '10.0.0.3']" },
+        section,
+    ];
     let others =
-        nodes.iter().chain(required).filter(|other| other.split(' ').next() != line.split(' ').next());
+        nodes.iter().chain(required.iter().filter(|other| other.split(' ').next() != line.split(' ').next()));
     others.chain([&line]).chain(&check).map(|line| format!("{line}\n")).collect()
 }
 

@@ -19,16 +19,21 @@ pub(super) struct Hooks {
 }
 
 /// The promise that the start of an address's hook has broken.
-fn broken_by(run: &HookRun, earlier: &[HookRun], config: &HookConfig) -> Option<&'static str> {
+fn broken_by(
+    run: &HookRun,
+    earlier: &[HookRun],
+    config: &HookConfig,
+    what: impl Fn() -> String,
+) -> Option<Violation> {
     let running: Vec<_> = earlier.iter().filter(|one| one.time.end > run.time.start).collect();
     let is_up = |one: &HookRun| one.name.ends_with("address-up");
     if running.iter().any(|one| one.address == run.address) {
-        Some("hooks-run-in-order")
+        Some(Violation::safety("hooks-run-in-order", what()))
     } else if is_up(run) && running.iter().filter(|one| is_up(one)).count() >= config.at_once as usize {
-        Some("hooks-keep-their-limit")
+        Some(Violation::safety("hooks-keep-their-limit", what()))
     } else {
         let needs_cleanup = run.name.starts_with("address.") && config.own_down.contains_key(&run.address?);
-        (needs_cleanup && !run.has_cleanup).then_some("own-hook-has-cleanup")
+        (needs_cleanup && !run.has_cleanup).then(|| Violation::safety("own-hook-has-cleanup", what()))
     }
 }
 
@@ -50,12 +55,8 @@ impl Rule for Hooks {
             for (at, run) in new {
                 let Some(address) = run.address else { continue };
                 self.looked += 1;
-                if let Some(promise) = broken_by(run, &runs[..at], &it.file.hooks) {
-                    return Err(Violation::safety(
-                        promise,
-                        format!("{host} has started {} for {address} too early", run.name),
-                    ));
-                }
+                let what = || format!("{host} has started {} for {address} too early", run.name);
+                broken_by(run, &runs[..at], &it.file.hooks, what).map_or(Ok(()), Err)?;
             }
             // The failure of an address's hook ends when the address moves.
             if let Some(run) =

@@ -369,6 +369,7 @@ fn what_healing_has_not_restored_is_found() {
 fn a_unit_that_does_not_follow_its_address_is_found() {
     let cluster = || CalmCluster::new(&[("units", "10.1.0.10 web.service")]);
     let mut early = cluster();
+    early.act("drain n0");
     early.0.world.news.push(News::Notice(HostId(0), Notice::Releasing { address: usual_vip4(0) }));
     assert_eq!(early.broken_within(1), Some("unit-stops-first"));
     for (host, action, promise) in
