@@ -82,7 +82,7 @@ const CLUSTER_SEEDS: [(&str, u64); 68] = [
     ("consent-binds-nobody", 230),
     ("dead-port-is-kept", 947),
     ("early-query-waits", 592),
-    ("failed-fence-is-trusted", 1023),
+    ("failed-fence-is-trusted", 1083),
     ("failed-write-is-acknowledged", 199),
     ("first-move-of-a-group-wins", 57),
     ("first-path-only", 40),
