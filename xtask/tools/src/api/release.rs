@@ -95,7 +95,7 @@ impl Release {
             let offered = || stated.iter().chain(api.implied.get(api.main_path(owner)).into_iter().flatten());
             for fact in facts {
                 let needed = api.translate(owner, fact);
-                if !stated.contains(&needed) && !offered().any(|offer| satisfies(offer, &needed)) {
+                if !stated.contains(&needed) && !offered().any(|offer| satisfies(offer, &needed, stated)) {
                     let now = stated.iter().filter(|other| member(other) == member(&needed));
                     report(format!("{owner}{}", member(fact)), fact, now.cloned().collect());
                 }
@@ -105,12 +105,17 @@ impl Release {
     }
 }
 
-/// Whether `offer` says the same as `needed`, on no further condition.
-fn satisfies(offer: &str, needed: &str) -> bool {
+/// Whether `offer` says the same as `needed`, on no further condition. A bound that the type always meets is none.
+fn satisfies(offer: &str, needed: &str, stated: &BTreeSet<String>) -> bool {
+    let is_met = |bound: &str| {
+        bound.strip_prefix("Self: ").is_some_and(|name| stated.contains(&format!("impl {name}")))
+    };
     let (offer, conditions) = offer.split_once(" where ").unwrap_or((offer, ""));
     let (needed, accepted) = needed.split_once(" where ").unwrap_or((needed, ""));
     offer == needed
-        && conditions.split_terminator(" and ").all(|it| accepted.split(" and ").any(|other| it == other))
+        && conditions
+            .split_terminator(" and ")
+            .all(|it| is_met(it) || accepted.split(" and ").any(|other| it == other))
 }
 
 /// What a fact adds to the path of its owner to name the item that it is about.

@@ -13,6 +13,7 @@ type Case = (&'static str, &'static str, &'static [&'static str]);
 
 #[rustfmt::skip]
 const BREAKING: &[Case] = &[
+    ("#[derive(Default)] pub struct S<T>(T); impl<T> S<T> { pub fn f() {} }", "#[derive(Default)] pub struct S<T>(T); impl<T> S<T> where Self: Default { pub fn f() {} }", &["::S::f"]),
     ("pub fn f() {}", "", &["::f"]),
     ("#[doc(hidden)] pub fn f() {}", "pub(crate) fn f() {}", &["::f"]),
     ("pub struct S { a: u8 }", "", &["::S"]),
@@ -48,6 +49,7 @@ const BREAKING: &[Case] = &[
 
 #[rustfmt::skip]
 const COMPATIBLE: &[Case] = &[
+    ("#[derive(Default, PartialEq, Eq)] pub struct S;", "#[derive(Default, PartialEq)] pub struct S; impl Eq for S where Self: Default {}", &[]),
     (r#"pub struct S; impl S { #[doc(hidden, alias = "internal")] pub fn f() {} } #[doc(hidden, alias = "internal")] pub use self::S as Z;"#, "pub struct S;", &[]),
     ("pub struct S; pub fn f(_: S) {}", "mod m { pub struct S; pub fn f(_: S) {} } pub use self::m::*;", &[]),
     ("pub mod m { pub struct S; pub fn f(_: &[S]) {} }", "pub mod a { pub mod b { pub struct N; pub use self::N as S; pub fn f(_: &[N]) {} } } #[doc(hidden)] pub use self::a::b as m;", &[]),
