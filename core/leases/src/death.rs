@@ -2,6 +2,18 @@
 //!
 //! The notice is a revocation with the zero term, which no leader has and earlier releases therefore ignore. It only ends
 //! the receiver's grant early. Elections and expiry queries then run as usual.
+//!
+//! This applies only with `standin.toml`.
+//!
+//! 1. The daemon gives its guard the notice for each new incarnation. The guard sends it when the daemon has died and
+//!    no address can answer any more.
+//! 2. A receiver acts only if that incarnation is the latest that it has granted. A grant to any other may belong to
+//!    another process, so late and repeated notices do nothing.
+//! 3. It ends its grant, answers later heartbeats of that incarnation with *revoked*, and relays the notice to all.
+//!    With more than 16 voters only the leader relays it.
+//! 4. Election and expiry query follow as after any expiry, except that voters without a grant lose their turn to
+//!    campaign. In a pair the notice replaces the peer timeout. Earlier releases ignore it, and confirm when their own
+//!    grants expire.
 
 use alloc::vec::Vec;
 

@@ -2,6 +2,12 @@
 //!
 //! A node in this mode keeps sending heartbeats and requests grants as long as that mechanism's failure timeout. Leases
 //! can therefore take over without releasing an address, and nobody takes an address from a node that has not switched.
+//!
+//! 1. A node that supports leases announces that over TCP. One that has been connected for 2 s and has sent neither
+//!    this nor a heartbeat does not support them.
+//! 2. Once a majority knows of such a node, CTDB's takeover runs place the addresses. Heartbeats continue and request
+//!    30 s. There is no leader.
+//! 3. Leases take over again when no such node is left. No address is released for that.
 
 use alloc::vec::Vec;
 

@@ -1,5 +1,22 @@
 //! Nodes whose voter list differs from this node's, because their configuration does. Their majority and ours may be
 //! disjoint, so a node without a lease defers while they serve, and warns the nodes that share its list.
+//!
+//! `voters.rs` and `membership/rivals.rs` implement parts of these rules.
+//!
+//! 1. In CTDB mode a lease holder adopts a new nodes file one voter at a time, each step 0.72 s after a majority has
+//!    made the last. Meanwhile no address is assigned and no election is held. A node without a lease adopts the file
+//!    at once, as if it had just started.
+//! 2. Messages under a foreign list do not count, but a lease holder answers such a heartbeat with a warning. A node
+//!    without a lease that is warned, or sees addresses held under a foreign list, stays silent for half a lease or
+//!    restarts its start-up silence. It passes the warning on to the nodes that share its list. With `standin.toml` a
+//!    warning names an address of its sender's cluster, and a node with a committed list ignores it unless its own file
+//!    has that address. Earlier releases name none, and are obeyed.
+//! 3. If two nodes hold one address under different lists, the one of the younger cluster, or else with the smaller
+//!    name, releases everything. The node that receives the heartbeat decides, and sends a revocation if it prevails.
+//!    The sender obeys, unless it receives heartbeats in return and they show that it prevails.
+//! 4. A host that the list does not name may reach only one node. That node therefore also sends the revocation for
+//!    addresses that its peers hold. If the host has no committed list, the node warns it as soon as a majority of its
+//!    own voters is running.
 
 use alloc::vec::Vec;
 

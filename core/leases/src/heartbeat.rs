@@ -1,4 +1,8 @@
 //! Heartbeats: each requests grants from the other voters and carries its sender's report.
+//!
+//! A node that offers or has more than 500 addresses leaves 3 µs per address between two heartbeats, but never more
+//! than the retry interval. Each report can cause an assignment, and each assignment more reports, so without that
+//! delay the leader would fall behind.
 
 use alloc::vec::Vec;
 

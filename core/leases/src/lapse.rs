@@ -2,8 +2,25 @@
 //! keep it, with its connections.
 //!
 //! The old lease is never revived. The node starts a new incarnation, and a kept address is served again only with a new
-//! lease and a new assignment that names it. Heartbeats report kept addresses as not released, except while the fence has
-//! cut them off and the node has no lease. From that report the leader knows where they are best placed.
+//! lease and a new assignment that names it.
+//!
+//! This applies only with `standin.toml` and a packet fence that works, and never where one node is a quorum.
+//!
+//! 1. When the lease ends, the held addresses stay in the kernel with their sockets, for up to 3 s. Everything else
+//!    treats them as released: hooks, routes, claims, serials, the status and the history. The guard removes them after
+//!    the same time.
+//! 2. Heartbeats report them as not released until the fence time has passed, and again once the node has a new lease.
+//!    The fence then opens for other addresses, but not for these.
+//! 3. The leader counts a node that has a lease, no assignment yet and such addresses as their holder, unless another
+//!    node has them. It places the addresses again, and sends that node nothing until every voter has reported or is
+//!    revoked.
+//! 4. The node removes the kept addresses that its first assignment lacks. When those are gone it unblocks and
+//!    announces the others.
+//! 5. A node waits two retry intervals after a lapse before it campaigns, so that after a stall of the whole network
+//!    all have their leases first.
+//!
+//! A fence that fails, a shutdown, the node's removal or a change to another cluster's list removes the kept addresses
+//! at once. The planted bug `lease-revives` skips the assignment.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;

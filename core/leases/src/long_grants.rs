@@ -2,6 +2,21 @@
 //!
 //! A node forgets its grants when it restarts, so it may give long ones only if its next start will wait them out. The
 //! caller ensures that, by storing the limit before it raises it here.
+//!
+//! The cluster machine's part is in its `quorum/grant_limit.rs` and `quorum/timing.rs`.
+//!
+//! Grants for a `timing` above 560 ms outlast the usual start-up silence.
+//!
+//! 1. A node with such a timing stores it as its *limit*. Only then does it give such grants, and offer them in its
+//!    heartbeats.
+//! 2. It uses the longest timing that it, a majority and every voter that is up offer, and 560 ms at least.
+//! 3. After a change to a shorter timing it withdraws the offer at once. It lowers the stored limit when all longer
+//!    grants have expired.
+//! 4. The start-up silence covers the stored limit, the configured timing, and any limit that peers report meanwhile.
+//!    So does the wait between two node lists.
+//! 5. The *allowance* that the kernel fence and many addresses add to grants is stored with the limit, and waited out
+//!    in the same way. Grants do not wait for that write, since a full disk would then be an outage. A failure is
+//!    logged as `grant-limit-not-stored`.
 
 use standin_base::time::{Duration, Instant};
 

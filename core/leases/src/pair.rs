@@ -1,4 +1,10 @@
 //! When the two nodes of a pair meet again, both may be serving. The one that has the clients should keep them.
+//!
+//! When the partition heals, a node that started later and has never received anything from the other releases its
+//! addresses. Otherwise the node with the later term leads, and withdraws its revocation once the other's heartbeat
+//! names that term. An address that both hold stays with the other node if that one reported it before the partition,
+//! in the same incarnation; else it stays with the leader. A heartbeat that a granted one has overtaken makes no node
+//! release anything.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;

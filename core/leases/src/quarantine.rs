@@ -1,5 +1,9 @@
 //! The start-up silence. Grants and votes are not stored, so a node that starts gives none until all that it may have
 //! given before have expired. The silence is extended while nodes with a foreign voter list are serving.
+//!
+//! A node's first incarnation is the time of day in microseconds. If a peer knows a later one, the node continues at
+//! least a million beyond that: a peer would take the heartbeats of a reused incarnation for duplicates, and answer
+//! them without renewing its grant.
 
 use standin_base::time::{Duration, Instant};
 

@@ -1,4 +1,36 @@
 //! The lengths of leases and grants.
+//!
+//! # Derived times
+//!
+//! The table is in milliseconds. A duration as `timing` is the grant with the packet fence, and the lease follows from
+//! that. The other times follow from the lease:
+//!
+//! | what | for a duration | `"30ms"` | `"2s"` |
+//! |---|---|---|---|
+//! | lease | | 21.2 | 1,776 |
+//! | heartbeat | a quarter of the lease, 100 at most | 5.3 | 100 |
+//! | retry | a third of the heartbeat, from 2 to 15; or 4 % of the lease if that is more, 100 at most | 2 | 71 |
+//! | the guard's fence time | 80 up to a lease of 220, else 200, or the packet fence's if that is more | 80 | 200 |
+//! | repeating a query, a pre-vote or an assignment | shorter in proportion for leases under 220 | × 0.096 | × 1 |
+//! | the validity of a vote; the wait for a better leader | longer in proportion for leases over 380, up to four times | × 1 | × 4 |
+//! | turns to campaign; the first validity of a confirmation; the time between queries | both | × 0.096 | × 4 |
+//!
+//! A node that blocks the leader is excluded after 1 s or a lease, whichever is longer. A peer with slower heartbeats
+//! is given up to 220 ms, whatever the node's own timing. All other durations of the protocol are the same for every
+//! timing.
+//!
+//! With `--fence guard` the fence time is how long the daemon and the guard may take to remove addresses: 200 ms (fast:
+//! 80 ms). The grant is then 598 ms (fast: 310 ms). With more than 666 addresses (fast: 266), the fence time is 0.3 ms
+//! per address.
+//!
+//! A node whose packet fence fails requests the guard's grant in an early heartbeat, and discards the grants that it
+//! has. They do not cover the slower fence, so its running lease ends earlier by the difference, but not before one
+//! more heartbeat interval has passed.
+//!
+//! A node accepts requests for grants of up to 700 ms. Its start-up silence is that limit plus 3 % and 1 ms, which is
+//! 722 ms. With any fence, each address beyond the 666th adds 0.3 ms to the limit; a CTDB node without public addresses
+//! assumes 5,000 addresses. `--fence kernel` adds 2,500 ms to both the limit and the fence time. Long timings raise the
+//! limit too. A reload changes the limit, but not the node's own fence time.
 
 use standin_base::time::Duration;
 

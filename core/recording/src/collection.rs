@@ -1,6 +1,16 @@
 //! The messages with which one node fetches the recordings of another. They travel on the nodes' own streams.
 //!
 //! The requester asks for one small chunk at a time, so nothing ever queues in front of other messages.
+//!
+//! The messages are in postcard's encoding, and only one chunk of 16 KiB is requested at a time. A node prepares at
+//! most four answers at once.
+//!
+//! | message | fields | meaning |
+//! |---|---|---|
+//! | 0 ask | id, query, offset | requests a chunk of the list of incidents (query 0), or of the sections that cover a time (query 1: from, at, to) |
+//! | 1 working | id, time of day | sent at once. A node that has not sent it after 3 s counts as having no recording |
+//! | 2 chunk | id, total, bytes | a part of the answer |
+//! | 3 refused | id, reason | there will be no answer |
 
 use serde::{Deserialize, Serialize};
 

@@ -2,6 +2,19 @@
 //!
 //! Each area has one writer and two counters of bytes. `reserved` is raised before a write and `written` after it, so a
 //! reader knows what is complete and what has been overwritten, even if the writer has died half way.
+//!
+//! | byte | content |
+//! |---|---|
+//! | 0 | `standin-ring`, and the version as a u32 |
+//! | 16 | u64: the size of the file |
+//! | 24, 32 | u64 each: the bytes of frames that have been reserved, and written, since the start |
+//! | 40, 48 | the same for snapshots |
+//! | 56 | u64: 1 once the daemon has shut down gracefully |
+//! | 128 | the frame of the header |
+//!
+//! Each snapshot is a frame, followed by two u64: the position among the records at which it applies, and the frame's
+//! length. One is taken at least four times before the ring wraps around, and about once a minute while the state is
+//! small. They come from a second copy of the machine, which follows the recorded inputs on a thread of lower priority.
 
 use std::fs::File;
 use std::io;

@@ -2,6 +2,19 @@
 //!
 //! Anybody on a link can send them, so the kernel sorts them into two queues: one for this cluster's nodes, and one for all
 //! other senders. Each is read at a limited rate, one small batch at a time, and the kernel drops what does not fit.
+//!
+//! Filters in the kernel drop frames without the magic number, for other hosts or of another VLAN.
+//! The machine gets at most 16 frames at a time, between its other inputs.
+//!
+//! | queue | senders | read at most |
+//! |---|---|---|
+//! | nodes | a node's hardware address; or whoever names a node that has been silent for 3 s | 2,400 frames a second, and 100 more for each interface |
+//! | others | all others, including other clusters | 128 KiB a second |
+//!
+//! So a flood from other hardware addresses does not hide a partner that is being heard. It can hide another cluster,
+//! and it shortens the time that the flight recorder covers.
+//!
+//! A probe of a link's gateways asks up to three next hops of its routes, from any table, three times within 0.5 s.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,6 @@
 //! Keeps a guard process running and informed of the public addresses. A guard that exits is replaced.
+//!
+//! The guard ignores every signal but `SIGKILL` and `SIGSTOP`. One that exits is replaced, up to four times a second.
 
 use std::cell::RefCell;
 use std::io;

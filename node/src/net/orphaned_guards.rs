@@ -1,5 +1,9 @@
 //! The guards of dead daemons in this network namespace, of any release. They must be gone before the next daemon adds an
 //! address, or they would remove it and reset its clients.
+//!
+//! A starting daemon resumes the guards of dead daemons in its network namespace, waits up to three seconds for them,
+//! and then kills them. It cannot see a guard outside its PID namespace, so a guard also checks between its steps that
+//! no other daemon has taken over.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;

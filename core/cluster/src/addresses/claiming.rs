@@ -1,5 +1,22 @@
 //! How claims meet the rest of the node: an address with a claim is served only once that is verified, and is left to other
 //! nodes if the provider refuses it here.
+//!
+//! A node becomes the last resort for an address and its group if:
+//!
+//! - the provider has refused `take` three times, and accepted none;
+//! - it has accepted one, and the address is not verified after twice `timeout` (and after three accepted calls or 30
+//!   s); or
+//! - `take` has had no answer three times and for 30 s, and the address has not been served here. This needs a cluster
+//!   that has finished starting, no `return-home`, and no served address in the group: otherwise the move could take
+//!   served addresses along.
+//!
+//! Both waits grow, so that nodes do not keep undoing each other's moves. The first is at least twice the node's last
+//! move, up to 10 minutes. Both double each time that it gives the address up, and are four times as long if another
+//! node has just given it up. The limit is an hour.
+//!
+//! It stays the last resort for 15 s after the address has left. That time doubles up to 8 minutes, until a claim is
+//! verified or the file is reloaded. If every node is refused, the last one keeps the address and keeps trying, and
+//! each of the others tries once whenever its time is over.
 
 use alloc::collections::BTreeSet;
 use alloc::format;

@@ -1,5 +1,27 @@
 //! Claims: the calls that make a provider route this node's addresses to it, and the addresses that it leaves to other
-//! nodes because those calls fail. `docs/development/claims.md` has the rules and their reasons.
+//! nodes because those calls fail. `docs/development/claims.md` has the guarantees.
+//!
+//! # The queue
+//!
+//! An address has one call at a time. Takes start first, then the verifications of unserved addresses, the periodic
+//! ones, and releases. If a `take` or `verify` has waited for 5 s, every fourth call is the one that has waited
+//! longest. A running `release` is killed to make room for any other call.
+//!
+//! # Release
+//!
+//! Nothing waits for `release`, except that a daemon delays its exit by up to 3 s. It is called when a node gives an
+//! address up under the lease with which it took it: at a move, a drain, a shutdown, or when the address is removed
+//! from the file.
+//!
+//! A careless `release` can undo the next holder's `take`. So it starts only within 20 s and before another node has
+//! the address, and is killed after another 20 s. It thus ends in the minute in which the next holder verifies often.
+//! It is skipped after a lost lease, and in a pair whose partner is silent.
+//!
+//! # Reloads
+//!
+//! Adding or changing a claim, or moving the address to another interface, starts again with `take`. The former command
+//! is not called with `release`, nor is a claim that is removed while its address stays: either could interrupt a
+//! served address.
 
 mod progress;
 

@@ -7,6 +7,15 @@
 //!
 //! Nothing waits for a disk: the [stored value](super::serial_file) covers the numbers ahead of it. A node that may have
 //! missed numbers skips more than it can have missed. The time of day plays no part.
+//!
+//! In a pair a node waits for neither heartbeat.
+//!
+//! A node that starts is recovering. If within 0.5 s all other voters answer, none of them is recovering, and their
+//! value is at least the stored one, it continues there. Otherwise, and always with fewer than three voters, it
+//! continues 100 above the stored value. It grants nothing during that time.
+//!
+//! The metric is never 0, which BGP cannot tell from a missing MED, nor a default of the kernel or of bird. Its top
+//! byte is never 255, because FRR reads that byte as the administrative distance and would ignore the route.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};

@@ -2,6 +2,10 @@
 //!
 //! They keep a pair from split brain (`pair_rule`, `partner`) and a second cluster from served addresses (`rivals`), and show
 //! that a node is cut off from the link (`dead_ports`). They are unauthenticated, and missing ones block nothing.
+//!
+//! 5,000 adjacent addresses take 5 frames; if each is in another /24 they take 27, or 66 if their ages differ too. With
+//! 5,000 adjacent addresses a holder sends 5 frames a second, and 55 in a pair. Changes and answers add at most 500 a
+//! second on each link.
 
 mod dead_ports;
 pub(crate) mod frame;

@@ -3,6 +3,10 @@
 //! A node that would become ineligible for an address asks its peers what they can serve. Heartbeats would not do: they
 //! are outdated when all nodes reload at once. A peer leaves out what its own trial has put in doubt. So a node relies
 //! only on peers that ask later than itself, if at all, and the last one to ask is refused.
+//!
+//! If peers do not answer, the node waits for 1 to 9 s and then relies on their heartbeats. A trial covers each check
+//! that is new, renamed, or has another test, `invert` or `timeout`. A changed check that was down still needs
+//! `up-after` successes, and a new `any-namespace = false` counts only after the reload.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

@@ -2,6 +2,9 @@
 //!
 //! A check marks a role until it has passed on several nodes at once, in a way that no switchover explains. Nodes tell
 //! each other what they have found, so it is forgotten only if the probe changes or all daemons are down together.
+//!
+//! No switchover explains a check that passes on three nodes at once, on two from their start, or on two for longer
+//! than `every` + `timeout` + 5 s.
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -3,6 +3,10 @@
 //! Every heartbeat carries the last `pause` or `resume` that its sender knows, and the one with the highest version wins.
 //! So a restarted node learns of a pause with the first report that it could act on. Only the version is stored on disk:
 //! that keeps a node that was away from reviving a pause, and the time left cannot be known after a reboot anyway.
+//!
+//! The greatest version, phase and node win, in that order. A command's version is above the last one known, and at
+//! least the time of day. During a pause a node whose checks fail lists what it holds as last resorts, and the leader
+//! leaves every address with a holder that lists it (`placement/paused_placement.rs`).
 
 use alloc::vec::Vec;
 

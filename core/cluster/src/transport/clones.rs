@@ -2,6 +2,24 @@
 //!
 //! A clone looks like a restart, but its report says nothing about the addresses on the original. So a node keeps to the
 //! daemon that it knows, until that has died, has announced its stop, or has been silent for its whole grant.
+//!
+//! These rules do not apply in a pair.
+//!
+//! 1. Incarnations that are 1,000 or more apart belong to different daemons. Each node keeps to the daemon that it
+//!    knows, and ignores the heartbeats and votes of any other. This holds for followers too, so it survives an
+//!    election.
+//! 2. That ends with the known daemon's death notice, with its report that it is stopping, or when it is silent and its
+//!    grant has expired. A restart without either message costs as much as a power loss. Daemons older than 0.3.0 send
+//!    neither, and are not waited for.
+//! 3. While heartbeats show that the other daemon receives this node's messages, grants and confirmations from that
+//!    address do not count.
+//!
+//! So a clone gets no lease while the peers hear the original. If their packets go to the clone, the original loses its
+//! lease, and its addresses fail over.
+//!
+//! A peer that restarts, stalls or stops hearing the original may accept the clone, and all do while the original shuts
+//! down. The node then votes twice, and two majorities are possible. A copy that includes the daemon's memory has the
+//! same incarnation and addresses, and is not detected.
 
 use core::net::IpAddr;
 

@@ -2,6 +2,18 @@
 //!
 //! Path *n* between two nodes joins the *n*th address of each. Every message travels on all paths, so nothing has to
 //! switch over when one fails. Peers with a single path have no state here.
+//!
+//! Addresses beyond the first come from each node's own file, and are in no message or stored list. A node that the
+//! file no longer names keeps its paths until it has been removed.
+//!
+//! - Each datagram is sent on every path. An additional address accepts datagrams only from the other ends of its
+//!   paths. The receiver drops a datagram that equals one of the peer's last 64 and has come another way.
+//! - With a key each copy is sealed separately, but in one session between the two identities, so all paths share a
+//!   replay window.
+//! - Each path has its own streams. Every message but a lease datagram is wrapped in a numbered *copy*, and written to
+//!   all of them.
+//! - A path is down after 1 s without a lease message, while another delivers. The node then resets that path's
+//!   streams, and lists the path in its details.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;

@@ -3,6 +3,8 @@
 //! A row of the table is a notice: its name and level, its variant, in brackets what of it goes into the hash of a
 //! trace, and its text after the name (`n2 silence`). A row's place is its kind's number, which is hashed too.
 //! `why` has the causes, and `words` says how each type is hashed.
+//!
+//! Write a warning's comment for operators, with its remedy: it becomes a row of `docs/ctdb/log-events.md`.
 
 mod why;
 mod words;
@@ -38,26 +40,26 @@ notices! {
 
     /// The node knows its number and takes part.
     "listening" Info Listening { pnn: Pnn, address: IpAddr } [pnn, address] => "as {pnn} on {address}";
-    /// The node cannot start and ends.
+    /// The daemon cannot start. The line gives the reason.
     "start-refused" Warn StartRefused(refusal: StartRefusal) [refusal] => "{refusal}";
     /// Both links to a node are up.
     "node-connected" Info NodeConnected { pnn: Pnn } [pnn] => "{pnn}";
-    /// A node is lost.
+    /// A node is lost. Check that host and the network.
     "node-dead" Warn NodeDead { pnn: Pnn, cause: Cause } [pnn, cause] => "{pnn} {cause}";
     /// Nothing came from a node for this many intervals.
     "keepalive-missed" Debug KeepaliveMissed { pnn: Pnn, missed: u32, limit: u32 }
         [pnn, missed] => "{pnn} {missed}/{limit}";
     /// A node could not be reached; said once until it could.
     "dial-failed" Debug DialFailed { pnn: Pnn, why: Why } [pnn, why] => "{pnn} {why}";
-    /// A host that is no node connected.
+    /// A host that is not in `nodes` tried to connect.
     "stranger-refused" Warn StrangerRefused { from: IpAddr } [from] => "{from}";
     /// A node that has a link to us opened another.
     "duplicate-refused" Info DuplicateRefused { pnn: Pnn } [pnn] => "{pnn}";
-    /// A node's stream cannot be read; its links are closed.
+    /// A node sent invalid data, and was disconnected.
     "frame-refused" Warn FrameRefused { pnn: Pnn, error: DecodeError } [pnn, error] => "{pnn} {error}";
     /// A node's packet says something it may not; it is dropped.
     "packet-refused" Debug PacketRefused { pnn: Pnn, why: Oddity } [pnn, why] => "{pnn} {why}";
-    /// A node runs another version, and one of us has to go.
+    /// Another node runs a different version. Set `--ctdb-version`.
     "version-clash" Warn VersionClash { pnn: Pnn, version: u32, uptime: u32 }
         [pnn, version, uptime] => "{pnn} runs {} for {uptime}s", dotted(*version);
     /// The node stops.
@@ -70,9 +72,9 @@ notices! {
     NodesReloaded { count: u32, added: u32, deleted: u32, undeleted: u32, changed: u32, removed: u32 }
         [count, added, deleted, undeleted, changed, removed] =>
             "{count} nodes:{}", changes([*added, *deleted, *undeleted, *changed, *removed]);
-    /// A new nodes file is refused for this reason (one notice a reason).
+    /// A new `nodes` file was refused. Correct it on all hosts, and run `ctdb reloadnodes`.
     "reload-refused" Warn ReloadRefused(refusal: Refusal) [refusal] => "{refusal}";
-    /// A new nodes file could not be read, or means nothing.
+    /// The `nodes` file is unreadable or invalid.
     "reload-failed" Warn ReloadFailed(file: Box<BadFile>) [file] => "{file}";
     /// A question to a node was not answered.
     "request-failed" Info RequestFailed { pnn: Pnn, opcode: Opcode, why: Unanswered }
@@ -83,13 +85,13 @@ notices! {
     "client-refused" Info ClientRefused { error: DecodeError } [error] => "{error}";
     /// The daemon has come this far.
     "runstate" Info RunStateReached { to: RunState } [to] => "{to}";
-    /// A script ended an event badly; the event ends with it.
+    /// An event script failed. See `ctdb event status legacy monitor`.
     "script-failed" Warn ScriptFailed { event: &'static str, script: Box<str>, end: ScriptEnd }
         [event, script, end] => "{event}: {script} {}", how_it_ended(*end);
-    /// A script used up the time of its event (ctdbd: `EventScriptTimeout`).
+    /// An event script exceeded `EventScriptTimeout`.
     "script-hung" Warn ScriptHung { event: &'static str, script: Box<str>, limit: Duration }
         [event, script, limit] => "{event}: {script} used up {limit}";
-    /// No node has called itself leader for the leader timeout.
+    /// The leader has fallen silent, and an election follows.
     "leader-missed" Warn LeaderMissed { last: Option<Pnn> }
         [last] => "{}", last.map_or("there is no leader".into(), |last| format!("nothing heard of {last}"));
     /// An election has begun: forced by us, or told by another.
@@ -101,7 +103,7 @@ notices! {
     "lock-taken" Info LockTaken [] => "";
     /// The cluster lock is not ours.
     "lock-denied" Info LockDenied(why: LockDenied) [why] => "{why}";
-    /// The cluster lock was ours and is no more.
+    /// This node has lost the cluster lock. Check its file system or helper.
     "lock-lost" Warn LockLost [] => "";
     /// We gave the cluster lock up.
     "lock-released" Info LockReleased [] => "";
@@ -112,13 +114,13 @@ notices! {
     /// The recovery is over; these many nodes have this generation.
     "recovered" Info RecoveryFinished { generation: Generation, nodes: u32 }
         [generation, nodes] => "generation {generation}, {nodes} nodes";
-    /// The recovery came to nothing.
+    /// The leader will retry the recovery. Check the named node, or `ctdb stop` it.
     "recovery-failed" Warn RecoveryFailed { step: RecoveryStep, pnn: Option<Pnn> }
         [step, pnn] => "{step}{}", if_any(" at ", *pnn);
     /// A leader gave this node a generation and a list of location masters.
     "vnn-map" Debug VnnMapSet { generation: Generation, size: u32 }
         [generation, size] => "generation {generation}, {size} masters";
-    /// The local check found something wrong with an address.
+    /// An address is not where it belongs. Look for another program that manages addresses.
     "address-wrong" Warn AddressWrong { address: IpAddr, fault: AddressFault }
         [address, fault] => "{address} {fault}";
     /// The local check found interfaces that are not what they were.
@@ -134,7 +136,7 @@ notices! {
     "taken-over" Info TakeoverFinished { moved: u32, unassigned: u32 }
         [moved, unassigned] => "{moved} moved{}",
             if *unassigned == 0 { String::new() } else { format!(", {unassigned} served by no node") };
-    /// The takeover run came to nothing.
+    /// The leader will retry the takeover run. Check the named node.
     "takeover-failed" Warn TakeoverFailed { step: TakeoverStep, pnn: Option<Pnn> }
         [step, pnn] => "{step}{}", if_any(" at ", *pnn);
     /// We were told to release an address we do not have.
@@ -145,7 +147,7 @@ notices! {
     /// An address is released.
     "released" Info Released { address: IpAddr, holder: Option<Pnn> }
         [address, holder] => "{address} for {}", or_unknown(*holder);
-    /// An address stays although it was to be released.
+    /// An address could not be removed. The script's output precedes this line.
     "release-failed" Warn ReleaseFailed { address: IpAddr } [address] => "{address}";
     /// We were told to take an address we hold already.
     "take-redundant" Debug TakeRedundant { address: IpAddr } [address] => "{address}";
@@ -160,20 +162,21 @@ notices! {
         [address, from, to] => "{address} {} to {to}", from.as_deref().unwrap_or("somewhere");
     /// An address has moved between our interfaces.
     "updated" Info Updated { address: IpAddr, to: Box<str> } [address, to] => "{address} on {to}";
-    /// An address could not be taken or moved: the status answered.
+    /// An address could not be added. The script's output precedes this line.
     "take-failed" Warn TakeFailed { address: IpAddr, status: i32 }
         [address, status.cast_unsigned()] => "{address} status {status}";
-    /// An address that another node should hold was in our kernel when we were told to take it.
+    /// This host had another node's address. Look for another program that manages addresses.
     "address-conflict" Warn AddressConflict { address: IpAddr, holder: Pnn }
         [address, holder] => "{address} is here, and {holder}'s";
     /// An address is announced to the neighbours, three times.
     "announcing" Debug Announcing { address: IpAddr } [address] => "{address}";
-    /// Every public address is given up.
+    /// This node releases all addresses: it is banned, stopped, or has been in recovery for too long.
     "dropping-all" Warn DroppingAll { cause: DropCause, held: u32 } [cause, held] => "{held} held, {cause}";
     /// The leader counts something against a node.
     "credit" Info Credited { pnn: Pnn, count: u32, credit: Credit }
         [pnn, count, credit] => "{pnn} has {count}, for {credit}";
-    /// We take no part for so many seconds.
+    /// This node serves nothing for a while. Check the cluster lock, or search the leader's log for `credit`. Then run
+    /// `ctdb unban`.
     "banned" Warn Banned { seconds: u32, cause: BanCause } [seconds, cause] => "for {seconds}s, {cause}";
     /// Our ban is over.
     "unbanned" Info Unbanned [] => "";
@@ -184,17 +187,16 @@ notices! {
     /// The list of public addresses is another one.
     "addresses-reloaded" Info AddressesReloaded { added: u32, removed: u32 }
         [added, removed] => "{added} added, {removed} removed";
-    /// The public addresses file could not be read, means nothing, or wants what cannot be.
+    /// `public_addresses` is unreadable or invalid.
     "addresses-refused" Warn AddressesRefused(file: Box<BadFile>) [file] => "{file}";
     /// We, the leader, have recovered a database: every node has these records, sent in so many
     /// messages to each.
     "database" Info DatabaseRecovered { id: DbId, name: Box<str>, records: u32, messages: u32 }
         [id, records, messages] => "{} ({id}): {records} records in {messages} messages", name.escape_debug();
-    /// An attempt to recover a database failed at this node: one for each where it did.
+    /// A database could not be recovered. Check the named node.
     "database-failed" Warn DatabaseFailed { id: DbId, step: DatabaseStep, pnn: Pnn }
         [id, step, pnn] => "{id}: {step} at {pnn}";
-    /// A database, or a record of it, has more bytes than we may hold: we give up leading, if there is
-    /// another node that may lead.
+    /// A database is too large to recover here. Let a ctdbd lead, or raise `--database-mib`.
     "database-too-large" Warn DatabaseTooLarge { id: DbId, record: bool, bytes_max: u64, another: bool }
         [id, bytes_max, u64::from(*another) | u64::from(*record) << 1] =>
             "{id} has {} than {bytes_max} bytes: {}",
@@ -213,51 +215,51 @@ notices! {
     /// A tunable has another value.
     "tunable-set" Info TunableSet { name: &'static str, from: u32, to: u32 }
         [name, from, to] => "{name} {from} to {to}";
-    /// The tunables file could not be read, or has lines that mean nothing.
+    /// The tunables file is unreadable or invalid.
     "tunables-refused" Warn TunablesRefused(file: Box<BadFile>) [file] => "{file}";
-    /// We lead and are not told to recover databases; the nodes that keep some may not lead, so we do.
+    /// No ctdbd may lead, so this node recovers the databases.
     "keepers-may-not-lead" Warn KeepersMayNotLead
         [] => "no node with databases may lead: recovering them here";
     /// A node that has run longer is of another version, which we say from now on.
     "version-adopted" Info VersionAdopted { pnn: Pnn, version: u32 }
         [pnn, version] => "{}, as {pnn} runs", dotted(*version);
-    /// Other nodes kept databases, and none does any more.
+    /// The last ctdbd has left, so Samba and NFS can store nothing.
     "databases-gone" Warn DatabasesGone
         [] => "no node keeps databases: NFS lock recovery and clustered Samba store nothing until one does";
-    /// The file that says where addresses are at home has a mistake.
+    /// `home_nodes` is invalid.
     "home-nodes-refused" Warn HomeNodesRefused(file: Box<BadFile>) [file] => "{file}";
-    /// An interface for public addresses is down, has no carrier or is not there.
+    /// A public interface is down, has no carrier or does not exist.
     "link-down" Warn LinkDown { interface: Box<str> } [interface] => "{interface} is down or has no carrier";
     /// Such an interface is up again.
     "link-up" Info LinkUp { interface: Box<str> } [interface] => "{interface}";
-    /// There has been no connection with a node for so long: said once until there is one.
+    /// A node accepts no connection. Start its daemon, or open TCP port 4379.
     "node-unreachable" Warn NodeUnreachable { pnn: Pnn, at: SocketAddr, since: Duration, why: Obstacle }
         [pnn, since, why] => "{pnn} at {at} for {}s: {why}", since.as_secs();
-    /// A node has another nodes file than we: what it calls itself, if that shows it.
+    /// A node has another `nodes` file. Make them identical, and run `ctdb reloadnodes`.
     "nodes-differ" Warn NodesDiffer { pnn: Pnn, at: IpAddr, claims: Option<Pnn> } [pnn, claims] =>
         "{pnn} at {at} has a different nodes file from this node{}", if_any(", in which it is ", *claims);
     /// We were told to stop: first so many addresses go to other nodes, and the lead.
     "leaving" Info Leaving { held: u32 } [held] => "once others have {held} addresses of this node";
-    /// The time for that is over, and so many addresses go with us.
+    /// During a shutdown, no other node acquired the addresses in time.
     "left-late" Warn LeftLate { held: u32 } [held] => "no other node took {held} addresses in time";
-    /// The nodes file has only so many nodes, and a majority needs three: CTDB's rules hold, not leases.
+    /// Leases need three nodes, so split brain is possible.
     "no-majority-possible" Warn NoMajorityPossible { nodes: u32 } [nodes] =>
         "a majority needs three nodes, and the nodes file has {nodes}: CTDB's rules apply, and a partition can \
          cause split brain; one of the three may be without public addresses";
     /// A majority of nodes answers: this node may have public addresses.
     "lease-taken" Info LeaseTaken [] => "this node has a lease";
-    /// No majority has answered in time: all public addresses are taken off.
+    /// No majority answered in time, so this node releases its addresses.
     "lease-lost" Warn LeaseLost [] => "quorum lost, no majority of nodes is reachable: releasing all addresses";
     /// This node says from now on which node serves which address.
     "leases-led" Info LeasesLed [] => "this node now assigns the addresses";
-    /// A majority says that the lease of this node has ended: its addresses go to others.
+    /// A node's lease has expired, so its addresses fail over.
     "lease-ended" Warn LeaseEnded { pnn: Pnn }
         [pnn] => "{pnn}, confirmed by a majority: its addresses fail over";
-    /// A node is connected, but no heartbeat comes from it; said once until one does.
+    /// A connected node's heartbeats do not arrive. Open UDP port 4379.
     "heartbeats-missing" Warn HeartbeatsMissing { pnn: Pnn, at: SocketAddr } [pnn] =>
         "{pnn} at {}: its heartbeats arrive by TCP only, which can delay them: open UDP port {} \
          between all nodes", at.ip(), at.port();
-    /// The clock of a node runs so many millionths faster than ours, more than leases allow for.
+    /// A node's clock rate differs by more than leases tolerate. Check its clock source.
     "clock-apart" Warn ClockApart { pnn: Pnn, millionths: i32 }
         [pnn, i64::from(*millionths).cast_unsigned()] =>
             "the clock of {pnn} runs {}.{} % {}: leases allow for 1 %, so split brain is possible",
@@ -271,24 +273,24 @@ notices! {
     /// So many nodes come or go in the nodes file: their votes do one after the other.
     "voters-in-steps" Info VotersInSteps { changes: u32 }
         [changes] => "the nodes file has {changes} changes: nodes get or lose their vote one after the other";
-    /// This node goes by CTDB's rules, and gives up what nodes with another nodes file serve by leases.
+    /// This node yields addresses that nodes with another `nodes` file serve by leases.
     "served-by-leases" Warn ServedByLeases { at: IpAddr } [at] =>
         "{at} has another nodes file, and nodes with that one serve addresses by leases: this node releases them, \
          and serves none until both files are the same";
-    /// This node has just started, and waits: nodes with another nodes file serve the addresses, as one of them says.
+    /// This node waits, because nodes with another `nodes` file serve the addresses.
     "served-elsewhere" Warn ServedElsewhere { at: IpAddr } [at] =>
         "{at} has another nodes file, and nodes with that one serve the addresses: this node waits until \
          both are the same, or they stop";
-    /// The nodes of the file are not in force: the file of a node that runs names others.
+    /// A change of `nodes` waits for a node whose file differs.
     "nodes-wait" Warn NodesWait { at: IpAddr } [at] =>
         "the nodes of this file are not active yet: {at} runs with a file that names others (expected the \
          same nodes in the files of all, and a reload on each)";
-    /// The list of nodes in force cannot be written to the disk.
+    /// The node list cannot be written. Check the disk.
     "nodes-not-kept" Warn NodesNotKept { error: FileError } [error] =>
         "the node list cannot be written: {error}; after a restart this node has to ask the others";
-    /// The cluster goes on without this node.
+    /// The other nodes no longer list this one.
     "left-cluster" Warn LeftCluster [] => "the other nodes continue without this one: their files do not name it";
-    /// This node, or a majority of the others, knows of a node without leases: CTDB's rules hold.
+    /// A node runs without leases, so split brain is possible.
     "leases-off" Warn LeasesOff { without: Option<Pnn> }
         [without] => "{}", match without {
             Some(pnn) => format!(
@@ -302,11 +304,11 @@ notices! {
     /// This node leads and is to be stopped or banned: its addresses move first.
     "handing-over" Info HandingOver { held: u32, ban: bool } [held, u64::from(*ban)] =>
         "{held} addresses, before this leader is {}", if *ban { "banned" } else { "stopped" };
-    /// An attempt to take the cluster lock has no answer yet.
+    /// The cluster lock does not respond. Check its file system or helper.
     "lock-hangs" Warn LockHangs { lock: Box<str> } [lock] =>
         "the cluster lock {lock} does not answer, and no node can lead without it: check the file system or the \
          helper that provides it";
-    /// The daemon was started without `--quorum`, and detects a lost host after about so many seconds.
+    /// The daemon runs without `--quorum`, so split brain is possible.
     "quorum-off" Warn QuorumOff { seconds: u32 } [seconds] =>
         "without --quorum, the addresses of a lost host are down for about {seconds} s, and a partition can cause \
          split brain";

@@ -3,6 +3,11 @@
 //! Redis' nodes tell of others drawn at random, and ping every node they have not heard of for half
 //! the node timeout, all at once: at a thousand nodes most of what is said is known already. All of
 //! this is within the rules that Redis' own nodes keep to, and they may be in the cluster.
+//!
+//! - Gossip carries the most recent news.
+//! - Due pings are spread over two seconds.
+//! - A suspected node is reported to the three masters whose IDs follow its own.
+//! - The first ping on a new connection carries no gossip.
 
 use alloc::vec::Vec;
 use core::ops::Range;

@@ -3,6 +3,8 @@
 //! A row of the table is a notice: its name and level, its variant, in brackets what of it goes into the hash of a
 //! trace, and its text, where names are cut to eight characters. A row's place is its kind's number, which is hashed
 //! too. `why` and `vote_problem` have the causes, and `words` says how each type is hashed.
+//!
+//! Write a warning's comment for operators, with its remedy: it becomes a row of `docs/redis/log-events.md`.
 
 mod vote_problem;
 mod why;
@@ -37,7 +39,7 @@ notices! {
     /// The node is up under this name.
     "listening" Info Listening { id: NodeId, address: SocketAddr }
         [id, address] => "{id:.8} listens on {address}";
-    /// The node cannot start and ends.
+    /// The daemon cannot start. The line gives the reason.
     "start-refused" Warn StartRefused(why: StartRefusal) [why] => "cannot start: {why}";
     /// The node stops.
     "stopping" Info Stopping [] => "stops";
@@ -66,14 +68,14 @@ notices! {
     /// A node lives elsewhere now.
     "address-changed" Info AddressChanged { id: NodeId, ip: IpAddr, bus_port: u16 }
         [id, ip, bus_port] => "{id:.8} is now at {ip}@{bus_port}";
-    /// Another answers at a node's address.
+    /// Another node answers at a known address, for example after a reinstallation.
     "wrong-node" Warn WrongNode { expected: NodeId, answered: NodeId }
         [expected, answered] => "{answered:.8} answers at the address of {expected:.8}";
     /// A node has not answered for the node timeout.
     "pfail" Info Pfail { id: NodeId, silent: Duration } [id, silent] => "PFAIL {id:.8}: silent for {silent}";
     /// A suspected node answers again.
     "pfail-cleared" Info PfailCleared { id: NodeId } [id] => "{id:.8} answers again";
-    /// A node failed: so many masters of those needed say so, or one of us was told.
+    /// A majority considers a node failed.
     "fail" Warn Fail { id: NodeId, reports: u32, quorum: u32, told_by: Option<NodeId> }
         [id, reports, quorum, told_by] => "{}", match told_by {
             Some(by) => format!("FAIL {id:.8}, told by {by:.8}"),
@@ -90,7 +92,7 @@ notices! {
     /// Our claim to our slots has a new version.
     "epoch-taken" Info EpochTaken { epoch: Epoch, cause: EpochCause }
         [epoch, cause] => "takes config epoch {epoch}: {cause}";
-    /// There is no later epoch: nothing that needs one can be done. A peer sent the last there is.
+    /// A member sent the largest possible epoch. Every node needs `CLUSTER RESET HARD`.
     "epochs-exhausted" Warn EpochsExhausted [] => "there is no later epoch";
     /// Slots changed hands, in our table.
     "slots-moved" Info SlotsMoved { to: NodeId, count: u32, epoch: Epoch }
@@ -98,12 +100,12 @@ notices! {
     /// Slots were assigned or freed here by command.
     "slots-edited" Info SlotsEdited { assigned: u32, freed: u32 }
         [assigned, freed] => "slots: {assigned} assigned, {freed} freed";
-    /// Keys were deleted because their slots went to another.
+    /// This node has lost slots to another master, and deletes any keys in them.
     "slots-dirty" Warn SlotsDirty { count: u32 } [count] => "deletes what {count} lost slots held";
     /// A node claims slots that another owns by a later epoch, and was told so.
     "stale-claim" Info StaleClaim { by: NodeId, owner: NodeId }
         [by, owner] => "tells {by:.8} that its slots are {owner:.8}'s";
-    /// The cluster is served again, or no more.
+    /// The cluster has gone down, or come back.
     "state" Warn StateChanged { state: ClusterState } [state] => "cluster {state}";
     /// We will stand for election.
     "election-planned" Info ElectionPlanned { after: Duration, rank: u32, manual: bool }
@@ -115,7 +117,7 @@ notices! {
     /// We were given a vote.
     "vote-received" Info VoteReceived { of: NodeId, votes: u32, needed: u32 }
         [of, votes, needed] => "{of:.8} votes for us: {votes} of {needed}";
-    /// Too few votes came in time.
+    /// This replica got too few votes. If that repeats, too few masters are reachable.
     "election-expired" Warn ElectionExpired { epoch: Epoch, votes: u32, needed: u32 }
         [epoch, votes, needed] => "lost epoch {epoch}: {votes} of {needed} votes";
     /// We do not stand although our master failed.
@@ -131,7 +133,7 @@ notices! {
     /// We replicate a master now.
     "follows" Info Follows { master: NodeId, cause: FollowCause }
         [master, cause] => "replicates {master:.8}: {cause}";
-    /// We own no slot any more, and so have no vote.
+    /// The witness has no slot, and so no vote. Give it one.
     "vote-lost" Warn VoteLost { to: NodeId }
         [to] => "has no slot and no vote any more: {to:.8} took the last";
     /// A manual failover began here.
@@ -139,20 +141,20 @@ notices! {
     /// Our replica takes over: clients' writes wait.
     "manual-paused" Info ManualPaused { replica: NodeId }
         [replica] => "holds writes for {replica:.8} to take over";
-    /// A manual failover was not done in time.
+    /// A `CLUSTER FAILOVER` timed out. Repeat it.
     "manual-expired" Warn ManualExpired [] => "manual failover not done in time";
-    /// The state file could not be written.
+    /// The witness cannot write its state file, and does not vote. Free some disk space.
     "save-failed" Warn SaveFailed { error: FileError }
         [error] => "cannot save its state: {error}; it does not vote until it can";
     /// The state file can be written again.
     "save-recovered" Info SaveRecovered [] => "saves its state again";
-    /// A stream on the bus cannot be read; it is closed.
+    /// A member sent invalid data, and was disconnected.
     "frame-refused" Warn FrameRefused { from: Option<IpAddr>, error: DecodeError }
         [from] => "unreadable stream{}: {error}", if_any(" from ", *from);
     /// A packet says something it may not; it is dropped.
     "packet-refused" Debug PacketRefused { of: Option<NodeId>, why: PacketProblem }
         [of, why] => "packet{} dropped: {why}", of.map_or(String::new(), |of| format!(" of {of:.8}"));
-    /// No more nodes are taken in.
+    /// No more nodes are accepted. Look for a hostile member.
     "table-full" Warn TableFull { nodes: u32 } [nodes] => "knows {nodes} nodes and takes no more";
     /// A client's stream cannot be read; it is closed.
     "client-refused" Info ClientRefused [] => "a client's stream cannot be read";
@@ -166,41 +168,41 @@ notices! {
     "reset" Info Reset { hard: bool } [hard] => "reset: {}", if *hard { "a new node" } else { "alone" };
     /// The clock jumped: the host slept.
     "woke" Info Woke { slept: Duration } [slept] => "the host slept for {slept}";
-    /// An operator gave slot 0 to a witness, whose list of commands some clients take for the cluster's.
+    /// The witness owns slot 0, which confuses some clients. Give it another instead.
     "first-slot" Warn FirstSlotGiven [] =>
         "owns slot 0: some clients ask its owner which commands the cluster has; give this node another slot";
-    /// A node replicates this one, which has no data. Where it is, and which master to send it back to.
+    /// A replica has migrated to the witness. Run the command in the line.
     "replicated" Warn Replicated { by: NodeId, at: Option<SocketAddr>, back_to: Option<NodeId> }
         [by, at, back_to] => "{by:.8} replicates this node, which has no data{}", way_back(*at, *back_to);
-    /// Other nodes keep finding this node's name at another address.
+    /// Others find this node's ID at another address. Restart a clone with an empty `dir`, or set `announce-ip`.
     "name-elsewhere" Warn NameElsewhere { ip: IpAddr, bus_port: u16 } [ip, bus_port] =>
         "others find this node's name at {ip}@{bus_port} too: another process runs with a copy of its \
          state file, or `announce-ip` is missing";
     /// A member sends what this version does not know; it is ignored. Told once for each kind.
     "not-known" Info NotKnown { of: NodeId, what: UnknownFeature }
         [of, what] => "{of:.8} sends what this version does not know, and it is ignored: {what}";
-    /// Another node dials this one again and again, as if it were in two places. Where this one is.
+    /// Another node keeps reconnecting, as if this one had a clone. See `name-elsewhere`.
     "name-twice" Warn NameTwice { own: Option<IpAddr> } [own] =>
         "others connect to this node again and again, as if it were in two places: another process \
          seems to run with a copy of its state file{}", if_any("; this one is at ", *own);
-    /// So many nodes are heard, and do not answer where this one dials them; where the first is dialled.
+    /// Other nodes accept no connection. Open their bus ports, or behind a proxy set their `cluster-announce-ip`.
     "not-reached" Warn NotReached { nodes: u32, first: SocketAddr } [nodes, first.ip()] =>
         "hears {nodes} of the nodes without reaching them, the first at {first}: behind a proxy, set \
          `cluster-announce-ip` at every node; otherwise open their bus ports to this host";
-    /// A vote goes back on the candidate's own link, since ours does not reach it.
+    /// A vote had to use the candidate's own connection. See `not-reached`.
     "vote-detoured" Warn VoteDetoured { to: NodeId }
         [to] => "{to:.8} does not hear this node: the vote goes back on its own link";
-    /// Other nodes have hostnames, and this one has none.
+    /// Other nodes have hostnames. Set `announce-hostname`.
     "hostname-missing" Warn HostnameMissing [] =>
         "other nodes have hostnames: set `announce-hostname`. Until then an IPv4 address stands in for it";
-    /// Other nodes restrict clients without a login, and this one has no password.
+    /// Other nodes require a login. Set `requirepass`.
     "password-missing" Warn PasswordMissing [] =>
         "the masters restrict clients without a login, so this node does too: set `requirepass` and restart it";
-    /// This witness owns more slots than the one that it votes with.
+    /// The witness owns several slots. Move all but one away.
     "slots-without-keys" Warn SlotsWithoutKeys { slots: u32 } [slots] =>
         "owns {slots} slots and stores no keys, so writes to them fail: move all but one to other \
          masters with `redis-cli --cluster reshard`";
-    /// Something is wrong with this witness.
+    /// The vote or a failover is at risk. Follow the advice in the line.
     "vote-problem" Warn VoteAtRisk { problem: VoteProblem } [problem] =>
         "{}{problem}", if problem.costs_the_vote() { "this witness's vote does not count: " } else { "" };
     /// The problems that were logged are over.
@@ -210,11 +212,11 @@ notices! {
         [timeout] => "adopts the masters' node timeout of {timeout}";
     /// A node has not connected since the handshake.
     "meet-repeated" Debug MeetRepeated { id: NodeId } [id] => "{id:.8} has never connected: sends MEET again";
-    /// No master may be sent passwords. The address is that of one of them.
+    /// No master is trusted with passwords. Set `data-nodes`.
     "data-nodes-missing" Warn DataNodesMissing { master: SocketAddr } [master] =>
         "refuses the logins of your Redis users, because no master may be sent passwords: list all Redis \
          nodes, such as {}, in `data-nodes`, and restart this node", master.ip();
-    /// A master refuses this node's own login, or its queries.
+    /// A master refuses this node's login or queries. Check `requirepass` and `data-node-user`.
     "query-refused" Warn QueryRefused { master: SocketAddr } [master] =>
         "{master} refuses this node's queries, so its users may be refused pub/sub here: `data-node-user` must \
          have the password `requirepass` there, and be allowed ACL DRYRUN, CONFIG GET and CLUSTER SLOTS";

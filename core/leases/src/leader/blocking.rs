@@ -1,6 +1,19 @@
 //! No node can block the leader for ever. If a node reaches only others, leadership moves to a better connected
 //! node. If there is none, or if a node does not accept its assignment, that node is excluded until its lease has
 //! expired.
+//!
+//! Times are those of the normal timing.
+//!
+//! 1. The leader's grant to a node expired 300 ms ago, but no majority confirms. If a lease holder reaches that node,
+//!    and more nodes than the leader does, the leader transfers leadership to it.
+//! 2. Otherwise the leader excludes the node after 1 s. It also excludes a node that has not reported, or has not
+//!    acknowledged an assignment, for 1 s. No voter grants to an excluded node, so its lease expires and its addresses
+//!    fail over.
+//! 3. An exclusion lasts 1 s, doubling each time up to 64 s, and in any case until the node is revoked and has granted
+//!    a heartbeat of the last second. In a pair a lease needs no grants, so a silent node is not excluded, and an
+//!    exclusion ends without a revocation.
+//! 4. Only a majority of the other voters can confirm an expiry. If fewer have granted a heartbeat of the last second,
+//!    the node is not excluded, and a running exclusion ends as soon as the node grants one.
 
 use standin_base::time::{Duration, Instant};
 

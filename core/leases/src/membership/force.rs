@@ -3,6 +3,20 @@
 //! The forced list begins a new [generation](NodeList::generation), which is later than every list that the lost nodes
 //! can have committed. They stay in it as non-voters. One that returns adopts it like any later list, releases
 //! everything, and is promoted like a new node. Only a majority of them that reaches no survivor can still serve.
+//!
+//! The first step is in the cluster machine's `commands/force_quorum.rs`.
+//!
+//! 1. The node waits a second, or a grant if that is longer. It refuses if it receives heartbeats from a majority or a
+//!    lease holder. Then it sends three ARP or neighbour discovery probes for each address, and refuses if any is
+//!    answered.
+//! 2. It commits a list by itself, even if it is blank or was removed, in which only it and the voters that it
+//!    exchanges heartbeats with have a vote. The list's term is the time of day in seconds times 2^32, plus the node's
+//!    number times 2^24, and in any case later than all terms that it knows. The bits from 24 up are the *generation*.
+//!    No election reaches the next one, so the list is later than any that the lost nodes have.
+//! 3. A node that adopts a list of another generation releases all addresses and begins its start-up silence again, as
+//!    does the node that forces. If two nodes of a cluster hold one address, the later generation prevails.
+//! 4. A lost node that returns receives the list in reply to its first heartbeat, long before its start-up silence
+//!    ends. The leader promotes it like a new node.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;

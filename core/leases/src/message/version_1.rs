@@ -1,5 +1,19 @@
 //! Version 1 of the wire format, spoken by releases up to 0.2.0. It carries neither a node's links nor the heartbeat
 //! that an assignment refers to, and every heartbeat lists all addresses.
+//!
+//! It has the same header as version 2, and these differences:
+//!
+//! | where | version 1 |
+//! |---|---|
+//! | REPORT | u64 incarnation, u64 last assignment, ADDRESSES assigned, not released yet, offered |
+//! | ADDRESSES | u32 count (3,000 at most), 16 bytes each, IPv4 mapped into IPv6 |
+//! | heartbeat, grant, vote request, resignation | no excluded SET; no digest; no count; no successor |
+//! | confirmation, assignment | u64 incarnation of the leader in place of TERM; no last heartbeat |
+//!
+//! **Version negotiation** applies in CTDB mode; a `standin.toml` cluster rejects version 1. A node sends each message
+//! in both versions until it has received a version 2 heartbeat from the peer. From then on it ignores that peer's
+//! version 1, except for a heartbeat of a later incarnation. A version 1 node is assumed to receive from all nodes and
+//! to exclude none.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;

@@ -3,6 +3,11 @@
 //! Linux answers for a local address on every interface, not only on the one that has it. With tcx, which disturbs no other
 //! program, all Ethernet interfaces that are up get the fence. A filter needs a qdisc that the runtimes of containers and
 //! virtual machines want for themselves, so without tcx the links to those are left out.
+//!
+//! A link to a guest is a tap interface, or a veth whose name is unlike a physical interface's. Its runtime may need
+//! the `ingress` qdisc, so it gets a filter only if the file names it, ARP asks for a floating address there, or it has
+//! a subnet. If the host forwards from that subnet, the subnet counts only with a floating address on `lo` or a dummy
+//! interface.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;

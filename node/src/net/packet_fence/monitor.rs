@@ -1,5 +1,11 @@
 //! The thread that checks the fence: on each interface as it changes, and on all at intervals, because the kernel does not
 //! report changes of tcx.
+//!
+//! The daemon verifies that both programs are attached and run first: at its start, then four times a second on the
+//! interfaces of the addresses and once a second on the others. If another program runs before them or has removed
+//! them, it attaches them again and logs a warning. If that fails, or is needed three times in quick succession, the
+//! node falls back: it asks the others to wait for the guard, and ends its running lease early unless they renew it. It
+//! also reads the programs' maps back, up to 1,000 addresses a second, and restores its entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

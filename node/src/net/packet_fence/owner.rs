@@ -1,4 +1,7 @@
 //! The right to fence a network namespace, which one daemon has at a time and no unprivileged user can withhold.
+//!
+//! The lock file `/run/standin-fence.*.lock`, which only root can open, keeps a second daemon from removing the fence
+//! of one that runs.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions};

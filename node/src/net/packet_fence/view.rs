@@ -1,4 +1,7 @@
 //! The daemon's packet fence as its guard process sees it. The guard can read and close it, but never opens it.
+//!
+//! While addresses are kept after a lapse, the guard checks every 50 ms that the fence runs first on every interface,
+//! and removes them at once if not.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,4 +1,7 @@
 //! A healthy status must be true: clients are served, and without a risk any node may fail.
+//!
+//! Every fifth round begins with a lasting firewall; if a node stays healthy and names no risk, a host then loses
+//! power, and the client must reach every address again.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};

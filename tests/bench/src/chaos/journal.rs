@@ -1,4 +1,7 @@
 //! What has happened in a run, and the verdict on duplicate addresses.
+//!
+//! A pair may have a duplicate only while a fault stops its beacons. It must begin at most 1.2 s after that fault,
+//! since the switch needs time to forward again, and end at most 5 s after it.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};

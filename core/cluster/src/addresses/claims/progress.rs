@@ -1,4 +1,24 @@
 //! The claim of one address that this node holds: which call is next and when, given the results so far.
+//!
+//! The address is added to the kernel first, and hooks and routes do not wait for the claim. Client resets do.
+//!
+//! | call | yes | no | unknown |
+//! |---|---|---|---|
+//! | `take` | `verify` at once | a refusal: retry after 0.5 s | retry after 1 s |
+//! | `verify`, not yet served | served | the provider may be asynchronous: ask again after 0.5 s, and repeat `take` after 2 s | retry after 1 s |
+//! | `verify`, served | next verification | not served: `take` at once | still served: retry after 1 s, but no sooner than usual |
+//!
+//! Pauses double with each repetition, up to 15 s. A served address is verified every 1.5 s for 65 s. That period
+//! begins again when another node has had the address too, as in a pair that reunites. Afterwards the interval is
+//! `verify-every`, less the time of the last `verify` and `take`, so that a repair ends within it. If
+//! `verify-after-move` is raised, the pauses of the first minute grow up to it, and so do those while a move is
+//! awaited.
+//!
+//! A failed `take` is followed by a `verify` if an earlier one was accepted, or if it has timed out after another
+//! unknown result: the provider may have made the move anyway.
+//!
+//! An unverified address stays in the heartbeat's list of addresses that are still *coming*. Other nodes therefore do
+//! not count it as served in their status, history or handover. The details of failing calls travel on the streams.
 
 use alloc::format;
 use alloc::string::String;

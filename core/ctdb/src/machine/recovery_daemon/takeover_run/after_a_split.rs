@@ -1,5 +1,9 @@
 //! A split has just healed, and each half may still have a leader. The other one's recovery or an election could come
 //! between the release of an address and its take, so served addresses stay with a holder, and a later run spreads them.
+//!
+//! Where two nodes hold an address, one keeps it, and the leader asks that node for its interface
+//! (`GET_PUBLIC_IP_INFO`), and has it announce the address there with `SEND_GRATUITOUS_ARP`. The request has a prefix
+//! length of 2^32 − 1, which ctdbd ignores; a `standind` then announces the address only while it holds it.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

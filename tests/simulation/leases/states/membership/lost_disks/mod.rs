@@ -7,6 +7,19 @@
 //! - No address is on two hosts, except in the cases that the manual documents. There the search must find that.
 //! - Once the network is healed, the files agree and unnamed hosts are stopped, the cluster recovers from every state:
 //!   by itself, or after one forced quorum on any host.
+//!
+//! The search delays no message. No forced quorum is needed if no list was lost and a majority of the old nodes stays.
+//!
+//! | change | lost disks | `new-cluster` | result | states |
+//! |---|---|---|---|--:|
+//! | none, with 3; 5 nodes | 3 | `true` | safe, needs no `force-quorum` | 61; 64 |
+//! | 3 to 4; 4 to 3; 3 to 5; 5 to 3; replace one | 0 | `true` | the same | 65; 17; 311; 89; 33 |
+//! | replace one | 2, afterwards | `true` | safe | 328 |
+//! | 1 to 3; replace two | 0 | `true` | split brain | 33; 2,150 |
+//! | replace one | 1 | `true` | split brain | 152 |
+//! | 1 to 3; 3 to 4; 4 to 3; replace one | 2 | `false` | safe | 168; 597; 806; 1,386 |
+//! | replace two | 0 | `false` | safe | 1,946 |
+//! | 1 to 3 | 1, restored from a backup | `false` | split brain | 94 |
 
 mod search;
 mod state;
