@@ -222,9 +222,11 @@ impl Bgp {
     }
 }
 
-/// The guide's last code block with this first line. Those for Debian 12's FRR 8 follow those for FRR 10.
+/// The guide's code block with this first line, changed as the guide says for Debian 12's FRR 8.
 fn guide(title: &str) -> Result<String> {
     let text = files::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guides/bgp.md"))?;
-    let block = text.rsplit_once(&format!("# {title}\n")).and_then(|(_, rest)| rest.split_once("```"));
-    Ok(block.ok_or_else(|| Error::new(format!("the BGP guide has no block for {title}")))?.0.to_owned())
+    let block = text.split_once(&format!("# {title}\n")).and_then(|(_, rest)| rest.split_once("```"));
+    let block = block.ok_or_else(|| Error::new(format!("the BGP guide has no block for {title}")))?.0;
+    let block = block.replace("redistribute table-direct 100", "redistribute kernel");
+    Ok(if title.ends_with("with FRR") { block.replace(" table 100", "") } else { block })
 }
