@@ -27,6 +27,9 @@ pub mod gossip;
 pub mod net;
 #[cfg(feature = "tokio")]
 mod os;
+#[cfg(test)]
+#[cfg(feature = "tokio")]
+mod reference_pages;
 mod runtime;
 
 #[cfg(feature = "tokio")]

@@ -301,9 +301,9 @@ proptest! {
 /// The simulator's own tests check that seeds draw what this table says.
 #[test]
 fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
-    let (_, manual) = include_str!("../../../docs/simulator/reference.md")
+    let (_, manual) = include_str!("../../../sim/cluster/src/seeds/options.md")
         .split_once("| options of `standin.toml` |")
-        .expect("the manual has the table");
+        .expect("the file has the table");
     let rows = manual.lines().skip(2).take_while(|line| line.starts_with('|'));
     let mut listed: Vec<_> = rows
         .filter_map(|row| row.split('|').nth(1))
@@ -316,8 +316,5 @@ fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
     let mut all: Vec<_> = all.iter().map(|name| name.trim_start_matches('.')).collect();
     all.sort_unstable();
     listed.sort_unstable();
-    assert_eq!(
-        listed, all,
-        "draw a new option in sim/cluster/src/seeds, and list it in docs/simulator/reference.md"
-    );
+    assert_eq!(listed, all, "draw a new option in sim/cluster/src/seeds, and list it in options.md there");
 }

@@ -64,7 +64,7 @@ impl State for WitnessState {
         let help = "Whether this witness has a problem. INFO and the log give the remedy.";
         let problems = VoteProblem::KINDS.iter().map(|kind| (kind, self.problems.contains(kind)));
         page.flags("standin_witness_problem", help, "kind", problems);
-        let help = "Vote requests from replicas, by this node's answer.";
+        let help = "Vote requests from replicas, by this node's answer: `given` or `refused`.";
         let mut family = page.family("standin_witness_votes_total", "counter", help);
         for (answer, count) in ["given", "refused"].iter().zip(self.votes) {
             family.sample(&[("answer", answer)], count);
@@ -75,5 +75,20 @@ impl State for WitnessState {
         let help = "Whether a majority reports a node as failed.";
         let failed = self.nodes.iter().map(|(name, _, failed)| (name, *failed));
         page.flags("standin_witness_node_failed", help, "node", failed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::reference_pages::{compare, metrics_table};
+
+    #[test]
+    fn the_reference_pages_are_current() {
+        let (mut page, nodes) = (Page::default(), vec![(String::new(), true, false)]);
+        let state =
+            WitnessState { is_served: true, vote_counts: true, problems: Vec::new(), votes: [0; 2], nodes };
+        state.write(&mut page);
+        compare("docs/redis/log-events.md", "metrics", &metrics_table(&page.into_text()));
     }
 }

@@ -1,24 +1,6 @@
-//! The manual covers every log event and every kind of problem.
+//! The manual covers every kind of problem.
 
 use standin_core::cluster::problem_kinds;
-use standin_core::machine::Noticed;
-use standin_core::{ctdb, gossip};
-
-/// The cluster machine's page is generated, and has its own test.
-#[test]
-fn every_log_event_is_explained() {
-    for (manual, page, kinds) in [
-        ("CTDB", include_str!("../../../docs/ctdb/log-events.md"), ctdb::notice::Notice::KINDS),
-        ("Redis", include_str!("../../../docs/redis/log-events.md"), gossip::Notice::KINDS),
-    ] {
-        for kind in kinds {
-            assert!(
-                page.contains(&format!("`{kind}`")),
-                "the {manual} manual's log-events.md lacks `{kind}`"
-            );
-        }
-    }
-}
 
 #[test]
 fn every_kind_of_problem_has_an_alert_rule_and_a_row_in_the_manual() {

@@ -1,4 +1,8 @@
 //! One run of each health check on this host, and what its result means.
+//!
+//! Without `--run-checks`, only a command's syntax, its first program and that program's interpreter are verified. A
+//! failure is a warning, unless addresses name the check and it has `alarm = "never"`, or the local daemon knows it as
+//! a role that another node has now.
 
 use std::fmt;
 

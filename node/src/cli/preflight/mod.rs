@@ -1,4 +1,11 @@
 //! Finds what would keep a configuration from working on this host, without changing anything.
+//!
+//! | warning | not reported for | also from |
+//! |---|---|---|
+//! | another machine answers for an address | claimed addresses, and those that the local daemon's cluster serves. Without a local daemon, that machine may be another node | |
+//! | an address is in none of its interface's networks | `lo`; an interface without its own address of that family; claimed and link-local addresses; /32 and /128 with an `address-up` hook | `plan`, `reload`, the log |
+//! | a check tests the floating address that depends on it | the content of scripts. Only `check` and `plan` resolve host names | `plan`, `reload`, the log |
+//! | a file in `standin.d` does not end in `.toml` | hidden files, and endings such as `~`, `.bak` and `.disabled` | `plan` |
 
 pub(super) mod health;
 mod other_holders;

@@ -1,4 +1,9 @@
 //! Whether TCP and UDP reach the other nodes, and how to open a firewall that blocks them.
+//!
+//! | the other host | TCP passes if | UDP passes if |
+//! |---|---|---|
+//! | runs a daemon | it answers the handshake | the daemon answers a probe. Releases up to 0.3.0 do not, which causes a warning |
+//! | runs none | it sends a reset | it sends ICMP "port unreachable", so filtered ICMP causes a warning |
 
 use std::net::{IpAddr, SocketAddr};
 use std::thread;

@@ -72,13 +72,13 @@ pub(super) fn write(page: &mut Page, claims: &[(IpAddr, ClaimState)], counts: &C
     if claims.is_empty() {
         return;
     }
-    let help = "Always 1; the label is the state of the address's claim, as seen by this node.";
+    let help = "Always 1; the address's claim is `unassigned`, `claiming`, `failing` or `verified`.";
     let mut family = page.family("standin_claim_state", "gauge", help);
     for (address, state) in claims {
         family.sample(&[("address", &address.to_string()), ("state", state.name())], 1);
     }
     page.gauge("standin_claim_calls_running", "Calls of claims that this node is running.", counts.running);
-    let help = "Calls of claims that have ended on this node.";
+    let help = "Calls of claims that have ended on this node: `yes`, `no`, `unknown` or `cancelled`.";
     let mut family = page.family("standin_claim_calls_total", "counter", help);
     for action in ACTIONS.map(ClaimAction::name) {
         for result in RESULTS.map(label) {
@@ -86,7 +86,7 @@ pub(super) fn write(page: &mut Page, claims: &[(IpAddr, ClaimState)], counts: &C
             family.sample(&[("action", action), ("result", result)], count);
         }
     }
-    let help = "The time that those calls have taken.";
+    let help = "The time that calls of claims have taken.";
     let mut family = page.family("standin_claim_call_seconds_total", "counter", help);
     for action in ACTIONS.map(ClaimAction::name) {
         family.sample(&[("action", action)], counts.time.get(action).map_or(0.0, Duration::as_secs_f64));

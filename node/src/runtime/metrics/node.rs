@@ -272,7 +272,8 @@ impl State for NodeState {
                 family.sample(&[("node", &node.to_string()), ("remote", &remote.to_string())], u8::from(*up));
             }
         }
-        let help = "Whether this node is in a state that makes it ineligible for addresses.";
+        let help =
+            "Whether this node is `unhealthy`, `drained`, `stopped` or `banned`, and so serves nothing.";
         let states = STATES.into_iter().zip(*states);
         page.flags("standin_node_state", help, "state", states);
         let checks = checks.iter().cloned();
@@ -323,7 +324,7 @@ fn write_timing(page: &mut Page, timing: &TimingStatus) {
     let help =
         "This node's longest stall during the last minute, and its round trip to the most distant node.";
     write("standin_timing_measured_seconds", help, timing.longest_stall_ms, timing.round_trip_ms);
-    let help = "The stall and the round trip that this node's timing tolerates.";
+    let help = "The `stall` and the `round_trip` that this node's timing tolerates.";
     write(
         "standin_timing_tolerated_seconds",
         help,
@@ -333,8 +334,7 @@ fn write_timing(page: &mut Page, timing: &TimingStatus) {
 }
 
 fn write_outages(page: &mut Page, causes: &BTreeMap<&'static str, Counts>) {
-    let help =
-        "Times that an address was down and no other node took it over, as seen by this node, by cause.";
+    let help = "Outages that no other node ended within two seconds, or that a lost quorum caused.";
     let mut family = page.family("standin_address_outages_total", "counter", help);
     for (cause, counts) in causes {
         family.sample(&[("cause", cause)], counts.outages);
@@ -381,7 +381,8 @@ impl AddressChecks {
 
 impl Delays {
     fn write(&self, page: &mut Page) {
-        let help = "How late the daemon's timers fired, because it got no CPU time or was busy.";
+        let help =
+            "A histogram of how late the daemon's timers fired, because it got no CPU time or was busy.";
         let mut family = page.family("standin_wake_delay_seconds", "histogram", help);
         for (bound, count) in BOUNDS.iter().zip(self.counts) {
             family.part("_bucket", &[("le", &seconds(Duration(*bound)).to_string())], count);
@@ -394,7 +395,12 @@ impl Delays {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::Ordering;
+
+    use standin_core::cluster::ClaimState;
+
     use super::*;
+    use crate::reference_pages::{compare, metrics_table};
 
     #[test]
     fn the_least_margin_is_told_for_a_minute_at_least() {
@@ -418,35 +424,56 @@ mod tests {
         assert_eq!((delays.counts, delays.count, delays.sum), ([1, 1, 2, 2, 2, 2], 3, Duration(5_050_500)));
     }
 
+    fn address(number: u32) -> IpAddr {
+        IpAddr::from((0x0a64_0000 + number).to_be_bytes())
+    }
+
+    /// A node with so many addresses that exports every metric.
+    fn full_state(addresses: u32) -> NodeState {
+        let (first, check) = (address(0), (String::from("web"), true));
+        let snapshot = Snapshot {
+            addresses: (0..addresses).map(|number| (address(number), Some(1), true)).collect(),
+            nodes: (0..3).map(|number| (number, address(0x1_0000 + number), true)).collect(),
+            paths: vec![(first, first, true)],
+            states: [false; 4],
+            checks: vec![check.clone()],
+            address_checks: AddressChecks {
+                alarms: vec![check.clone()],
+                standby: vec![(first, true)],
+                scores: vec![(first, 100)],
+            },
+            claims: vec![(first, ClaimState::Verified)],
+            units: BTreeMap::from([check]),
+            lease_left: None,
+            fence: Some(("packets", None)),
+            timing: Some(TimingStatus::default()),
+            protected: Some(true),
+            problems: BTreeMap::from([("lost", 0)]),
+        };
+        NodeState {
+            snapshot,
+            margin: Some(MINUTE),
+            delays: Delays::default(),
+            moves: BTreeMap::from([("lost", Counts::default())]),
+            claim_calls: CallCounts::default(),
+            recorder: Some(Arc::default()),
+            fence_repairs: 0,
+            connections: Some(ConnectionCounts::default()),
+        }
+    }
+
+    #[test]
+    fn the_reference_pages_are_current() {
+        let metrics = Metrics::default();
+        metrics.0.has_thread.store(true, Ordering::Relaxed);
+        metrics.copy(|| full_state(1));
+        compare("docs/reference/metrics.md", "metrics", &metrics_table(&metrics.page()));
+    }
+
     /// Prometheus reads it every few seconds.
     #[test]
     fn the_page_of_the_largest_cluster_is_below_a_mebibyte() {
-        let address = |number: u32| IpAddr::from((0x0a64_0000 + number).to_be_bytes());
-        let snapshot = Snapshot {
-            addresses: (0..5000).map(|number| (address(number), Some(1), true)).collect(),
-            nodes: (0..3).map(|number| (number, address(0x1_0000 + number), true)).collect(),
-            paths: Vec::new(),
-            states: [false; 4],
-            checks: Vec::new(),
-            address_checks: AddressChecks::default(),
-            claims: Vec::new(),
-            units: BTreeMap::new(),
-            lease_left: None,
-            fence: None,
-            timing: None,
-            protected: None,
-            problems: BTreeMap::new(),
-        };
-        let state = NodeState {
-            snapshot,
-            margin: None,
-            delays: Delays::default(),
-            moves: BTreeMap::new(),
-            claim_calls: CallCounts::default(),
-            recorder: None,
-            fence_repairs: 0,
-            connections: None,
-        };
+        let state = full_state(5000);
         let (mut page, begin) = (Page::default(), std::time::Instant::now());
         state.write(&mut page);
         let (took, bytes) = (begin.elapsed(), page.into_text().len());

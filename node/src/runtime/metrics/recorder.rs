@@ -25,7 +25,7 @@ impl RecorderCounts {
         let is_up = u8::from(self.is_up.load(Ordering::Relaxed));
         page.gauge("standin_recorder_up", "Whether the flight recorder is recording.", is_up);
         for (name, help, count) in [
-            ("standin_recorder_bytes_total", "Bytes of records that were written to the ring.", &self.bytes),
+            ("standin_recorder_bytes_total", "Bytes that the flight recorder has written.", &self.bytes),
             ("standin_incidents_saved_total", "Files of incidents that were written to disk.", &self.saved),
             (
                 "standin_incident_write_failures_total",

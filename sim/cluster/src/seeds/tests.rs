@@ -71,13 +71,13 @@ fn what_is_given_is_not_drawn() {
 
 /// A test of the daemon checks that this table has every option.
 #[test]
-fn seeds_draw_the_options_that_the_manual_lists() {
+fn seeds_draw_the_options_that_the_table_lists() {
     let calm = Overrides { families: Some(Vec::new()), ..Overrides::default() };
     let plan = |seed| prepare::<ClusterKit>(seed, &calm).expect("a seed's settings are valid").1.to_string();
     let drawn: String = (0..300).map(plan).collect();
-    let (_, manual) = include_str!("../../../../docs/simulator/reference.md")
+    let (_, manual) = include_str!("options.md")
         .split_once("| options of `standin.toml` |")
-        .expect("the manual has the table");
+        .expect("the file has the table");
     let rows: Vec<_> = manual.lines().skip(2).take_while(|line| line.starts_with('|')).collect();
     assert!(!rows.is_empty());
     for row in rows.into_iter().filter(|row| !row.contains("| not drawn: ")) {
