@@ -9,8 +9,8 @@ use crate::{build, cargo, simulator};
 /// Each program's name, crate, release profile and directory. The simulator's profile keeps its assertions: they are
 /// what it finds bugs with.
 const PROGRAMS: [[&str; 4]; 3] = [
-    ["standind", "standin-node", "release", "usr/sbin"],
-    ["standin", "standin-node", "release", "usr/bin"],
+    ["standind", "standin-node", "dist", "usr/sbin"],
+    ["standin", "standin-node", "dist", "usr/bin"],
     ["standin-sim", "standin-sim", "sim", "usr/bin"],
 ];
 
