@@ -43,7 +43,7 @@ const OTHER_MODES: [&str; 9] =
   1   the cluster runs another version, or the nodes file lacks this node; with --gossip,
       the state could not be saved at shutdown
   64  invalid command line
-  71  a socket, file or process could not be created
+  71  a socket, file or process could not be created, or the launcher process has failed
   77  a capability is missing: CAP_NET_ADMIN and CAP_NET_RAW
   78  a configuration file is invalid or missing, a script prevents the start, or
       another daemon runs here; with --gossip, the state file is invalid or another
@@ -150,7 +150,7 @@ pub fn main() -> ExitCode {
     if guard::is_asked_for() {
         guard::run();
     }
-    launcher::run_if_asked_for();
+    launcher::run_if_asked_for(cluster::launch_policy::LaunchPolicy::new);
     match begin() {
         Ok(status) => ExitCode::from(status),
         Err(StartupError { status, what }) => {

@@ -14,7 +14,7 @@ use super::edits::Edits;
 use super::facts::Kernel;
 use super::host::Host;
 use super::last_reload::LastReload;
-use super::reader::read_with_sources;
+use super::reader::parse_sources;
 use super::restart::Renumbering;
 use super::sections::sections;
 use super::sources::Sources;
@@ -22,6 +22,7 @@ use super::{Address, ClusterFile};
 use crate::net::Net;
 use crate::net::routes::worker::WithAddress;
 use crate::os::instance;
+use crate::os::launcher::{Launcher, Proposal};
 use crate::os::worker::Worker;
 use crate::runtime::cluster_key::{ClusterKey, Key, Keys};
 use crate::runtime::metrics::Metrics;
@@ -33,19 +34,29 @@ pub(super) struct Loaded {
     /// This host's address among the file's nodes.
     pub(super) node: Option<IpAddr>,
     pub(super) is_witness: bool,
-    sources: Arc<Sources>,
+    pub(super) sources: Arc<Sources>,
     sections: BTreeMap<String, String>,
     keys: Vec<Key>,
     host: Host,
     renumbering: Option<Renumbering>,
+    /// None at the start.
+    proposal: Option<Proposal>,
 }
 
 impl Loaded {
     /// Reads and validates the file and the key file that it names, for the daemon that runs as `own` with the `active`
     /// file. Blocks, and changes nothing.
-    pub(super) fn read(path: &Path, own: IpAddr, active: &ClusterFile) -> Result<(Self, Config), String> {
-        let (file, sources) = read_with_sources(path)?;
-        let (loaded, mut config) = Self::check(path, file, sources, active)?;
+    pub(super) fn read(
+        path: &Path,
+        own: IpAddr,
+        active: &ClusterFile,
+        launcher: &Launcher,
+    ) -> Result<(Self, Config), String> {
+        let ((file, sources), proposal) = launcher.load(|files| {
+            let sources = Sources::from_files(files)?;
+            Ok((parse_sources(&sources)?, sources))
+        })?;
+        let (loaded, mut config) = Self::check(path, file, sources, active, Some(launcher))?;
         // A renumbered host serves under its old address until it is restarted.
         if let Some(new) = loaded.node.filter(|new| *new != own) {
             config
@@ -61,7 +72,7 @@ impl Loaded {
         let renumbering = Renumbering::of(own, loaded.node, &loaded.file);
         match renumbering.and_then(|change| change.refusal(&active.nodes, &loaded.file)) {
             Some(why) => Err(format!("{}: {why}", path.display())),
-            None => Ok((Self { renumbering, ..loaded }, config)),
+            None => Ok((Self { renumbering, proposal: Some(proposal), ..loaded }, config)),
         }
     }
 
@@ -71,6 +82,7 @@ impl Loaded {
         mut file: ClusterFile,
         sources: Sources,
         active: &ClusterFile,
+        launcher: Option<&Launcher>,
     ) -> Result<(Self, Config), String> {
         // Unwrapped, so that they can leave this thread.
         let keys = file.keys()?.all.into_iter().filter_map(Rc::into_inner).collect();
@@ -84,7 +96,7 @@ impl Loaded {
             return Err(format!("{}: {why}", path.display()));
         }
         let findings = unchosen.into_iter().map(|it| it.finding).chain(role.complaints(&host));
-        let units = role.node.map(|own| file.unit_findings(own).0).unwrap_or_default();
+        let units = role.node.map(|own| file.unit_findings(own, launcher).0).unwrap_or_default();
         let errors: Vec<_> = findings.chain(units).map(|what| file.located(path, &what)).collect();
         if !errors.is_empty() {
             return Err(errors.join("\n"));
@@ -107,6 +119,7 @@ impl Loaded {
                 host,
                 keys,
                 renumbering: None,
+                proposal: None,
             },
             config,
         ))
@@ -144,7 +157,10 @@ impl Active {
     }
 
     /// Activates a reloaded file.
-    pub(super) fn reloaded(&mut self, loaded: Loaded) {
+    pub(super) fn reloaded(&mut self, mut loaded: Loaded) {
+        if let Some(proposal) = loaded.proposal.take() {
+            proposal.activate();
+        }
         self.last_reload.count += 1;
         self.last_reload.renumbering = loaded.renumbering;
         if let Some(change) = loaded.renumbering {

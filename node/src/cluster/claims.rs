@@ -29,7 +29,7 @@ pub(super) fn run(
     }
 }
 
-fn program(claim: &ProgramProbe, action: ClaimAction, timeout: Duration) -> Program {
+pub(super) fn program(claim: &ProgramProbe, action: ClaimAction, timeout: Duration) -> Program {
     let mut program = Program::shell(script(claim), std::time::Duration::from_micros(timeout.0));
     let words = claim.words.iter().filter(|_| !claim.shell).map(String::as_str);
     program.words.extend(["sh"].into_iter().chain(words).chain([action.name()]).map(String::from));

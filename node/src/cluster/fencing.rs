@@ -12,7 +12,6 @@ use tokio::task::spawn_local;
 
 use crate::clock::Clock;
 use crate::net::fence::{self, Deadline, Lifetimes};
-use crate::net::guard::Guard;
 use crate::net::guard_supervisor::GuardSupervisor;
 use crate::net::link_scope::LinkScopes;
 use crate::net::packet_fence::{Owner, Started, Verdict};
@@ -52,11 +51,11 @@ impl Fencing {
     pub(super) fn new(
         net: Net,
         clock: Clock,
-        guard: Option<Guard>,
+        guard: Option<GuardSupervisor>,
         owner: Option<Owner>,
         is_witness: bool,
     ) -> Self {
-        let (guard, lifetimes) = (guard.map(GuardSupervisor::new), Lifetimes::new(net.clone(), clock));
+        let lifetimes = Lifetimes::new(net.clone(), clock);
         let scopes = LinkScopes::default();
         Self {
             net,
@@ -206,7 +205,7 @@ impl Fencing {
 
     /// Tells the guard of the packet fence while other nodes count on it.
     fn instruct_guard(&mut self, cluster: &Cluster) {
-        let fence = self.packets.as_ref().and_then(|packets| packets.fence.handle());
+        let fence = self.packets.as_ref().map(|packets| packets.fence.handle());
         let fence = fence.filter(|_| cluster.fence() == Some(Fence::Packets));
         let end = cluster.lease_end().or(self.lease_end);
         let keep = fence.and(end).map_or(Duration::ZERO, |_| cluster.keeps_addresses_for());

@@ -33,7 +33,7 @@ use super::recorder::relay::Relay;
 use super::start::Extension;
 use super::units;
 use super::upkeep::AddressUpkeep;
-use super::views::Views;
+use super::views::{Schedule, Views};
 use super::{claims, commands, maintenance_files};
 use crate::clock::Clock;
 use crate::net::gateways::GatewayProbes;
@@ -99,6 +99,7 @@ pub(super) struct Work {
     log: Log,
     /// Limits the time spent on views.
     pace: Pace,
+    schedule: Schedule,
 }
 
 impl<E: Extension> ClusterHostOps<E> {
@@ -113,8 +114,9 @@ impl<E: Extension> ClusterHostOps<E> {
         let (path, slot) = (self.active.path().to_owned(), Rc::clone(&self.work.loaded));
         let (redactor, recorded) = self.recorder.for_loading().unzip();
         let (own, active) = (self.address, Arc::clone(&self.active.file));
+        let launcher = self.launcher.clone();
         let load = move |path: &Path| {
-            let (loaded, config) = Loaded::read(path, own, &active)?;
+            let (loaded, config) = Loaded::read(path, own, &active, &launcher)?;
             let encode = |redactor| EncodedDone::new(redactor, Done::Config(Ok(config.clone().into())));
             Ok((loaded, redactor.as_ref().map(encode), config))
         };
@@ -344,6 +346,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     fn noticed(&mut self, machine: &E::Machine, notice: &Notice) {
         self.work.log.notice(notice, machine.as_ref().log_level(notice), &self.active.file);
         if let Notice::ReloadFailed { errors } = notice {
+            self.work.loaded.set(None);
             self.active.reload_failed(errors);
         } else if let Notice::Listening { .. } = notice {
             self.active.grant_status_access();
@@ -387,6 +390,10 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn giving(&mut self, now: Instant, input: &Input<'_, E::Machine>) {
+        self.work.schedule.now = Some(now);
+        if !matches!(input, Input::Wake | Input::Fact(Fact::Beacons(_))) {
+            self.work.schedule.mark_changed();
+        }
         self.recorder.input(now, input);
         self.extension.giving(input);
         if let Input::Fact(fact) = input {
@@ -395,14 +402,22 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn giving_datagram(&mut self, now: Instant, datagram: &Datagram) {
+        self.work.schedule.now = Some(now);
         self.recorder.datagram(now, datagram);
     }
 
     fn decided(&mut self, machine: &E::Machine, effects: &[Effect<E::Machine>], datagrams: &[Datagram]) {
+        if !effects.iter().all(|effect| matches!(effect, Effect::Start { what: Job::SendBeacon(_), .. })) {
+            self.work.schedule.mark_changed();
+        }
         self.extension.decided(machine, effects);
         self.work.log.follow(machine.as_ref());
         self.recorder.decided(machine, effects, datagrams);
         self.active.last_reload.set_ring_size(self.recorder.ring_size());
+    }
+
+    fn accepts_batches(&self) -> bool {
+        true
     }
 
     fn turned(&mut self, machine: &E::Machine) {
@@ -424,7 +439,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         if std::mem::replace(&mut self.work.status_revision, revision) != revision {
             self.control.status_changed();
         }
+        if !self.work.schedule.is_due(cluster) {
+            return;
+        }
         self.work.pace.look(|| {
+            self.work.schedule.updated(cluster);
             self.views.metrics.fence_repairs = self.fencing.repairs();
             self.views.follow(cluster, &self.active.edits, self.clock.now());
             self.extension.poll(cluster, self.clock.now());

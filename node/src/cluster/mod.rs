@@ -11,6 +11,7 @@
 //! | `host_ops`, `facts`, `beacons` | the machine's jobs and facts |
 //! | `active`, `restart`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
 //! | `probes`, `commands`, `claims`, `programs` | running checks, hooks and claims |
+//! | `launch_policy` | what the launcher may run |
 //! | `edits` | noticing files that were changed and not reloaded |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
 //! | `upkeep` | restoring files and address options that other programs have changed |
@@ -35,6 +36,7 @@ mod host_ops;
 mod ip_words;
 pub mod last_reload;
 pub(crate) mod late_network;
+pub(crate) mod launch_policy;
 mod link_sections;
 pub(crate) mod log;
 mod maintenance_files;

@@ -12,6 +12,7 @@ use standin_core::text::Problems;
 use super::ClusterFile;
 use super::probes::check_requirements;
 use crate::config::toml_value::text_of;
+use crate::os::launcher::Files;
 use crate::runtime::jobs::files::read_now;
 
 /// In the run directory: a copy of the active file, for root alone, since commands may hold secrets.
@@ -68,6 +69,16 @@ impl Sources {
             sources.fragments.push(Source { path, bytes });
         }
         Ok(sources)
+    }
+
+    /// The form in which the daemon and its launcher exchange them.
+    pub(super) fn to_files(&self) -> Files {
+        self.all().map(|one| (one.path.clone().into(), one.bytes.clone())).collect()
+    }
+
+    pub(super) fn from_files(files: Files) -> Result<Self, String> {
+        let mut all = files.into_iter().map(|(path, bytes)| Source { path: path.into(), bytes });
+        Ok(Self { main: all.next().ok_or("the configuration has no file")?, fragments: all.collect() })
     }
 
     /// The main file first.

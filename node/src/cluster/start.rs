@@ -28,17 +28,19 @@ use super::sources::Sources;
 use super::views::Views;
 use super::{ClusterFile, DRAINED, effective_port, late_network, maintenance_files, upkeep};
 use crate::clock::Clock;
+use crate::net::fence::Fence;
 use crate::net::guard::Guard;
-use crate::net::packet_fence::Owner;
+use crate::net::guard_supervisor::GuardSupervisor;
+use crate::net::packet_fence::{Owner, PacketFence};
 use crate::net::routes::remove_left_over;
 use crate::net::try_to_listen;
 use crate::os::daemon::{self, PidFile, on_signal};
 use crate::os::instance;
 use crate::os::launcher::Launcher;
 use crate::os::log::{self, Form, LevelControl};
-use crate::os::realtime;
 use crate::os::startup_error::{StartupError, Status, system};
 use crate::os::worker::RUN_FILES;
+use crate::os::{privileges, realtime};
 use crate::runtime::cluster_key::guard::KeyGuard;
 use crate::runtime::driver::{Driver, HostEvent};
 use crate::runtime::metrics::node::NodeMetrics;
@@ -70,13 +72,14 @@ pub(crate) trait Extension: 'static {
 
 /// Runs the daemon that the file at `path` describes, in the foreground, and returns its exit status.
 pub(crate) fn run(path: &Path, form: Form, extension: impl Extension) -> Result<u8, StartupError> {
+    // Before any key is read.
+    privileges::forbid_core_dumps();
     let (file, sources) = read_with_sources(path).map_err(|what| late_network::unusable_file(path, what))?;
     // From here on `standin` can tell that a daemon is starting.
     let pid_file = PidFile::take_at_start(&instance::run_directory().join("standind.pid"));
     let pid_file = Arc::new(Mutex::new(pid_file.map_err(late_network::retried)?));
     late_network::wait(&file);
     start(path, (file.clone(), sources), form, extension, Arc::downgrade(&pid_file))
-        .map(late_network::exit_status)
         .map_err(|error| late_network::may_pass(&file, error))
 }
 
@@ -88,7 +91,7 @@ fn start(
     pid_file: Weak<Mutex<PidFile>>,
 ) -> Result<u8, StartupError> {
     let (loaded, config) =
-        Loaded::check(path, file, sources, &ClusterFile::default()).map_err(StartupError::config)?;
+        Loaded::check(path, file, sources, &ClusterFile::default(), None).map_err(StartupError::config)?;
     let port = effective_port(loaded.file.port);
     let address = own_address(path, &loaded, port).map_err(StartupError::config)?;
     if !realtime::may_change_addresses() {
@@ -107,7 +110,7 @@ fn start(
         (startup.drained, startup.drained_for) = (true, left);
     }
     daemon::in_runtime(async {
-        tokio::task::spawn_local(upkeep::keep_files(pid_file));
+        upkeep::keep_files(pid_file);
         drive(path, loaded, startup, (guard, owner), extension).await
     })
 }
@@ -116,7 +119,7 @@ fn start(
 /// remove what belongs to the default one.
 fn take_over_host() -> Result<(Option<Guard>, Option<Owner>), StartupError> {
     // Before there is anything to guard, and before the runtime.
-    let guard = Guard::spawn().map_err(system("cannot start the guard"))?;
+    let guard = Guard::spawn_confined().map_err(system("cannot start the guard"))?;
     let owner =
         Owner::claim().map_err(system("cannot remove the packet fence of a daemon that was killed"))?;
     if let Err(error) = remove_left_over() {
@@ -183,8 +186,14 @@ async fn drive<E: Extension>(
         move |order| drop(results.send(HostEvent::Order(order)))
     };
     handle_signals(&order).map_err(system("cannot install signal handlers"))?;
-    let (launcher, cleanups) =
-        (Launcher::spawn().map_err(system("cannot start the launcher"))?, facts.clone());
+    let (stop, cleanups) = (order.clone(), facts.clone());
+    let launcher = Launcher::spawn(&loaded.sources.to_files(), move || stop(Order::Stop))
+        .map_err(system("cannot start the launcher"))?;
+    // Before any socket listens. Even a witness loads the fence, since a reload may give it addresses.
+    let may_fence = owner.is_some() && matches!(loaded.file.fence, None | Some(Fence::Packets));
+    for refusal in privileges::confine_daemon(may_fence && PacketFence::preload()) {
+        tracing::warn!("{refusal}");
+    }
     launcher.on_cleanup(move |key| {
         if key == super::units::CLEANUP {
             let _ = cleanups.send(Fact::GuardedUnitsStopped);
@@ -216,6 +225,7 @@ async fn drive<E: Extension>(
     let probes =
         Rc::new(Probes::new(facts.clone(), instance::state_directory()).with_launcher(launcher.clone()));
     probes.configure(&active.file);
+    let guard = guard.map(|guard| GuardSupervisor::with_launcher(guard, Some(launcher.clone())));
     let host = ClusterHostOps {
         key: KeyGuard::new(active.key.clone(), instance::run_directory().into()),
         fencing: Fencing::new(kernel.net.clone(), clock, guard, owner, is_witness),
@@ -237,10 +247,15 @@ async fn drive<E: Extension>(
         control,
         recorder,
         relay,
-        launcher,
+        launcher: launcher.clone(),
     };
     // Not as a task: heartbeats would queue behind the jobs of thousands of addresses until the lease expired.
-    Ok(Driver::new(machine, host, clock, observed, events).run().await)
+    let status = Driver::new(machine, host, clock, observed, events).run().await;
+    Ok(if status == 0 && launcher.has_failed() {
+        Status::System as u8
+    } else {
+        late_network::exit_status(status)
+    })
 }
 
 /// SIGTERM and SIGINT stop the daemon, SIGHUP reloads its file, and SIGUSR1 is ignored.

@@ -18,6 +18,18 @@ const JOB_TIMEOUT: Duration = Duration::from_secs(3_600);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 const SHOW: [&str; 2] =
     ["show", "--property=LoadState,ActiveState,SubState,Result,NRestarts,Job,UnitFileState"];
+const RESET: &[&str] = &["reset-failed"];
+const START: &[&str] = &["start"];
+const STOP: &[&str] = &["stop"];
+const BEGIN_STOP: &[&str] = &["stop", "--no-block"];
+const STOP_ALONE: &[&str] = &["stop", "--job-mode=ignore-dependencies"];
+
+/// The units of a program, if it is exactly one of this file's calls.
+pub(super) fn named_in(program: &Program) -> Option<&[String]> {
+    let after = |arguments| program.words.strip_prefix(&systemctl(arguments, &[], Duration::ZERO).words[..]);
+    let units = [RESET, START, STOP, BEGIN_STOP, STOP_ALONE, &SHOW].into_iter().find_map(after)?;
+    (!units.is_empty() && program.environment.is_empty() && program.user.is_none()).then_some(units)
+}
 
 fn systemctl(arguments: &[&str], units: &[String], timeout: Duration) -> Program {
     let options = ["systemctl"].iter().chain(arguments).chain(&["--"]).copied();
@@ -27,22 +39,21 @@ fn systemctl(arguments: &[&str], units: &[String], timeout: Duration) -> Program
 pub(super) async fn start(launcher: Launcher, unit: String) -> Done {
     let unit = [unit];
     // The queue makes this wait for the cleanup of an earlier daemon. It fails for a unit that is not loaded.
-    launcher.run(systemctl(&["reset-failed"], &unit, QUERY_TIMEOUT).in_queue(CLEANUP)).await;
-    let ended = launcher.run(systemctl(&["start"], &unit, JOB_TIMEOUT).with_output()).await;
+    launcher.run(systemctl(RESET, &unit, QUERY_TIMEOUT).in_queue(CLEANUP)).await;
+    let ended = launcher.run(systemctl(START, &unit, JOB_TIMEOUT).with_output()).await;
     // The last line only refers to the journal.
     let cause = ended.output.lines().find(|line| line.starts_with("Job for") || line.starts_with("Failed"));
     Done::Command(ended.end, cause.map_or(ended.line, |line| line.replace(char::is_control, " ")))
 }
 
 pub(super) async fn stop(launcher: Launcher, unit: String, is_exiting: bool) -> Done {
-    let (unit, mut arguments) = ([unit], vec!["stop"]);
+    let unit = [unit];
     if is_exiting {
         // If the daemon's unit is ordered after this one, systemd would stop this only once the daemon has exited. The first
         // call still stops the units that depend on it, and the second lifts the ordering.
-        launcher.run(systemctl(&["stop", "--no-block"], &unit, QUERY_TIMEOUT)).await;
-        arguments.push("--job-mode=ignore-dependencies");
+        launcher.run(systemctl(BEGIN_STOP, &unit, QUERY_TIMEOUT)).await;
     }
-    let ended = launcher.run(systemctl(&arguments, &unit, JOB_TIMEOUT)).await;
+    let ended = launcher.run(systemctl(if is_exiting { STOP_ALONE } else { STOP }, &unit, JOB_TIMEOUT)).await;
     Done::Command(ended.end, ended.line)
 }
 
@@ -54,7 +65,7 @@ pub(super) async fn query(launcher: Launcher, units: Vec<String>) -> Done {
 
 pub(super) fn guard(launcher: &Launcher, units: Vec<(String, standin_core::time::Duration)>) {
     let stops =
-        units.into_iter().map(|(unit, limit)| systemctl(&["stop"], &[unit], Duration::from_micros(limit.0)));
+        units.into_iter().map(|(unit, limit)| systemctl(STOP, &[unit], Duration::from_micros(limit.0)));
     launcher.set_cleanup(CLEANUP, stops.collect());
 }
 
@@ -98,7 +109,12 @@ fn state(block: &str) -> UnitState {
 
 impl ClusterFile {
     /// Asks systemd about the units that this node may run. Returns errors and warnings, each with its line. Blocks.
-    pub(crate) fn unit_findings(&self, own: IpAddr) -> (Vec<String>, Vec<String>) {
+    /// A daemon that is confined asks through its `launcher`.
+    pub(crate) fn unit_findings(
+        &self,
+        own: IpAddr,
+        launcher: Option<&Launcher>,
+    ) -> (Vec<String>, Vec<String>) {
         let (mut errors, mut warnings) = (Vec::new(), Vec::new());
         if self.address_checks.values().all(|it| it.units.is_empty()) {
             return (errors, warnings);
@@ -108,13 +124,14 @@ impl ClusterFile {
         let units = served.filter_map(|one| self.address_checks.get(&one.address)).flat_map(|it| &it.units);
         let units: Vec<_> = units.filter(|(name, _)| seen.insert(name)).collect();
         let Some((_, first)) = units.first() else { return (errors, warnings) };
-        let output = Command::new("systemctl")
-            .args(SHOW)
-            .arg("--")
-            .args(units.iter().map(|(name, _)| name))
-            .stdin(Stdio::null())
-            .output();
-        let output = String::from_utf8_lossy(output.as_ref().map_or(&[][..], |it| &it.stdout));
+        let names: Vec<_> = units.iter().map(|(name, _)| name.clone()).collect();
+        let show = systemctl(&SHOW, &names, QUERY_TIMEOUT);
+        let output = if let Some(launcher) = launcher {
+            launcher.output_of(show)
+        } else {
+            let output = Command::new(&show.words[0]).args(&show.words[1..]).stdin(Stdio::null()).output();
+            output.map(|it| String::from_utf8_lossy(&it.stdout).into_owned()).unwrap_or_default()
+        };
         let blocks = blocks(&output, units.len());
         if blocks.is_none() && Path::new("/run/systemd/system").exists() {
             warnings.push(format!("{first}: `systemctl show` fails, so the units were not checked"));

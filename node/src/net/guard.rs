@@ -23,23 +23,24 @@ use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::io;
 use std::net::IpAddr;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio, exit};
+use std::process::{Command, Stdio, exit};
 use std::thread::{self, sleep};
 use std::time::Duration;
 use std::{env, fs};
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, poll};
-use nix::sys::signal::SigSet;
+use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::socket::{
     AddressFamily, MsgFlags, Shutdown, SockFlag, SockType, recv, send, setsockopt, shutdown, socketpair,
     sockopt,
 };
 use nix::sys::time::{TimeVal, time_t};
-use nix::unistd::{chdir, getppid, setsid};
+use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::unistd::{Pid, chdir, getppid, setsid};
 use standin_core::host::Placed;
 
 use crate::clock::{a_tenth_early, steady_now};
@@ -51,10 +52,13 @@ use crate::net::packet_fence::{FenceView, owner_pid};
 use crate::net::tcp_kill::kill_connections;
 use crate::net::tcp_sockets::LocalEnd;
 use crate::net::{Kernel, drop_everywhere, routes};
-use crate::os::{log, realtime};
+use crate::os::launcher::Launcher;
+use crate::os::{descriptors, log, privileges, realtime};
 
 /// The argument that makes this program a guard.
 pub const ARGUMENT: &str = "--guard";
+/// The command line of a guard that gives up the privileges that it does not need.
+pub(crate) const CONFINED: [&str; 3] = [NAME, ARGUMENT, "--confined"];
 
 /// Most addresses in one message, and most bytes: an address takes 41.
 const ENTRIES_MAX: usize = 500;
@@ -93,6 +97,28 @@ pub struct Guard {
     pub(crate) placed: BTreeSet<Placed>,
 }
 
+/// A child process, which the launcher may have started.
+#[derive(Debug)]
+struct Child {
+    id: Pid,
+    /// Its number may be another process's by now.
+    is_collected: bool,
+}
+
+impl Child {
+    fn kill(&self) {
+        if !self.is_collected {
+            let _ = kill(self.id, Signal::SIGKILL);
+        }
+    }
+
+    fn wait(&mut self) {
+        while !self.is_collected {
+            self.is_collected = waitpid(self.id, None) != Err(Errno::EINTR);
+        }
+    }
+}
+
 impl Guard {
     /// Starts a guard. It is ready, and safe from the daemon's signals, when this returns: within
     /// milliseconds, at most two seconds.
@@ -108,18 +134,35 @@ impl Guard {
     /// # Errors
     /// As [`spawn`](Self::spawn).
     pub fn spawn_from(program: &Path) -> io::Result<Self> {
+        Self::execute(program, &[ARGUMENT])
+    }
+
+    /// Starts a [`CONFINED`] guard.
+    pub(crate) fn spawn_confined() -> io::Result<Self> {
+        Self::execute(Path::new("/proc/self/exe"), &CONFINED[1..])
+    }
+
+    /// Has the launcher start one.
+    pub(super) fn spawn_by(launcher: &Launcher) -> io::Result<Self> {
+        Self::connect(|ours, theirs| launcher.start_guard(ours, theirs))
+    }
+
+    fn execute(program: &Path, arguments: &[&str]) -> io::Result<Self> {
+        Self::connect(|_, theirs| {
+            let mut command = Command::new(program);
+            command.arg0(NAME).args(arguments).stdin(theirs).stdout(Stdio::null());
+            Ok(Pid::from_raw(command.spawn()?.id().cast_signed()))
+        })
+    }
+
+    fn connect(start: impl FnOnce(&OwnedFd, OwnedFd) -> io::Result<Pid>) -> io::Result<Self> {
         // Packets keep messages apart; closed on exec, so that no script holds the daemon's end.
         let (socket, theirs) =
             socketpair(AddressFamily::Unix, SockType::SeqPacket, None, SockFlag::SOCK_CLOEXEC)?;
         let patience = TimeVal::new(PATIENCE, 0);
         setsockopt(&socket, sockopt::ReceiveTimeout, &patience)?;
         setsockopt(&socket, sockopt::SendTimeout, &patience)?;
-        let child = Command::new(program)
-            .arg0(NAME)
-            .arg(ARGUMENT)
-            .stdin(Stdio::from(theirs))
-            .stdout(Stdio::null())
-            .spawn()?;
+        let child = Child { id: start(&socket, theirs)?, is_collected: false };
         let mut guard = Self {
             socket,
             child,
@@ -171,8 +214,11 @@ impl Guard {
 
     /// Sends what has changed since the last call. Fails as [`hold_addresses`](Self::hold_addresses) does.
     pub(super) fn instruct(&mut self, instructions: &Instructions) -> io::Result<()> {
+        // The first message has any change of the fence.
+        let mut fence = instructions.fence.filter(|new| Some(*new) != self.instructions.fence);
         for message in instructions.changes_since(&self.instructions) {
-            self.say(&[b"!", &message[..]].concat(), MsgFlags::empty())?;
+            let attached: Vec<_> = fence.take().into_iter().flat_map(|it| it.descriptors).collect();
+            self.say_with(&[b"!", &message[..]].concat(), &attached, MsgFlags::empty())?;
         }
         self.instructions.clone_from(instructions);
         Ok(())
@@ -186,15 +232,16 @@ impl Guard {
         self.say(FAREWELL, MsgFlags::empty())?;
         // Its end closes the socket. If it does not come, it has to be stopped before we go.
         if recv(self.socket.as_raw_fd(), &mut [0], MsgFlags::empty()).is_err() {
-            let _ = self.child.kill();
+            self.child.kill();
         }
-        self.child.wait().map(drop)
+        self.child.wait();
+        Ok(())
     }
 
     /// The guard's process id.
     #[must_use]
-    pub fn id(&self) -> u32 {
-        self.child.id()
+    pub const fn id(&self) -> u32 {
+        self.child.id.as_raw().cast_unsigned()
     }
 
     /// What it was told of.
@@ -232,21 +279,25 @@ impl Guard {
 
     /// Kills the guard, and collects it on another thread: its exit can hang with the file system of its log.
     pub(super) fn end_in_background(mut self) {
-        let _ = self.child.kill();
+        self.child.kill();
         let _ = thread::Builder::new().name("guard".into()).spawn(move || self.child.wait());
     }
 
     fn stop(&mut self) {
-        let _ = self.child.kill();
+        self.child.kill();
         if self.waits_for_exit {
-            let _ = self.child.wait();
+            self.child.wait();
         }
     }
 
     /// Sends a message, or else stops the guard.
     fn say(&mut self, message: &[u8], how: MsgFlags) -> io::Result<()> {
+        self.say_with(message, &[], how)
+    }
+
+    fn say_with(&mut self, message: &[u8], attached: &[RawFd], how: MsgFlags) -> io::Result<()> {
         loop {
-            match send(self.socket.as_raw_fd(), message, how | MsgFlags::MSG_NOSIGNAL) {
+            match descriptors::send(&self.socket, message, attached, how) {
                 Ok(_) => return Ok(()),
                 Err(Errno::EINTR) => {}
                 Err(error) => {
@@ -261,7 +312,9 @@ impl Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         // A guard that ended before us leaves nothing behind.
-        let _ = self.child.try_wait();
+        if !self.child.is_collected {
+            let _ = waitpid(self.child.id, Some(WaitPidFlag::WNOHANG));
+        }
     }
 }
 
@@ -299,6 +352,9 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
     // Opened while all is well.
     let mut kernel = Kernel::open()?;
     let (daemon, mut was_owner) = (getppid().as_raw(), None);
+    if env::args_os().nth(2).is_some_and(|it| it == CONFINED[2]) {
+        privileges::confine_guard();
+    }
     send(socket.as_raw_fd(), READY, MsgFlags::MSG_NOSIGNAL)?;
 
     let mut held = BTreeSet::new();
@@ -306,13 +362,13 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
     let (mut instructions, mut fence) = (Instructions::default(), None::<FenceView>);
     // While the fence tells the lease's end: when it is read next, and since when it is closed.
     let (mut next_reading, mut closed_since) = (0, None);
-    let mut message = vec![0; MESSAGE_BYTES];
+    let (mut message, mut fence_parts) = (vec![0; MESSAGE_BYTES], Vec::new());
     let is_dead = loop {
         realtime::resume_realtime();
         // While this fails, the last known end of the lease counts: addresses go early, not late.
         if let (None, Some(handle)) = (&fence, instructions.fence) {
             let complain = |error: &io::Error| report(format!("cannot read the packet fence: {error}"));
-            fence = FenceView::open(handle).inspect_err(complain).ok();
+            fence = FenceView::open(handle, &fence_parts).inspect_err(complain).ok();
         }
         let keeping = fence.as_ref().filter(|_| instructions.keep > 0);
         let deadline = if keeping.is_some() { Some(next_reading) } else { lease };
@@ -332,12 +388,12 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
         }
         // While there is a lease its end is not waited past: what there was to read may have been a signal.
         let flags = if deadline.is_some() { MsgFlags::MSG_DONTWAIT } else { MsgFlags::empty() };
-        let length = match recv(socket.as_raw_fd(), &mut message, flags) {
+        let (length, attached) = match descriptors::receive(&socket, &mut message, flags) {
             Err(Errno::EINTR | Errno::EAGAIN) => continue,
-            Ok(0) => break true,
+            Ok((0, _)) => break true,
             // The daemon cannot be heard any more, but it may live.
             Err(_) => break false,
-            Ok(length) => length,
+            Ok(received) => received,
         };
         match &message[..length] {
             FAREWELL => return Ok(()),
@@ -345,6 +401,9 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
             [b'!', changes @ ..] => {
                 let before = (instructions.fence, instructions.keep);
                 instructions.apply(changes)?;
+                if before.0 != instructions.fence {
+                    fence_parts = attached;
+                }
                 if before != (instructions.fence, instructions.keep) {
                     fence = None;
                     (next_reading, closed_since) = (0, None);

@@ -22,6 +22,7 @@ use crate::net::guard::Guard;
 use crate::net::guard_instructions::Instructions;
 use crate::net::kernel_state::Kernel;
 use crate::os::blocking;
+use crate::os::launcher::Launcher;
 
 /// Shortest time between two starts of a guard.
 const RESTART_INTERVAL: Duration = Duration::from_millis(250);
@@ -45,7 +46,12 @@ pub(crate) struct GuardSupervisor {
 impl GuardSupervisor {
     /// Takes over a guard that runs. To be called inside a `LocalSet` or a `LocalRuntime`.
     pub(crate) fn new(guard: Guard) -> Self {
-        let current = Rc::new(RefCell::new(Current::default()));
+        Self::with_launcher(guard, None)
+    }
+
+    /// The same for a daemon that cannot execute programs, and has its launcher start the replacements.
+    pub(crate) fn with_launcher(guard: Guard, launcher: Option<Launcher>) -> Self {
+        let current = Rc::new(RefCell::new(Current { launcher, ..Current::default() }));
         current.borrow_mut().adopt(guard);
         let restarts = spawn_local(restart_on_exit(Rc::downgrade(&current))).abort_handle();
         Self { current, restarts, lease_end: None }
@@ -107,6 +113,7 @@ impl GuardSupervisor {
 #[derive(Debug, Default)]
 struct Current {
     guard: Option<Guard>,
+    launcher: Option<Launcher>,
     public: Vec<IpAddr>,
     /// When they are to go, by the steady clock.
     until: Option<u64>,
@@ -201,16 +208,16 @@ async fn restart_on_exit(supervised: Weak<RefCell<Current>>) {
 
 /// Replaces the guard. Another thread starts it: loading the program can hang with its disk.
 async fn restart(supervised: &Weak<RefCell<Current>>) -> io::Result<()> {
-    let Some(public) = supervised.upgrade().map(|now| {
+    let Some((public, launcher)) = supervised.upgrade().map(|now| {
         let mut now = now.borrow_mut();
         now.discard();
         now.restarted = Some(Instant::now());
-        now.public.clone()
+        (now.public.clone(), now.launcher.clone())
     }) else {
         return Ok(());
     };
     let start = move || {
-        let mut guard = Guard::spawn()?;
+        let mut guard = launcher.as_ref().map_or_else(Guard::spawn, Guard::spawn_by)?;
         guard.hold_addresses(&public).map(|()| guard)
     };
     let guard = blocking::spawning_helper(start).await?;

@@ -6,6 +6,7 @@
 //! `tickle_thread` (their clients reset), `conntrack` (translated and firewalled ones),
 //! `duplicate_address` (who else has an address of
 //! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
+//! `address_filter` (which ARP packets and advertisements wake the daemon),
 //! `beacon_socket` (beacons sent and received), `gateways` (whether they answer),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies), `guard_instructions` and `orphaned_guards`,
@@ -25,6 +26,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};
 use tokio::task::AbortHandle;
 
+mod address_filter;
 mod addresses;
 mod arp;
 pub(crate) mod beacon_socket;
@@ -311,7 +313,12 @@ impl Net {
 
     /// From now on other hosts' claims are answered only as far as this lease allows.
     pub(crate) fn set_lease(&self, lease: LeaseTimes) {
-        self.shared.held.lease.send_replace(Some(lease));
+        let sender = &self.shared.held.lease;
+        // Notifying takes several locks even if nothing waits.
+        sender.send_if_modified(|known| {
+            *known = Some(lease);
+            sender.receiver_count() > 0
+        });
     }
 
     /// Returns once an interface has changed since the last call. For one caller only.

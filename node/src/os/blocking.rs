@@ -22,8 +22,8 @@ const THREADS_PER_PATH: usize = 4;
 const FILE_THREADS: usize = THREADS_MAX / 2;
 /// Threads that start processes.
 const SPAWN_THREADS: usize = 4;
-/// One more each for the guard and the launcher.
-const HELPER_THREADS: usize = 2;
+/// One more for the guard.
+const HELPER_THREADS: usize = 1;
 
 /// Runs `work`, which uses the file or directory at `path`, on another thread. A caller that stops waiting for a
 /// thread leaves nothing behind.
@@ -62,7 +62,7 @@ pub(crate) async fn spawning<T: Send + 'static>(
     spawn_with(&PERMITS, work).await
 }
 
-/// The same for the guard or the launcher, which never wait behind scripts.
+/// The same for the guard, which never waits behind scripts.
 pub(crate) async fn spawning_helper<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {

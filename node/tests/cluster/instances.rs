@@ -3,6 +3,7 @@
 use standin_testbed::{Client, Observer, Testbed};
 
 use super::common::bed::{assert_unless_stalled, served_by_any, shows, status, wait};
+use super::common::tcx::{has_tcx, programs_by_tcx};
 use super::{FILE, LIMIT, STANDIN, hosts, nodes_line, section, shell, wait_until_healthy, write};
 
 const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
@@ -96,8 +97,10 @@ fn a_witness_that_begins_to_serve_is_fenced() {
     write(&bed, &file("witnesses = '10.77.0.3'\n"));
     bed.start_all().unwrap();
     wait_until_healthy(&bed, &[0, 1, 2]);
-    let has_fence =
-        || shell(&bed, 2, "ls -l /proc/$(cat /run/standin/standind.pid)/fd || true").contains("bpf");
+    let has_fence = || {
+        has_tcx() && programs_by_tcx(&bed, 2) > 0
+            || shell(&bed, 2, "tc filter show dev eth1 egress").contains("standin-fence")
+    };
     assert!(!has_fence());
     write(&bed, &file(""));
     (0..3).for_each(|node| drop(shell(&bed, node, &format!("{STANDIN} reload"))));

@@ -32,10 +32,6 @@ fn address_down_runs_once_and_in_order_if_the_daemon_is_killed_or_frozen() {
     expect_events(&bed, "up");
     wait_until_healthy(&bed, &[0]);
 
-    // The next launcher must learn of the cleanup.
-    let launcher = shell(&bed, 0, "sleep 0.5; pgrep -x standind-launch -P $(cat /run/standin/standind.pid)");
-    shell(&bed, 0, &format!("kill -KILL {launcher}"));
-    wait(LIMIT, || log(&bed, 0).contains("the launcher process has failed"), || log(&bed, 0));
     shell(&bed, 0, "sleep 1");
     bed.pause(0, true).unwrap();
     expect_events(&bed, "up down");
@@ -66,4 +62,52 @@ fn a_daemon_that_a_hook_has_started_survives_its_timeout_and_may_print() {
     wait(LIMIT, || left().is_empty(), left);
     shell(&bed, 0, "touch /run/go");
     expect_events(&bed, "alive");
+}
+
+#[test]
+fn all_threads_are_confined_and_hooks_are_not() {
+    const FIELDS: &str = "grep -hE \"^(Cap(Prm|Eff|Bnd)|NoNewPrivs|Seccomp):\"";
+    let hook = format!("address-up = '{FIELDS} /proc/self/status >/run/events'\n");
+    let Some(bed) = start("confined", &hook) else { return };
+    expect_events(&bed, shell(&bed, 0, &format!("{FIELDS} /proc/self/status | xargs")).trim());
+    let expect = |process: &str, allowed: &[u8]| {
+        let allowed: u64 = allowed.iter().map(|bit| 1 << bit).sum();
+        let read =
+            || bed.shell(0, &format!("{FIELDS} /proc/$({process})/task/*/status | sort -u")).unwrap().out;
+        let is_right = |line: &str| match line.split_once(":\t").unwrap() {
+            ("NoNewPrivs", value) => value == "1",
+            ("Seccomp", value) => value == "2",
+            (_, set) => u64::from_str_radix(set, 16).unwrap() & !allowed == 0,
+        };
+        wait(LIMIT, || read().lines().map(is_right).eq([true; 5]), || read() + &log(&bed, 0));
+    };
+    // Before Linux 5.8, CAP_SYS_ADMIN stands for CAP_BPF.
+    let bpf = if shell(&bed, 0, "cat /proc/sys/kernel/cap_last_cap").trim().parse::<u8>().unwrap() < 39 {
+        21
+    } else {
+        39
+    };
+    expect("cat /run/standin/standind.pid", &[0, 2, 10, 12, 13, 14, 23, bpf]);
+    let guard = "pgrep -x standind-guard -P $(cat /run/standin/standind.pid)";
+    expect(guard, &[10, 12, 14, 23, bpf]);
+    let first = shell(&bed, 0, guard);
+    shell(&bed, 0, &format!("kill -KILL {first}"));
+    expect(&format!("{guard} | grep -vx {}", first.trim()), &[10, 12, 14, 23, bpf]);
+}
+
+#[test]
+fn a_daemon_without_its_launcher_releases_its_address_and_fails() {
+    let Some(bed) = start("no-launcher", "address-up = 'echo up >>/run/events'\n") else { return };
+    expect_events(&bed, "up");
+    // Started again by a shell that reports its status.
+    let command = shell(&bed, 0, "xargs -0 </proc/$(cat /run/standin/standind.pid)/cmdline");
+    bed.stop(0).unwrap();
+    shell(&bed, 0, &format!("setsid -f sh -c '{}; echo $? >>/run/events' >/run/output 2>&1", command.trim()));
+    expect_events(&bed, "up up");
+    let addresses = || shell(&bed, 0, "ip -o -4 address").lines().count();
+    let before = addresses();
+    shell(&bed, 0, "kill -KILL $(pgrep -x standind-launch -P $(cat /run/standin/standind.pid))");
+    expect_events(&bed, "up up 71");
+    assert_eq!(addresses(), before - 1);
+    assert!(shell(&bed, 0, "cat /run/output").contains("the launcher process has failed"));
 }

@@ -9,8 +9,8 @@ use standin_core::cluster::{CommandEnd, Probe, ProgramProbe};
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout};
 
-use super::user::Account;
-use super::{not_started, within};
+use super::not_started;
+use crate::cluster::Check;
 use crate::os::launcher::{Ended, Launcher, Program};
 use crate::os::{blocking, descendants};
 
@@ -43,10 +43,11 @@ impl CommandRunner {
         program: &ProgramProbe,
         limit: Duration,
     ) -> (CommandEnd, String) {
-        let command = match self.prepare(&check, program, limit).await {
-            Ok(command) => command,
-            Err(end) => return (end, String::new()),
-        };
+        if let Err(end) = self.limit_stuck_runs(&check).await {
+            return (end, String::new());
+        }
+        let mut command = to_program(&check, program, limit);
+        command.directory = self.directory.map(Into::into);
         let (guard, turn) = match searches_command_lines(&words(program)) {
             true => ((Some(self.turn.write().await), None), SEARCH_TURN),
             false => ((None, Some(self.turn.read().await)), OTHER_TURN),
@@ -69,29 +70,6 @@ impl CommandRunner {
         self.killed.borrow_mut().clear();
     }
 
-    async fn prepare(
-        &self,
-        check: &str,
-        program: &ProgramProbe,
-        limit: Duration,
-    ) -> Result<Program, CommandEnd> {
-        self.limit_stuck_runs(check).await?;
-        let mut command = if program.shell {
-            Program::shell(program.words.concat(), limit)
-        } else {
-            // The shell interprets nothing. It searches `PATH`, and reports a program that is missing.
-            let words = program.words.iter().map(String::as_str);
-            Program::new(["/bin/sh", "-c", "exec \"$@\"", "sh"].into_iter().chain(words), limit)
-        };
-        command.environment.push(("STANDIN_CHECK".into(), check.into()));
-        command.directory = self.directory.map(Into::into);
-        if let Some(user) = &program.user {
-            let account = within(limit, async { Account::find(user.clone()).await.map_err(not_started) });
-            account.await?.apply(&mut command);
-        }
-        Ok(command)
-    }
-
     /// A process that hangs in the kernel survives SIGKILL, and so would every further run.
     async fn limit_stuck_runs(&self, check: &str) -> Result<(), CommandEnd> {
         let Some(killed) = self.killed.borrow().get(check).cloned() else { return Ok(()) };
@@ -110,6 +88,24 @@ impl CommandRunner {
             _ => Ok(()),
         }
     }
+}
+
+fn to_program(check: &str, program: &ProgramProbe, limit: Duration) -> Program {
+    let mut command = if program.shell {
+        Program::shell(program.words.concat(), limit)
+    } else {
+        // The shell interprets nothing. It searches `PATH`, and reports a program that is missing.
+        let words = program.words.iter().map(String::as_str);
+        Program::new(["/bin/sh", "-c", "exec \"$@\"", "sh"].into_iter().chain(words), limit)
+    };
+    command.environment.push(("STANDIN_CHECK".into(), check.into()));
+    command.user.clone_from(&program.user);
+    command
+}
+
+/// What the launcher runs for a check that is not built in.
+pub(in crate::cluster) fn program_of(check: &Check) -> Option<Program> {
+    Some(to_program(&check.name, &of_probe(&check.test.to_probe())?, Duration::from_micros(check.timeout.0)))
 }
 
 /// Also true if `/proc` does not answer: it blocks on a process that loads its program from a hung disk.

@@ -2,7 +2,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `command`, `user` | commands, and who runs them |
+//! | `command` | commands |
 //! | `process`, `host_processes` | processes by name, and which of them the host itself has run |
 //! | `network`, `http`, `tls` | TCP, HTTP and HTTPS |
 //! | `file` | files |
@@ -22,7 +22,6 @@ mod targets;
 mod tests;
 mod tls;
 pub(super) mod trial;
-mod user;
 
 use std::path::Path;
 use std::time::Duration;
@@ -31,7 +30,7 @@ use standin_core::cluster::{CommandEnd, Fact, Probe};
 use tokio::sync::mpsc::UnboundedSender;
 
 use self::command::CommandRunner;
-pub(super) use self::command::self_match_warning;
+pub(super) use self::command::{program_of, self_match_warning};
 pub(super) use self::http::Url;
 pub(super) use self::network::Server;
 use self::process::Processes;

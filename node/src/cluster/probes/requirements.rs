@@ -7,8 +7,8 @@ use toml::de::{DeTable, DeValue};
 
 use super::http::Url;
 use super::tls::Trusted;
-use super::user::Account;
 use crate::config::toml_value::{in_order, problem, text_of};
+use crate::os::launcher::Account;
 
 /// Looks for those of the checks that this host `runs`. Blocks.
 ///

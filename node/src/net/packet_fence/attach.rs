@@ -7,7 +7,7 @@ use nix::errno::Errno;
 
 use super::super::netlink::Netlink;
 use super::Maps;
-use super::bpf::{self, Map, Program, TCX_PROGRAMS_MAX};
+use super::bpf::{self, Program, TCX_PROGRAMS_MAX};
 use super::cls_bpf::{self, HANDLE};
 use super::program::{self, Direction};
 
@@ -68,7 +68,7 @@ pub(super) struct Programs {
     pub(super) hook: Hook,
     /// Two copies for each direction. A program cannot be moved or attached twice, so the other copy is attached in front
     /// before the displaced one is detached.
-    copies: [[Program; 2]; 2],
+    pub(super) copies: [[Program; 2]; 2],
 }
 
 impl Programs {
@@ -81,23 +81,6 @@ impl Programs {
             ])
         };
         Ok(Self { hook, copies: [load(Direction::In)?, load(Direction::Out)?] })
-    }
-
-    /// The kernel's numbers for them.
-    pub(super) fn ids(&self) -> [[u32; 2]; 2] {
-        self.copies.each_ref().map(|copies| copies.each_ref().map(|program| program.id))
-    }
-
-    /// Those that another process has loaded.
-    pub(super) fn by_ids(hook: Hook, [ingress, egress]: [[u32; 2]; 2]) -> Result<Self, Errno> {
-        let open =
-            |[first, second]: [u32; 2]| Ok::<_, Errno>([Program::by_id(first)?, Program::by_id(second)?]);
-        Ok(Self { hook, copies: [open(ingress)?, open(egress)?] })
-    }
-
-    /// Their map with keys and values of these sizes.
-    pub(super) fn map<const K: usize, const V: usize>(&self) -> Result<Map<K, V>, Errno> {
-        self.copies[0][0].maps()?.pop().ok_or(Errno::ENOENT)
     }
 
     /// Whether both programs are attached, and run before all others.

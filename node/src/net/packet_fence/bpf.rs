@@ -96,6 +96,16 @@ impl<const K: usize, const V: usize> Map<K, V> {
         unsafe { open(MAP_CREATE, &mut wanted) }.map(Self)
     }
 
+    /// An open map; `EMSGSIZE` if it is of another kind, or has other sizes.
+    pub(super) fn of(map: OwnedFd) -> Result<Self, Errno> {
+        // `struct bpf_map_info`: kind, number, key size, value size.
+        let mut found = [0_u32; 4];
+        // SAFETY: it points at nothing.
+        unsafe { info(&map, &mut found)? };
+        let fits = matches!(found[0], MAP_TYPE_HASH | MAP_TYPE_ARRAY) && found[2..] == [K as u32, V as u32];
+        fits.then_some(Self(map)).ok_or(Errno::EMSGSIZE)
+    }
+
     /// A map with room for so many entries.
     pub(super) fn hash(entries: u32, name: &str) -> Result<Self, Errno> {
         Self::create(MAP_TYPE_HASH, entries, NO_PREALLOC, name)
@@ -216,7 +226,7 @@ impl Program {
         Self::of(by_id(PROG_GET_FD_BY_ID, id)?)
     }
 
-    fn of(descriptor: OwnedFd) -> Result<Self, Errno> {
+    pub(super) fn of(descriptor: OwnedFd) -> Result<Self, Errno> {
         /// `struct bpf_prog_info`, as far as it matters.
         #[derive(Default)]
         #[repr(C)]
@@ -249,13 +259,9 @@ impl Program {
     pub(super) fn maps<const K: usize, const V: usize>(&self) -> Result<Vec<Map<K, V>>, Errno> {
         let mut maps = Vec::new();
         for id in &self.maps {
-            let map = by_id(MAP_GET_FD_BY_ID, *id)?;
-            // `struct bpf_map_info`: kind, number, key size, value size.
-            let mut sizes = [0_u32; 4];
-            // SAFETY: it points at nothing.
-            unsafe { info(&map, &mut sizes)? };
-            if sizes[2..] == [K as u32, V as u32] {
-                maps.push(Map(map));
+            match Map::of(by_id(MAP_GET_FD_BY_ID, *id)?) {
+                Err(Errno::EMSGSIZE) => {}
+                map => maps.push(map?),
             }
         }
         Ok(maps)

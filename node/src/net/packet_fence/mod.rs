@@ -5,9 +5,11 @@
 //! interface does), `interfaces` (which do), `monitor` (when that is checked), `owner` (which daemon may do all this),
 //! `view` (what the guard process sees of it).
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};
+use std::os::fd::AsRawFd as _;
 use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -26,7 +28,9 @@ use self::interfaces::{Interface, Scope, check_kind, virtual_uplinks};
 use self::monitor::Monitor;
 pub(crate) use self::owner::{Owner, owner_pid};
 pub(crate) use self::view::{FenceHandle, FenceView};
+use super::address_filter::Field;
 use super::addresses::drop_everywhere;
+use super::duplicate_address::arp_socket;
 use super::kernel_state::Kernel;
 use super::netlink::Netlink;
 use crate::clock;
@@ -79,9 +83,11 @@ pub(crate) struct PacketFence {
     /// When the maps were last read back, and the address to continue with.
     audited: (Instant, Option<IpAddr>),
     map_repairs: u64,
-    handle: Option<FenceHandle>,
+    handle: FenceHandle,
     interfaces: Arc<FencedInterfaces>,
     reloads: mpsc::Sender<BTreeSet<String>>,
+    /// The monitor's socket, whose filter follows `known`.
+    arp: Option<Arc<socket2::Socket>>,
 }
 
 #[derive(Debug)]
@@ -92,7 +98,20 @@ struct Maps {
     addresses: Map<16, 1>,
 }
 
+thread_local! {
+    /// What [`PacketFence::preload`] has left for the start.
+    static PRELOADED: Cell<Option<io::Result<(Maps, Programs, i64)>>> = const { Cell::new(None) };
+}
+
 impl PacketFence {
+    /// Loads the programs for a later start on this thread, which then needs fewer privileges. False if that start will fail.
+    pub(crate) fn preload() -> bool {
+        let loaded = load(Hook::of_this_kernel());
+        let is_loaded = loaded.is_ok();
+        PRELOADED.set(Some(loaded));
+        is_loaded
+    }
+
     /// Attaches it, closed, and keeps it attached; to be called by the [`Owner`]. Public addresses may be on the
     /// `configured` interfaces.
     ///
@@ -103,12 +122,17 @@ impl PacketFence {
     }
 
     fn start_with(hook: Hook, configured: &BTreeSet<String>) -> io::Result<Started> {
-        let (maps, programs, clock_offset) = load(hook)?;
-        let handle = FenceHandle { hook, programs: programs.ids(), clock_offset };
-        let handle = FenceView::open(handle).is_ok().then_some(handle);
+        let (maps, programs, clock_offset) = PRELOADED.take().unwrap_or_else(|| load(hook))?;
+        let descriptors = std::array::from_fn(|at| match at {
+            0 => maps.state.descriptor().as_raw_fd(),
+            1 => maps.addresses.descriptor().as_raw_fd(),
+            _ => programs.copies.as_flattened()[at - 2].descriptor(),
+        });
+        let handle = FenceHandle { hook: programs.hook, descriptors, clock_offset };
         let ((reports, mut verdicts), (reloads, reloaded)) = (unbounded_channel(), mpsc::channel());
         let interfaces = Arc::new(FencedInterfaces::new(programs, configured.clone(), reports));
         let (maps, known, marked) = (Arc::new(maps), BTreeSet::new(), BTreeSet::new());
+        let arp = (hook == Hook::ClsBpf).then(arp_socket).transpose()?.map(Arc::new);
         // Dropped, it leaves no interface with it.
         let fence = Self {
             maps,
@@ -121,8 +145,9 @@ impl PacketFence {
             handle,
             interfaces,
             reloads,
+            arp: arp.clone(),
         };
-        let monitor = Monitor::start(fence.interfaces(), Arc::clone(&fence.maps), reloaded)?;
+        let monitor = Monitor::start(fence.interfaces(), Arc::clone(&fence.maps), reloaded, arp)?;
         let verdict = std::iter::from_fn(|| verdicts.try_recv().ok()).last().unwrap_or(Ok(()));
         thread::Builder::new().name("packet-fence".into()).spawn(|| monitor.run())?;
         Ok(Started { fence, verdict, verdicts })
@@ -198,6 +223,9 @@ impl PacketFence {
 
     /// Says which addresses are public: all of them.
     pub(crate) fn hold(&mut self, all: BTreeSet<IpAddr>) -> Result<(), Errno> {
+        if let Some(socket) = self.arp.as_ref().filter(|_| !all.is_subset(&self.known)) {
+            Field::ArpTarget.pass_only(socket, all.iter());
+        }
         for new in &all - &self.known {
             self.maps.addresses.set(&key(new), &[self.marked.contains(&new).into()])?;
             self.known.insert(new);
@@ -211,8 +239,8 @@ impl PacketFence {
         Ok(())
     }
 
-    /// For the guard process. None if a security module or the like would keep it from opening the fence.
-    pub(crate) const fn handle(&self) -> Option<FenceHandle> {
+    /// For the guard process.
+    pub(crate) const fn handle(&self) -> FenceHandle {
         self.handle
     }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
+use std::os::fd::{OwnedFd, RawFd};
 
 use nix::errno::Errno;
 use nix::time::ClockId;
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::super::kernel_state::Kernel;
 use super::super::link_scope::{is_among, scoped};
 use super::attach::{Hook, Programs};
-use super::bpf::Map;
+use super::bpf::{Map, Program};
 use super::interfaces::Interface;
 use crate::clock;
 
@@ -22,8 +23,9 @@ use crate::clock;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FenceHandle {
     pub(super) hook: Hook,
-    /// The kernel's numbers of its programs.
-    pub(super) programs: [[u32; 2]; 2],
+    /// The daemon's descriptors of its two maps and four programs, to be sent while the fence exists. Opening them by
+    /// their numbers would need `CAP_SYS_ADMIN`.
+    pub(crate) descriptors: [RawFd; 6],
     /// How far the kernel's clock is ahead of boot time, in nanoseconds.
     pub(super) clock_offset: i64,
 }
@@ -38,9 +40,15 @@ pub(crate) struct FenceView {
 }
 
 impl FenceView {
-    pub(crate) fn open(FenceHandle { hook, programs, clock_offset }: FenceHandle) -> io::Result<Self> {
-        let programs = Programs::by_ids(hook, programs)?;
-        Ok(Self { state: programs.map()?, addresses: programs.map()?, programs, clock_offset })
+    /// `parts` are this process's copies of the handle's descriptors.
+    pub(crate) fn open(
+        FenceHandle { hook, clock_offset, .. }: FenceHandle,
+        parts: &[OwnedFd],
+    ) -> io::Result<Self> {
+        let part = |at: usize| parts.get(at).ok_or(Errno::EBADF)?.try_clone();
+        let program = |at| io::Result::Ok(Program::of(part(at)?)?);
+        let programs = Programs { hook, copies: [[program(2)?, program(3)?], [program(4)?, program(5)?]] };
+        Ok(Self { state: Map::of(part(0)?)?, addresses: Map::of(part(1)?)?, programs, clock_offset })
     }
 
     /// For how many more microseconds it lets packets pass.

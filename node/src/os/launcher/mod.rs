@@ -2,17 +2,21 @@
 //!
 //! It forks far more cheaply than the daemon, and goes on when that is killed or frozen: it keeps the order and the
 //! timeouts of queued programs, and runs the registered cleanups. If it dies itself, the kernel kills the process groups
-//! of its running programs, and the daemon starts another.
+//! of its running programs, and the daemon shuts down.
+//!
+//! It keeps the privileges that the daemon gives up, so it runs only what its [`Policy`] permits.
 
+mod control;
 mod deadlines;
 mod program;
 mod running;
 mod server;
 mod spawn;
+mod user;
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::os::fd::OwnedFd;
+use std::io::Seek as _;
+use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
 use std::os::unix::net;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command};
@@ -21,22 +25,28 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 use std::{io, thread};
 
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::socket::{MsgFlags, recv};
+use nix::unistd::Pid;
+use serde::Deserialize as _;
 use standin_core::cluster::CommandEnd;
 use tokio::io::Interest;
 use tokio::net::UnixStream;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::{JoinSet, spawn_local};
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::{MissedTickBehavior, interval};
 
+pub(crate) use self::control::{Files, Policy};
 use self::deadlines::Deadlines;
 use self::program::{Buffers, Reply, Request};
-pub(crate) use self::program::{Ended, Kind, Program, UserIds, last_line};
+pub(crate) use self::program::{Ended, Kind, Program, last_line};
 pub(crate) use self::server::run_if_asked_for;
+pub(crate) use self::user::Account;
 use super::mutex::lock;
-use super::{blocking, instance, syscalls};
+use super::{descriptors, instance, syscalls};
 
-const RESTART_PAUSE: Duration = Duration::from_millis(100);
-/// A launcher that has work and leaves so many pings unanswered, one a second, is replaced.
+const FAILED: &str = "the launcher process has failed";
+/// A launcher that has work and leaves so many pings unanswered, one a second, is killed.
 const PINGS_MAX: u32 = 10;
 
 /// Cheap to clone. The default one is a thread of this process, for programs other than the daemon.
@@ -44,6 +54,7 @@ const PINGS_MAX: u32 = 10;
 pub(crate) struct Launcher {
     state: Arc<Mutex<State>>,
     deadlines: Option<&'static Deadlines>,
+    control: Option<Arc<net::UnixStream>>,
     /// The task that talks to it, which ends with the last clone.
     task: Arc<OnceLock<JoinSet<()>>>,
 }
@@ -52,64 +63,145 @@ pub(crate) struct Launcher {
 struct State {
     socket: Option<Arc<UnixStream>>,
     buffers: Buffers,
-    socket_is_full: Arc<Notify>,
+    needs_attention: Arc<Notify>,
     last_id: u64,
-    calls: BTreeMap<u64, Call>,
-    cleanups: BTreeMap<String, (u64, Vec<Program>)>,
+    calls: BTreeMap<u64, oneshot::Sender<Ended>>,
     listeners: Vec<mpsc::UnboundedSender<String>>,
+    awaits_guard: bool,
+    /// False while no answer is awaited, so that the timer for pings can rest.
+    is_in_use: bool,
+    has_failed: bool,
 }
 
+/// A configuration that the launcher has read. Unless it is activated, dropping it withdraws its commands.
 #[derive(Debug)]
-struct Call {
-    result: oneshot::Sender<Ended>,
-    /// What the next launcher is to run if this one dies.
-    retry: Option<Program>,
+pub(crate) struct Proposal {
+    launcher: Launcher,
+    number: u64,
+    is_activated: bool,
 }
 
-/// The socket to a launcher, and its process if it has one.
-type Connection = (net::UnixStream, Option<Child>);
+impl Proposal {
+    pub(crate) fn activate(mut self) {
+        self.is_activated = true;
+        drop(self);
+    }
+}
+
+impl Drop for Proposal {
+    fn drop(&mut self) {
+        lock(&self.launcher.state).send(&Request::Settle(self.number, self.is_activated));
+    }
+}
 
 impl Launcher {
-    /// Starts the process. Blocks, and needs a runtime.
-    pub(crate) fn spawn() -> io::Result<Self> {
-        let memory = Arc::new(syscalls::memory_file(c"deadlines")?);
-        let launcher = Self { deadlines: Some(Deadlines::map(&memory)?), ..Self::default() };
-        let first = connect(Some(&memory))?;
-        launcher.start_task(Some(first), Some(memory));
+    /// Starts the process, for the configuration in these files. Blocks, and needs a runtime.
+    pub(crate) fn spawn(files: &Files, on_failure: impl FnOnce() + 'static) -> io::Result<Self> {
+        let (memory, mut first) =
+            (syscalls::memory_file(c"deadlines")?, syscalls::memory_file(c"configuration")?);
+        let deadlines = Some(Deadlines::map(&memory)?);
+        control::write_json(&first, files)?;
+        first.rewind()?;
+        let ((ours, theirs), (control, input)) = (net::UnixStream::pair()?, net::UnixStream::pair()?);
+        descriptors::send(
+            &control,
+            &[control::BEGIN],
+            &[theirs.as_raw_fd(), first.as_raw_fd()],
+            MsgFlags::empty(),
+        )?;
+        // systemd removes the run directory at a stop, which the launcher may outlive. A named instance has no addresses.
+        let beside = instance::name().is_none().then(|| instance::run_directory().with_extension("lock"));
+        let child = Command::new("/proc/self/exe")
+            .arg0(server::NAME)
+            .arg(server::ARGUMENT)
+            .args(beside)
+            .arg(instance::run_directory().join("queues.lock"))
+            .stdin(OwnedFd::from(input))
+            .stdout(memory)
+            .spawn()?;
+        let launcher = Self { deadlines, control: Some(Arc::new(control)), ..Self::default() };
+        let mut task = JoinSet::new();
+        task.spawn_local(supervise(Arc::clone(&launcher.state), Ok(ours), Some(child), on_failure));
+        launcher.task.get_or_init(|| task);
         Ok(launcher)
     }
 
-    fn start_task(&self, first: Option<Connection>, memory: Option<Arc<File>>) {
-        self.task.get_or_init(|| JoinSet::from_iter([supervise(Arc::clone(&self.state), first, memory)]));
+    /// Whether it has died, or was killed because it did not respond.
+    pub(crate) fn has_failed(&self) -> bool {
+        lock(&self.state).has_failed
+    }
+
+    fn ask(&self, request: u8, answer: OwnedFd) -> io::Result<()> {
+        let control = self.control.as_ref().ok_or(io::ErrorKind::Unsupported)?;
+        descriptors::send(control, &[request], &[answer.as_raw_fd()], MsgFlags::empty())?;
+        Ok(())
+    }
+
+    /// Has the launcher read the configuration, and parses the same bytes as it does. Blocks.
+    pub(crate) fn load<T>(
+        &self,
+        parse: impl FnOnce(Files) -> Result<T, String>,
+    ) -> Result<(T, Proposal), String> {
+        fn failed(error: impl std::fmt::Display) -> String {
+            format!("the launcher process could not read the configuration: {error}")
+        }
+        let (ours, theirs) = net::UnixStream::pair().map_err(failed)?;
+        self.ask(control::LOAD, theirs.into()).map_err(failed)?;
+        let mut answers = serde_json::Deserializer::from_reader(io::BufReader::new(ours));
+        let parsed = parse(Result::<Files, String>::deserialize(&mut answers).map_err(failed)??)?;
+        let number = Result::<u64, String>::deserialize(&mut answers).map_err(failed)??;
+        Ok((parsed, Proposal { launcher: self.clone(), number, is_activated: false }))
+    }
+
+    /// Has a guard started on a pair of sockets, as a child of this process. Blocks.
+    pub(crate) fn start_guard(&self, ours: &OwnedFd, theirs: OwnedFd) -> io::Result<Pid> {
+        self.ask(control::GUARD, theirs)?;
+        // Pings limit this wait.
+        lock(&self.state).awaits_guard = true;
+        lock(&self.state).send(&Request::Ping);
+        while poll(&mut [PollFd::new(ours.as_fd(), PollFlags::POLLIN)], PollTimeout::NONE)
+            == Err(nix::Error::EINTR)
+        {}
+        lock(&self.state).awaits_guard = false;
+        let mut id = [0; 4];
+        match recv(ours.as_raw_fd(), &mut id, MsgFlags::empty())? {
+            4 => Ok(Pid::from_raw(i32::from_ne_bytes(id))),
+            _ => Err(io::Error::other("the launcher process could not start it")),
+        }
     }
 
     /// Has a program run, without waiting for the future to be polled. Dropping that kills the program, unless it is a hook.
     pub(crate) fn run(&self, program: Program) -> impl Future<Output = Ended> + use<> {
-        self.start_task(None, None);
-        let (mut state, (result, ended)) = (lock(&self.state), oneshot::channel());
-        let id = state.next_id();
-        if let (Kind::Hook { replaces_cleanup: true }, Some(queue)) = (program.kind, &program.queue) {
-            state.cleanups.remove(queue);
-        }
-        let cancel = (!matches!(program.kind, Kind::Hook { .. })).then(|| CancelOnDrop(self.clone(), id));
-        let retry = (!matches!(program.kind, Kind::Claim { .. })).then(|| program.clone());
-        state.calls.insert(id, Call { result, retry });
-        state.send(&Request::Run(id, program));
+        let is_hook = matches!(program.kind, Kind::Hook { .. });
+        let (id, ended) = self.call(program);
+        let cancel = (!is_hook).then(|| CancelOnDrop(self.clone(), id));
         async move {
             let _cancel = cancel;
-            ended
-                .await
-                .unwrap_or_else(|_| CommandEnd::NotStarted("the launcher process has failed".into()).into())
+            ended.await.unwrap_or_else(|_| CommandEnd::NotStarted(FAILED.into()).into())
         }
+    }
+
+    /// What a program prints. Blocks, so it is not for the runtime's thread.
+    pub(crate) fn output_of(&self, program: Program) -> String {
+        self.call(program.with_output()).1.blocking_recv().map(|ended| ended.output).unwrap_or_default()
+    }
+
+    fn call(&self, program: Program) -> (u64, oneshot::Receiver<Ended>) {
+        self.task.get_or_init(|| {
+            JoinSet::from_iter([supervise(Arc::clone(&self.state), start_thread(), None, || ())])
+        });
+        let (mut state, (result, ended)) = (lock(&self.state), oneshot::channel());
+        let id = state.next_id();
+        if !state.has_failed {
+            state.calls.insert(id, result);
+            state.send(&Request::Run(id, program));
+        }
+        (id, ended)
     }
 
     /// Sets the programs that run once, in the queue `key`, if the daemon ends or is frozen. An empty list cancels.
     pub(crate) fn set_cleanup(&self, key: &str, programs: Vec<Program>) {
-        let mut state = lock(&self.state);
-        let id = state.next_id();
-        state.cleanups.remove(key);
-        state.cleanups.extend((!programs.is_empty()).then(|| (key.into(), (id, programs.clone()))));
-        state.send(&Request::SetCleanup(id, key.into(), programs));
+        lock(&self.state).send(&Request::SetCleanup(key.into(), programs));
     }
 
     /// Calls `tell` with the key of each cleanup that was queued while the daemon was frozen.
@@ -152,29 +244,21 @@ impl State {
     }
 
     fn send(&mut self, request: &Request) {
+        if !std::mem::replace(&mut self.is_in_use, true) {
+            self.needs_attention.notify_one();
+        }
         let is_full = self.buffers.has_unsent();
         self.buffers.push(request);
         if !is_full && self.socket.as_ref().is_some_and(|socket| self.buffers.flush(socket).is_err()) {
-            self.socket_is_full.notify_one();
+            self.needs_attention.notify_one();
         }
     }
 
     fn receive(&mut self, socket: &UnixStream) -> io::Result<()> {
         for reply in self.buffers.receive(socket)? {
             match reply {
-                // The last hook of an address is repeated if need be, or its service would stay.
-                Reply::Started(id) => {
-                    if let Some(call) = self.calls.get_mut(&id) {
-                        call.retry.take_if(|program| {
-                            !matches!(program.kind, Kind::Hook { replaces_cleanup: true })
-                        });
-                    }
-                }
-                Reply::Ended(id, ended) => drop(self.calls.remove(&id).map(|call| call.result.send(ended))),
-                Reply::CleanupQueued(id, key) => {
-                    if self.cleanups.get(&key).is_some_and(|(newest, _)| *newest == id) {
-                        self.cleanups.remove(&key);
-                    }
+                Reply::Ended(id, ended) => drop(self.calls.remove(&id).map(|result| result.send(ended))),
+                Reply::CleanupQueued(key) => {
                     self.listeners.retain(|listener| listener.send(key.clone()).is_ok());
                 }
                 Reply::Pong => {}
@@ -182,75 +266,42 @@ impl State {
         }
         Ok(())
     }
-
-    /// Prepares the requests for the next launcher. Calls that cannot be repeated fail.
-    fn disconnect(&mut self) {
-        (self.socket, self.buffers) = (None, Buffers::default());
-        self.calls.retain(|id, call| {
-            call.retry.take().map(|program| self.buffers.push(&Request::Run(*id, program))).is_some()
-        });
-        for (key, (id, programs)) in self.cleanups.clone() {
-            self.buffers.push(&Request::SetCleanup(id, key, programs));
-        }
-    }
 }
 
-/// Starts a process that shares this `memory`, or else a thread.
-fn connect(memory: Option<&File>) -> io::Result<Connection> {
+fn start_thread() -> io::Result<net::UnixStream> {
     let (ours, theirs) = net::UnixStream::pair()?;
-    ours.set_nonblocking(true)?;
-    let Some(memory) = memory else {
-        thread::Builder::new().name("launcher".into()).spawn(|| server::run_on_thread(theirs.into()))?;
-        return Ok((ours, None));
-    };
-    let mut command = Command::new("/proc/self/exe");
-    // systemd removes the run directory at a stop, which the launcher may outlive. A named instance has no addresses.
-    let beside = instance::name().is_none().then(|| instance::run_directory().with_extension("lock"));
-    command
-        .arg0(server::NAME)
-        .arg(server::ARGUMENT)
-        .args(beside)
-        .arg(instance::run_directory().join("queues.lock"));
-    Ok((ours, Some(command.stdin(OwnedFd::from(theirs)).stdout(memory.try_clone()?).spawn()?)))
+    thread::Builder::new().name("launcher".into()).spawn(|| server::run_on_thread(theirs.into()))?;
+    Ok(ours)
 }
 
-/// Keeps a launcher running.
-async fn supervise(state: Arc<Mutex<State>>, mut first: Option<Connection>, memory: Option<Arc<File>>) {
-    let mut is_failing = false;
-    loop {
-        let memory = memory.clone();
-        let connection = match first.take() {
-            Some(first) => Ok(first),
-            None => blocking::spawning_helper(move || connect(memory.as_deref())).await,
-        };
-        let was_failing = std::mem::replace(&mut is_failing, connection.is_err());
-        match connection {
-            Ok((socket, child)) => {
-                let Err(error) = talk(&state, socket).await;
-                tracing::warn!(%error, "the launcher process has failed; restarting it");
-                // Before its socket closes, or it would run the cleanups.
-                if let Some(mut child) = child {
-                    let _ = child.kill();
-                    let _ = thread::Builder::new().name("launcher".into()).spawn(move || child.wait());
-                }
-            }
-            Err(_) if was_failing => {}
-            Err(error) => tracing::error!(%error, "no launcher process: hooks, checks and claims cannot run"),
-        }
-        lock(&state).disconnect();
-        sleep(RESTART_PAUSE).await;
+/// Talks to a launcher until that fails. All calls fail from then on.
+async fn supervise(
+    state: Arc<Mutex<State>>,
+    socket: io::Result<net::UnixStream>,
+    child: Option<Child>,
+    on_failure: impl FnOnce(),
+) {
+    let Err(error) = async { talk(&state, socket?).await }.await;
+    if let Some(mut child) = child {
+        tracing::error!(%error, "{FAILED}; handing over and exiting, because only a restart can replace it");
+        let _ = child.kill();
+        let _ = thread::Builder::new().name("launcher".into()).spawn(move || child.wait());
     }
+    on_failure();
+    *lock(&state) = State { has_failed: true, ..State::default() };
 }
 
 async fn talk(state: &Mutex<State>, socket: net::UnixStream) -> io::Result<std::convert::Infallible> {
-    let (socket, socket_is_full) =
-        (Arc::new(UnixStream::from_std(socket)?), Arc::clone(&lock(state).socket_is_full));
+    socket.set_nonblocking(true)?;
+    let (socket, needs_attention) =
+        (Arc::new(UnixStream::from_std(socket)?), Arc::clone(&lock(state).needs_attention));
     lock(state).socket = Some(Arc::clone(&socket));
     // Pings are counted instead of time, because the whole host may have stalled.
     let (mut seconds, mut pings) = (interval(Duration::from_secs(1)), 0);
     seconds.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while pings <= PINGS_MAX {
         let has_unsent = lock(state).buffers.has_unsent();
+        let is_in_use = lock(state).is_in_use;
         tokio::select! {
             biased;
             received = socket.async_io(Interest::READABLE, || lock(state).receive(&socket)) => {
@@ -258,10 +309,11 @@ async fn talk(state: &Mutex<State>, socket: net::UnixStream) -> io::Result<std::
                 pings = 0;
             }
             sent = socket.async_io(Interest::WRITABLE, || lock(state).buffers.flush(&socket)), if has_unsent => sent?,
-            () = socket_is_full.notified() => {}
-            _ = seconds.tick() => {
+            () = needs_attention.notified() => if !is_in_use { seconds.reset() },
+            _ = seconds.tick(), if is_in_use => {
                 let mut state = lock(state);
-                if !state.calls.is_empty() {
+                state.is_in_use = !state.calls.is_empty() || state.awaits_guard;
+                if state.is_in_use {
                     pings += 1;
                     state.send(&Request::Ping);
                 }

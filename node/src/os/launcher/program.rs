@@ -20,7 +20,11 @@ pub(crate) struct Program {
     /// Added to the daemon's environment.
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) directory: Option<String>,
-    pub(crate) user: Option<UserIds>,
+    /// `user` or `user:group`. Not for a program in a queue.
+    pub(crate) user: Option<String>,
+    /// What the launcher has found for that user.
+    #[serde(skip)]
+    pub(super) ids: Option<UserIds>,
     pub(crate) kind: Kind,
     /// It waits while so many programs that also have a limit are running, not counting slow ones. Requires a queue.
     pub(crate) at_once: Option<u32>,
@@ -42,11 +46,11 @@ pub(crate) enum Kind {
 }
 
 /// The account that a program runs as.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct UserIds {
-    pub(crate) user: u32,
-    pub(crate) group: u32,
-    pub(crate) groups: Vec<u32>,
+#[derive(Clone, Debug)]
+pub(super) struct UserIds {
+    pub(super) user: u32,
+    pub(super) group: u32,
+    pub(super) groups: Vec<u32>,
 }
 
 impl Program {
@@ -103,21 +107,21 @@ pub(crate) fn last_line(output: &[u8]) -> String {
     words.join(" ").chars().take(LINE_MAX).map(escape).collect()
 }
 
-/// Runs and cleanups are numbered by the daemon.
+/// Runs are numbered by the daemon.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Request {
     Run(u64, Program),
     Cancel(u64),
-    SetCleanup(u64, String, Vec<Program>),
+    SetCleanup(String, Vec<Program>),
+    /// The configuration with this number was activated, or else discarded.
+    Settle(u64, bool),
     Ping,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
-    /// Sent only for programs in a queue.
-    Started(u64),
     Ended(u64, Ended),
-    CleanupQueued(u64, String),
+    CleanupQueued(String),
     Pong,
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::File;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt as _;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{env, fs, io};
@@ -19,19 +20,21 @@ use nix::unistd::Pid;
 use standin_core::cluster::{CommandEnd, HookConfig};
 use standin_core::leases::lists::digest;
 
+use super::control::{self, Files, Policy};
 use super::deadlines::{Deadlines, NEVER};
 use super::program::{Buffers, Ended, Kind, Program, Reply, Request};
 use super::running::{Running, TICK};
+use super::user::Lookups;
 use crate::clock::steady_now;
-use crate::os::log;
+use crate::os::{log, privileges};
 
 /// The name of the process.
 pub(super) const NAME: &str = "standind-launch";
 /// Makes this program a launcher. Paths of the lock file follow, of which it uses the first that it can write.
 pub(super) const ARGUMENT: &str = "--launcher";
 
-/// If this process was started as a launcher, it is one until it exits. Its input is the socket, its output the deadlines.
-pub(crate) fn run_if_asked_for() {
+/// If this process was started as a launcher, it is one until it exits. Its input is the control socket, its output the deadlines.
+pub(crate) fn run_if_asked_for<P: Policy + 'static>(policy: fn(Files) -> Result<P, String>) {
     let mut arguments = env::args_os().skip(1);
     if arguments.next().is_none_or(|first| first != ARGUMENT) {
         return;
@@ -43,9 +46,18 @@ pub(crate) fn run_if_asked_for() {
         let _ = fs::write("/proc/self/comm", NAME);
         // A stopped launcher would keep the next daemon's queues locked.
         nix::sys::prctl::set_pdeathsig(Signal::SIGCONT)?;
+        // This also closes its memory to a daemon that has the same capabilities.
+        privileges::forbid_core_dumps();
+        let first = control::next_request().and_then(|(_, attached)| <[OwnedFd; 2]>::try_from(attached).ok());
+        let [daemon, files] = first.ok_or_else(|| io::Error::other("it was not started by a daemon"))?;
+        let files = serde_json::from_reader(io::BufReader::new(File::from(files)))?;
+        let policy: Arc<dyn Policy> = Arc::new(policy(files).map_err(io::Error::other)?);
+        let shared = Arc::clone(&policy);
+        std::thread::Builder::new().name("control".into()).spawn(move || control::serve(&shared))?;
         let flags = SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK;
         let server = Server {
-            daemon: Some(io::stdin().as_fd().try_clone_to_owned()?),
+            daemon: Some(daemon),
+            policy: Some(policy),
             exits: Some(SignalFd::with_flags(&Signal::SIGCHLD.into(), flags)?),
             locks: arguments
                 .find_map(|path| File::options().create(true).append(true).mode(0o600).open(path).ok()),
@@ -75,13 +87,16 @@ struct Server {
     /// None once the daemon is gone.
     daemon: Option<OwnedFd>,
     buffers: Buffers,
+    /// None on a thread, whose caller could run any program itself.
+    policy: Option<Arc<dyn Policy>>,
+    lookups: Lookups,
     /// None on a thread, which cannot count on getting SIGCHLD.
     exits: Option<SignalFd>,
     /// A byte of this file is locked for each queue in use, so that the next daemon's launcher waits for this one.
     locks: Option<File>,
     running: Vec<Running>,
     queues: BTreeMap<String, Queue>,
-    cleanups: BTreeMap<String, (u64, Vec<Program>)>,
+    cleanups: BTreeMap<String, Vec<Program>>,
     /// The queues whose latest programs were those of a cleanup.
     cleaned: BTreeSet<String>,
     uncollected: Vec<Pid>,
@@ -95,6 +110,12 @@ impl Server {
                 self.queue_cleanups();
             }
             self.collect();
+            for (id, found) in self.lookups.poll() {
+                match found {
+                    Ok(program) => self.start(Some(id), program, deadlines),
+                    Err(end) => self.report(Some(id), None, end.into()),
+                }
+            }
             self.advance_queues(deadlines);
             if let Some(daemon) = &self.daemon {
                 // Reading finds out whether it is gone.
@@ -112,6 +133,7 @@ impl Server {
                     .map(Running::patience)
                     .chain(must_poll.then_some(TICK))
                     .chain(cleanup)
+                    .chain(self.lookups.patience())
                     .min(),
             );
             self.receive(deadlines);
@@ -143,7 +165,7 @@ impl Server {
             Ok(requests) => requests.into_iter().for_each(|request| self.handle(request, deadlines)),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
             Err(_) => {
-                self.daemon = None;
+                (self.daemon, self.lookups) = (None, Lookups::default());
                 self.running
                     .iter_mut()
                     .filter(|one| one.program.queue.is_none())
@@ -155,6 +177,15 @@ impl Server {
     fn handle(&mut self, request: Request, deadlines: &Deadlines) {
         match request {
             Request::Run(id, program) => {
+                let admitted = self.check(&program, program.queue.is_some()).and_then(|()| {
+                    program.user.clone().map_or(Ok(()), |user| self.lookups.start(id, user, program.clone()))
+                });
+                if let Err(why) = admitted {
+                    return self.report(Some(id), None, CommandEnd::NotStarted(why).into());
+                }
+                if program.user.is_some() {
+                    return;
+                }
                 let Some(name) = program.queue.clone() else {
                     return self.start(Some(id), program, deadlines);
                 };
@@ -168,21 +199,37 @@ impl Server {
                 self.queues.entry(name).or_default().waiting.push_back((Some(id), program));
             }
             Request::Cancel(id) => {
+                self.lookups.cancel(id);
                 self.running.iter_mut().filter(|one| one.id == Some(id)).for_each(Running::terminate);
                 self.queues.values_mut().for_each(|queue| queue.waiting.retain(|(one, _)| *one != Some(id)));
             }
-            Request::SetCleanup(_, key, programs) if programs.is_empty() => drop(self.cleanups.remove(&key)),
-            Request::SetCleanup(id, key, programs) => drop(self.cleanups.insert(key, (id, programs))),
+            Request::SetCleanup(key, programs) if programs.is_empty() => drop(self.cleanups.remove(&key)),
+            Request::SetCleanup(key, programs) => {
+                match programs.iter().try_for_each(|one| self.check(one, true)) {
+                    Ok(()) => drop(self.cleanups.insert(key, programs)),
+                    Err(why) => self.report(None, Some(&key), CommandEnd::NotStarted(why).into()),
+                }
+            }
+            Request::Settle(number, is_activated) => {
+                self.policy.iter().for_each(|it| it.settle(number, is_activated));
+            }
             Request::Ping => self.buffers.push(&Reply::Pong),
         }
     }
 
+    fn check(&self, program: &Program, is_queued: bool) -> Result<(), String> {
+        if is_queued && program.user.is_some() {
+            return Err("a command with a user cannot be queued".into());
+        }
+        self.policy.as_ref().map_or(Ok(()), |policy| policy.check(program))
+    }
+
     fn queue_cleanups(&mut self) {
-        for (key, (id, programs)) in std::mem::take(&mut self.cleanups) {
+        for (key, programs) in std::mem::take(&mut self.cleanups) {
             let programs = programs.into_iter().map(|program| (None, program.in_queue(&key)));
             self.queues.entry(key.clone()).or_default().waiting.extend(programs);
             self.cleaned.insert(key.clone());
-            self.buffers.push(&Reply::CleanupQueued(id, key));
+            self.buffers.push(&Reply::CleanupQueued(key));
         }
     }
 
@@ -220,10 +267,6 @@ impl Server {
             true
         });
         for (id, program) in next {
-            if let Some((id, daemon)) = id.zip(self.daemon.as_ref()) {
-                self.buffers.push(&Reply::Started(id));
-                let _ = self.buffers.flush(daemon);
-            }
             self.start(id, program, deadlines);
         }
     }

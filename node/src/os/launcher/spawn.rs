@@ -67,7 +67,7 @@ impl Child {
             }
             close_all_but(report.as_raw_fd());
             program.directory.as_deref().map_or(Ok(()), chdir)?;
-            program.user.as_ref().map_or(Ok(()), switch_user)?;
+            program.ids.as_ref().map_or(Ok(()), switch_user)?;
             SigSet::empty().thread_set_mask()?;
             // SAFETY: both lists end with a null pointer, and their strings outlive the call.
             unsafe {
@@ -100,6 +100,31 @@ impl Child {
             let _ = [one.as_raw_fd(), other.as_raw_fd()].map(|end| fcntl(end, libc::F_SETFL, 0));
         }
     }
+}
+
+/// Starts this program again, with `socket` as its input, on which it first sends its process number. It becomes a child
+/// of the daemon, which can therefore kill and collect it without the launcher.
+pub(super) fn sibling(words: &[&str], socket: &OwnedFd) -> io::Result<()> {
+    let words = words.iter().copied().map(CString::new).collect::<Result<Vec<_>, _>>()?;
+    let (arguments, null) = (pointers(&words), std::fs::File::options().write(true).open("/dev/null")?);
+    // SAFETY: without a new stack this is a `fork`. The child makes only system calls, and never returns.
+    unsafe {
+        let (flags, none) = ((libc::CLONE_PARENT | libc::SIGCHLD) as c_ulong, 0 as c_ulong);
+        if Errno::result(libc::syscall(libc::SYS_clone, flags, none, none, none, none))? == 0 {
+            // An old C library would return the launcher's number.
+            let id = libc::syscall(libc::SYS_getpid) as i32;
+            if write(socket, &id.to_ne_bytes())
+                .and(nix::unistd::dup2_stdin(socket))
+                .and(nix::unistd::dup2_stdout(&null))
+                .is_ok()
+            {
+                close_all_but(null.as_raw_fd());
+                libc::execv(c"/proc/self/exe".as_ptr(), arguments.as_ptr());
+            }
+            exit(127)
+        }
+    }
+    Ok(())
 }
 
 fn environment(program: &Program) -> io::Result<Vec<CString>> {

@@ -79,7 +79,14 @@ impl Injection<'_> {
                 cluster.power_on(node)?;
                 cluster.start(node)?;
             }
-            Kind::Kill if matches!(target, Target::Guard | Target::Launcher) => cluster.signal(node, target, SIGKILL),
+            Kind::Kill if target == Target::Guard => cluster.signal(node, target, SIGKILL),
+            Kind::Kill if target == Target::Launcher => {
+                cluster.signal(node, target, SIGKILL);
+                sleep(span);
+                // The daemon exits by itself, unless it had no launcher yet.
+                cluster.end(node, Target::Daemon, SIGTERM)?;
+                cluster.start(node)?;
+            }
             Kind::Kill | Kind::Restart => {
                 let (target, signal) = if kind == Kind::Kill { (target, SIGKILL) } else { (Target::Daemon, SIGTERM) };
                 cluster.end(node, target, signal)?;
