@@ -1,10 +1,9 @@
 //! Real-time scheduling and locked memory, as ctdbd has them: on a busy host a node must not look dead
 //! because it gets no processor time, or waits for a page of its own.
 //!
-//! Nor may the node take the host: a thread with real-time scheduling leaves its processor to no other program, and
-//! with thousands of addresses there is much to do at times. So a thread has it for `SLICE` of processor time every
-//! `PAUSE` at most. That is enough for heartbeats, whatever else there is to do, which goes on as any program's work.
-//! The kernel counts the time and interrupts the thread when it is over: no piece of work is too long to be noticed.
+//! A real-time thread leaves its core to no ordinary program, so each has a limit. That of the thread that renews leases is
+//! in `throttle`. The others, whose work can wait, have ordinary scheduling for `PAUSE` after a `SLICE` of CPU time. The
+//! kernel counts that time and interrupts the thread, so the limit also holds in an endless loop.
 
 use std::cell::Cell;
 use std::fs;
@@ -22,7 +21,7 @@ use nix::unistd::{getppid, gettid};
 pub use crate::compat::realtime::*;
 
 /// The lowest real-time priority, which is above all that is not real-time.
-const PRIORITY: libc::c_int = 1;
+pub(super) const PRIORITY: libc::c_int = 1;
 
 /// What background work adds to its nice value: it gets a tenth of an ordinary thread's share.
 const BACKGROUND: libc::c_int = 10;
@@ -31,7 +30,7 @@ const BACKGROUND: libc::c_int = 10;
 /// uses it more slowly than that does not pause.
 const SLICE: u64 = 20_000;
 
-/// For so long it is scheduled as any other, in microseconds: between two heartbeats.
+/// For so long it is scheduled as any other, in microseconds.
 const PAUSE: u64 = 100_000;
 
 /// Says that a thread has used another [`SLICE`].
@@ -43,10 +42,11 @@ thread_local! {
     static PAUSED: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// Asks for real-time scheduling and locked memory, and logs what is refused. `alternative` is added to the
-/// advice on scheduling.
+/// Asks for locked memory, and real-time scheduling for the calling thread, which renews the leases. Logs what is refused;
+/// `alternative` is added to the advice on scheduling.
 pub(crate) fn claim_resources(scheduling: bool, memory: bool, alternative: &str) {
-    if scheduling && let Err(error) = enable_realtime() {
+    // `RLIMIT_RTPRIO` may permit only the lowest priority, which is too low for the throttle.
+    if scheduling && let Err(error) = super::throttle::enable().or_else(|_| enable_realtime()) {
         tracing::warn!(
             "no real-time scheduling, so a busy host can make this node look dead: {} (expected CAP_SYS_NICE and a control group that allows it{alternative})",
             error.desc()
@@ -56,7 +56,7 @@ pub(crate) fn claim_resources(scheduling: bool, memory: bool, alternative: &str)
         // Else a busy host could delay it until its queue overflows.
         super::log::on_log_thread(|| _ = enable_realtime());
     }
-    if memory && let Err(error) = lock_memory().and_then(|()| load_program()) {
+    if memory && let Err(error) = lock_memory().and_then(|()| super::program_pages::lock()) {
         tracing::info!(
             "memory is not locked and may be swapped out: {} (expected CAP_IPC_LOCK, or no limit on locked memory)",
             error.desc()
@@ -128,11 +128,21 @@ fn now() -> u64 {
 }
 
 fn schedule(policy: libc::c_int, priority: libc::c_int) -> Result<(), Errno> {
+    schedule_thread(0, policy, priority)
+}
+
+/// Sets the scheduling of a thread of this process; 0 is the calling one.
+pub(super) fn schedule_thread(
+    thread: libc::pid_t,
+    policy: libc::c_int,
+    priority: libc::c_int,
+) -> Result<(), Errno> {
     let policy = policy | libc::SCHED_RESET_ON_FORK;
     let parameters = libc::sched_param { sched_priority: priority };
     // The C library's call does nothing where that library is musl.
-    // SAFETY: the kernel reads the parameters during the call, and 0 is this thread.
-    let result = unsafe { libc::syscall(libc::SYS_sched_setscheduler, 0, policy, &raw const parameters) };
+    // SAFETY: the kernel reads the parameters during the call.
+    let result =
+        unsafe { libc::syscall(libc::SYS_sched_setscheduler, thread, policy, &raw const parameters) };
     Errno::result(result).map(drop)
 }
 
@@ -168,25 +178,6 @@ pub fn lock_memory() -> Result<(), Errno> {
     }
     let on_touch = MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
     mlockall(MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | on_touch)
-}
-
-/// Reads all of the program's code and constants into locked memory. What runs for the first time during a failover must
-/// not have to come from a disk that may hang.
-fn load_program() -> Result<(), Errno> {
-    let (Ok(program), Ok(maps)) = (fs::read_link("/proc/self/exe"), fs::read_to_string("/proc/self/maps"))
-    else {
-        return Ok(());
-    };
-    let range = |line: &str| {
-        let (range, rest) = line.strip_suffix(program.to_str()?)?.split_once(' ')?;
-        let (start, end) = range.split_once('-').filter(|_| rest.starts_with('r'))?;
-        usize::from_str_radix(start, 16).ok().zip(usize::from_str_radix(end, 16).ok())
-    };
-    for (start, end) in maps.lines().filter_map(range) {
-        // SAFETY: it changes no memory, and the kernel checks the range.
-        Errno::result(unsafe { libc::mlock(std::ptr::without_provenance(start), end - start) })?;
-    }
-    Ok(())
 }
 
 /// Whether this process has `CAP_NET_ADMIN` (12) and `CAP_NET_RAW` (13).
