@@ -69,7 +69,7 @@ pub struct RecorderOptions {
 
 impl Default for RecorderOptions {
     fn default() -> Self {
-        Self { enabled: true, ring_size: 8 << 20, disk_size: 64 << 20 }
+        Self { enabled: true, ring_size: 4 << 20, disk_size: 64 << 20 }
     }
 }
 
@@ -203,7 +203,10 @@ impl Recorder {
                 running.saver.incident(now);
             }
         }
-        self.counts.bytes.store(running.mapping.written(), Ordering::Relaxed);
+        let (written, step) = (running.mapping.written(), self.options.ring_size / 4);
+        if self.counts.bytes.swap(written, Ordering::Relaxed) / step != written / step {
+            running.saver.catch_up();
+        }
         if running.mapping.is_damaged() {
             stopped(&"another program has truncated or overwritten the ring file");
             self.stop();

@@ -44,6 +44,8 @@ const EXIT_TIMEOUT: time::Duration = time::Duration::from_secs(1);
 enum Task {
     Incident(Instant),
     DiskSize(u64),
+    /// Records that the open file lacks will soon be overwritten.
+    CatchUp,
     /// Dropped when the last write is done.
     Finish(SyncSender<()>),
 }
@@ -72,6 +74,10 @@ impl Saver {
 
     pub(super) fn incident(&self, at: Instant) {
         let _ = self.tasks.try_send(Task::Incident(at));
+    }
+
+    pub(super) fn catch_up(&self) {
+        let _ = self.tasks.try_send(Task::CatchUp);
     }
 
     pub(super) fn set_disk_size(&self, bytes: u64) {
@@ -157,6 +163,10 @@ impl Store {
                         open.get_or_insert(Episode { began: at, next_write: soon, ends, file: None });
                     (episode.next_write, episode.ends) = (episode.next_write.min(soon), ends);
                 }
+                Ok(Task::CatchUp) => open
+                    .iter_mut()
+                    .filter(|episode| episode.file.is_some())
+                    .for_each(|episode| episode.next_write = now),
                 Ok(Task::DiskSize(bytes)) => {
                     if bytes < std::mem::replace(&mut self.disk_size, bytes) {
                         let _ = self.make_room(0, None);
