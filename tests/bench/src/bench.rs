@@ -46,11 +46,11 @@ pub fn run(root: &Path, args: &[OsString]) -> i32 {
 }
 
 /// What a cluster that is to be measured is made of, unless its name is taken.
-pub(crate) fn options(root: &Path, name: &str, shape: &Shape) -> Result<Options, Failure> {
+pub(crate) fn options(root: &Path, name: &str, shape: &Shape, profile: &str) -> Result<Options, Failure> {
     if Testbed::exists(name) {
         return Err(format!("a cluster {name} is up already: choose another --name").into());
     }
-    shape.options(root)
+    shape.options(root, profile)
 }
 
 #[cfg(test)]

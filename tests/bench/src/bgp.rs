@@ -45,7 +45,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Measures and prints; 1 if a cluster does not come up or recover.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     usable()?;
-    let build = |name| build::program(root, "standin-node", name, "release").map_err(Failure::cannot_run);
+    let build = |name| build::program(root, "standin-node", name, "dist").map_err(Failure::cannot_run);
     let path = args.path.clone().map_or_else(|| build("standin").and_then(|_| build("standind")), Ok)?;
     let standind = Program::Standind { path, strict: false };
     let title = |method: &Method| match method {

@@ -43,7 +43,7 @@ const REPORT: Duration = Duration::from_secs(60);
 
 /// Measures and prints; 1 if the cluster does not come up.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
-    let mut bed = Testbed::up(&args.name, &bench::options(root, &args.name, &args.shape)?)?;
+    let mut bed = Testbed::up(&args.name, &bench::options(root, &args.name, &args.shape, "dist")?)?;
     bed.set_arguments(&args.shape.quorum_arguments())?;
     bed.start_all()?;
     bed.wait_healthy(bed.len(), FORM)?;

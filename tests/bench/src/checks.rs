@@ -42,7 +42,7 @@ static REQUESTS: AtomicU32 = AtomicU32::new(0);
 /// Measures and prints. The web server's own time is not counted.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     usable()?;
-    let build = || build::program(root, "standin-node", "standind", "release").map_err(Failure::cannot_run);
+    let build = || build::program(root, "standin-node", "standind", "dist").map_err(Failure::cannot_run);
     let path = args.path.clone().map_or_else(build, Ok)?;
     let mut bed = Testbed::up(&args.name, &Options::new(1, &Program::Standind { path, strict: false }))?;
     let listener =

@@ -183,7 +183,7 @@ fn up(root: &Path, name: &str, shape: &Shape) -> Result<(), Failure> {
             format!("{name} is up already: `cargo xtask cluster down --name {name}` removes it").into()
         );
     }
-    let mut bed = Testbed::up(name, &shape.options(root)?)?;
+    let mut bed = Testbed::up(name, &shape.options(root, "release")?)?;
     bed.set_arguments(&shape.arguments())?;
     bed.start_all()?;
     let said = hints(&bed);
@@ -206,11 +206,11 @@ impl Shape {
     }
 
     /// The same for a bed; builds standind if it is wanted.
-    pub(crate) fn options(&self, root: &Path) -> Result<Options, Failure> {
+    pub(crate) fn options(&self, root: &Path, profile: &str) -> Result<Options, Failure> {
         usable()?;
         has_ctdb()?;
         Ok(Options {
-            programs: self.daemons.programs(root, self.nodes, false)?,
+            programs: self.daemons.programs(root, profile, self.nodes, false)?,
             public: self.public.unwrap_or(2 * self.nodes),
             lock: self.lock,
             tunables: self.tunable.clone(),
@@ -220,20 +220,26 @@ impl Shape {
 
 impl Daemons {
     /// A program a node; builds standind if it is wanted.
-    pub fn programs(&self, root: &Path, nodes: usize, strict: bool) -> Result<Vec<Program>, Failure> {
+    pub fn programs(
+        &self,
+        root: &Path,
+        profile: &str,
+        nodes: usize,
+        strict: bool,
+    ) -> Result<Vec<Program>, Failure> {
         if let Some(node) = self.ctdbd.iter().find(|node| **node >= nodes) {
             return Err(Failure(crate::USAGE, format!("there is no node {node} to run ctdbd")));
         }
         let ours = |node| self.program == Kind::Standind && !self.ctdbd.contains(&node);
-        let path = if (0..nodes).any(ours) { self.standind(root)? } else { PathBuf::new() };
+        let path = if (0..nodes).any(ours) { self.standind(root, profile)? } else { PathBuf::new() };
         let standind = Program::Standind { path, strict: self.strict || strict };
         Ok((0..nodes).map(|node| if ours(node) { standind.clone() } else { Program::Ctdbd }).collect())
     }
 
-    fn standind(&self, root: &Path) -> Result<PathBuf, Failure> {
+    fn standind(&self, root: &Path, profile: &str) -> Result<PathBuf, Failure> {
         match &self.path {
             Some(path) => Ok(path.clone()),
-            None => build::program(root, "standin-node", "standind", "release").map_err(Failure::cannot_run),
+            None => build::program(root, "standin-node", "standind", profile).map_err(Failure::cannot_run),
         }
     }
 }

@@ -34,7 +34,7 @@ const NODES: usize = 3;
 /// Measures and prints; 1 if a cluster does not come up.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     usable()?;
-    let build = |name| build::program(root, "standin-node", name, "release").map_err(Failure::cannot_run);
+    let build = |name| build::program(root, "standin-node", name, "dist").map_err(Failure::cannot_run);
     let (daemon, simulator) = match &args.path {
         Some(path) => (path.clone(), path.with_file_name("standin-sim")),
         None => (

@@ -40,7 +40,7 @@ const CHURN_INTERVAL: Duration = Duration::from_millis(10);
 /// Measures and prints; 1 if a cluster does not come up.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     usable()?;
-    let build = || build::program(root, "standin-node", "standind", "release").map_err(Failure::cannot_run);
+    let build = || build::program(root, "standin-node", "standind", "dist").map_err(Failure::cannot_run);
     let standind = Program::Standind { path: args.path.clone().map_or_else(build, Ok)?, strict: false };
     let mut rows = vec![("Standin", standind.clone(), Some(""))];
     if !args.alone {

@@ -46,8 +46,7 @@ const WATCHED: Duration = Duration::from_secs(15);
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     usable()?;
     let standin = || {
-        let build =
-            || build::program(root, "standin-node", "standind", "release").map_err(Failure::cannot_run);
+        let build = || build::program(root, "standin-node", "standind", "dist").map_err(Failure::cannot_run);
         args.path.clone().map_or_else(build, Ok).map(Failover::Standin)
     };
     println!(

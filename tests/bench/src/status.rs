@@ -32,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// Measures and prints; 1 if the cluster does not come up.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     usable()?;
-    let build = |name| build::program(root, "standin-node", name, "release").map_err(Failure::cannot_run);
+    let build = |name| build::program(root, "standin-node", name, "dist").map_err(Failure::cannot_run);
     let path = args.path.clone().map_or_else(|| build("standin").and_then(|_| build("standind")), Ok)?;
     let standin = path.with_file_name("standin").display().to_string();
     let (nodes, dead) = (usize::from(args.nodes), usize::from(args.nodes) - 1);

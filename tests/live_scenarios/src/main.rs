@@ -80,7 +80,7 @@ fn play_all(args: &Args) -> Result<i32, Failure> {
     usable().and_then(|()| has_ctdb()).map_err(Failure::cannot_run)?;
     let mut statuses = Vec::new();
     for scenario in &all {
-        let programs = args.daemons.programs(&xtask::root(), scenario.nodes(), scenario.strict)?;
+        let programs = args.daemons.programs(&xtask::root(), "release", scenario.nodes(), scenario.strict)?;
         let options = Options { programs, ..scenario.options.clone() };
         let played = runner::play(&args.name, scenario, &options, args.tolerance);
         statuses.push(played.unwrap_or_else(|why| Failure::cannot_run(why).print()));

@@ -1,6 +1,8 @@
 //! What a node's processes take of the machine, read from outside: no program is started for it.
 
-use std::fs;
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -42,6 +44,30 @@ impl Testbed {
         Ok(usage)
     }
 
+    /// The memory of all processes of a node, with the recorder's whole ring and without the C library, which any host has
+    /// loaded. Each page counts once and in full, even if other nodes share it.
+    ///
+    /// # Errors
+    ///
+    /// No such node, or `/proc` cannot be read.
+    pub fn memory_bytes(&self, node: usize) -> Result<u64> {
+        let (mut frames, mut ring) = (BTreeSet::new(), 0);
+        for pid in self.processes(node)? {
+            frames.extend(
+                page_frames(pid).ok_or_else(|| Error::new(format!("cannot read /proc/{pid}/pagemap")))?,
+            );
+            let files = fs::read_dir(format!("/proc/{pid}/fd"))
+                .into_iter()
+                .flatten()
+                .flatten()
+                .map(|entry| entry.path());
+            let rings =
+                files.filter(|file| fs::read_link(file).is_ok_and(|path| is_ring(&path.to_string_lossy())));
+            ring = rings.flat_map(fs::metadata).map(|file| file.len()).fold(ring, u64::max);
+        }
+        Ok(frames.len() as u64 * PAGE_BYTES + ring)
+    }
+
     /// A node's processes as this process numbers them, except for the first, which only sleeps.
     ///
     /// # Errors
@@ -77,6 +103,37 @@ impl Testbed {
         };
         self.inside(node, || Some([count(INGRESS)?, count(EGRESS)?]))
     }
+}
+
+fn is_ring(path: &str) -> bool {
+    path.trim_end_matches(" (deleted)").ends_with("recording")
+}
+
+/// The physical pages that a process has mapped, other than those of the ring and of the C library.
+fn page_frames(pid: u32) -> Option<Vec<u64>> {
+    const PRESENT: u64 = 1 << 63;
+    const FRAME: u64 = (1 << 55) - 1;
+    let maps = fs::read_to_string(format!("/proc/{pid}/maps")).ok()?;
+    let (table, mut frames) = (File::open(format!("/proc/{pid}/pagemap")).ok()?, Vec::new());
+    for line in maps
+        .lines()
+        .filter(|line| !is_ring(line) && !line.contains("/libc.so") && !line.ends_with("[vsyscall]"))
+    {
+        let mut pages =
+            line.split(['-', ' ']).map(|hex| Some(u64::from_str_radix(hex, 16).ok()? / PAGE_BYTES));
+        let (start, end) = (pages.next()??, pages.next()??);
+        let mut entries = vec![[0; 8]; (end - start) as usize];
+        table.read_exact_at(entries.as_flattened_mut(), start * 8).ok()?;
+        frames.extend(
+            entries
+                .into_iter()
+                .map(u64::from_ne_bytes)
+                .filter(|entry| entry & PRESENT != 0)
+                .map(|entry| entry & FRAME),
+        );
+    }
+    // Without privileges every frame reads as 0.
+    frames.iter().any(|frame| *frame != 0).then_some(frames)
 }
 
 fn of_process(pid: u32) -> Option<Usage> {

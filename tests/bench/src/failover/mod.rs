@@ -93,12 +93,14 @@ pub(crate) struct Args {
 
 /// Measures and prints a table; 1 if a cluster does not come up or does not recover.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
-    let options = bench::options(root, &args.name, &args.shape)?;
+    // The simulator has to lie beside the daemon, and is too large for link-time optimisation.
+    let profile = if args.rehearsed { "release" } else { "dist" };
+    let options = bench::options(root, &args.name, &args.shape, profile)?;
     // Further programs that some measurements run; they lie beside the daemon.
     let needed = [("standin-node", "standin"), ("standin-sim", "standin-sim")];
     let count = if args.rehearsed { 2 } else { usize::from(args.beside || !args.addresses.is_empty()) };
     for (package, program) in &needed[..if args.shape.daemons.path.is_some() { 0 } else { count }] {
-        build::program(root, package, program, "release")?;
+        build::program(root, package, program, profile)?;
     }
     let _busy = Busy::start(args.busy)?;
     if !args.addresses.is_empty() {

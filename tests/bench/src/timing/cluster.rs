@@ -1,4 +1,4 @@
-//! Three hosts with one address, run by Standin or by keepalived.
+//! The hosts of one program, Standin or keepalived. Faults and load concern the first address.
 
 use std::net::Ipv4Addr;
 use std::thread::sleep;
@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use standin_testbed::{Error, Options, Program, Testbed};
 
-const HOSTS: usize = 3;
+use super::Args;
+
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(500);
 
@@ -18,18 +19,22 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn standin(name: &str, program: &Program, timing: &str, key: bool) -> Result<Self, Error> {
-        let mut bed = up(name, program)?;
+    pub(super) fn standin(
+        name: &str,
+        args: &Args,
+        program: &Program,
+        timing: &str,
+        key: bool,
+    ) -> Result<Self, Error> {
+        let mut bed = up(name, args, program)?;
         let key_file = if key { bed.make_key()? } else { "" };
         bed.go_by(&bed.cluster_file(&format!("timing = {timing:?}\n{key_file}")))?;
-        bed.start_all()?;
         Ok(Self { title: format!("Standin, `{timing}`{}", if key { ", with a key" } else { "" }), bed })
     }
 
-    pub(super) fn keepalived(name: &str, advert_ms: u32) -> Result<Self, Error> {
-        let bed = up(name, &Program::Keepalived { advert_ms })?;
+    pub(super) fn keepalived(name: &str, args: &Args, advert_ms: u32) -> Result<Self, Error> {
+        let bed = up(name, args, &Program::Keepalived { advert_ms })?;
         bed.prioritise_keepalived(advert_ms)?;
-        bed.start_all()?;
         Ok(Self { title: format!("keepalived, {advert_ms} ms"), bed })
     }
 
@@ -45,8 +50,8 @@ impl Cluster {
     pub(super) fn wait_until_served(&self) -> Result<(), Error> {
         retry(|| {
             let mut holders = Vec::new();
-            for host in 0..HOSTS {
-                holders.extend(self.bed.reachable_on(host)?.iter().map(|_| host));
+            for host in 0..self.bed.len() {
+                holders.extend(self.bed.reachable_on(host)?.contains(&self.address()).then_some(host));
             }
             match holders[..] {
                 [host] if host == 0 || !self.is_keepalived() => Ok(()),
@@ -70,7 +75,7 @@ impl Cluster {
             else {
                 return Err(Error::new(format!("not ready: {status}")));
             };
-            let host = if on_leader { leader } else { (leader + 1) % HOSTS };
+            let host = if on_leader { leader } else { (leader + 1) % self.bed.len() };
             let moved = self.command(&["move", &self.address().to_string(), &host.to_string()])?;
             if moved["to"] == host { Ok(()) } else { Err(Error::new(format!("not moved: {moved}"))) }
         })
@@ -87,11 +92,11 @@ impl Cluster {
     }
 }
 
-fn up(name: &str, program: &Program) -> Result<Testbed, Error> {
+fn up(name: &str, args: &Args, program: &Program) -> Result<Testbed, Error> {
     if Testbed::exists(name) {
         return Err(Error::new(format!("a cluster {name} is up already: choose another --name")));
     }
-    Testbed::up(name, &Options { public: 1, ..Options::new(HOSTS, program) })
+    Testbed::up(name, &Options { public: args.addresses.into(), ..Options::new(args.nodes.into(), program) })
 }
 
 fn retry<T>(attempt: impl Fn() -> Result<T, Error>) -> Result<T, Error> {

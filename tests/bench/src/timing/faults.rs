@@ -1,4 +1,4 @@
-//! CPU use at rest, and downtime when the holder loses power or its daemon is killed.
+//! CPU use and memory at rest, and downtime when the holder loses power or its daemon is killed.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::thread::sleep;
@@ -70,10 +70,12 @@ fn at_rest(clusters: &[Cluster], length: Duration) -> Result<(), Error> {
         Ok(100.0 * used()?.saturating_sub(before).div_duration_f64(start.elapsed()) / bed.len() as f64)
     })?;
     println!(
-        "\nAt rest; load average {:.1}\n\n| program | CPU per host, % of a core |\n|---|---|",
+        "\nAt rest; load average {:.1}\n\n| program | CPU per host, % of a core | memory of the first host, MB |\n|---|---|---|",
         load_average()
     );
-    clusters.iter().zip(shares).for_each(|(cluster, share)| println!("| {} | {share:.3} |", cluster.title));
+    for (Cluster { title, bed }, share) in clusters.iter().zip(shares) {
+        println!("| {title} | {share:.3} | {:.1} |", bed.memory_bytes(0)? as f64 / 1e6);
+    }
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! `bench timing`: what each `timing` gains and costs, beside keepalived with several advert intervals.
 //!
-//! Reading order: `cluster` (one row of the tables), `faults` (downtime, and CPU at rest), `load` (needless moves).
+//! Reading order: `cluster` (one row of the tables), `start`, `faults` (downtime, and cost at rest), `load` (needless moves).
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,10 +16,11 @@ use crate::failure::Failure;
 mod cluster;
 mod faults;
 mod load;
+mod start;
 
-/// Measure several timings of standind beside keepalived, each with three hosts and one address, all at once.
+/// Measure several timings of standind beside keepalived, each in a cluster of its own, all at once.
 ///
-/// By default: CPU at rest, and the downtime that a client sees, which asks every 5 ms. With --minutes: needless
+/// By default: CPU and memory at rest, and the downtime that a client sees, which asks every 5 ms. With --minutes: needless
 /// moves and split brain under load and packet loss.
 #[derive(clap::Args)]
 pub(crate) struct Args {
@@ -27,12 +28,18 @@ pub(crate) struct Args {
     #[arg(long, value_name = "TIMING,…", value_delimiter = ',', num_args = 0.., default_value = "30ms,100ms,fast,normal")]
     timing: Vec<String>,
     /// keepalived's advert intervals in milliseconds, a cluster for each.
-    #[arg(long, value_name = "MS,…", value_delimiter = ',', num_args = 0.., default_value = "10,30,100,1000",
+    #[arg(long, value_name = "MS,…", value_delimiter = ',', num_args = 0.., default_value = "10,30,100,130,1000",
           value_parser = clap::value_parser!(u32).range(10..=10_000))]
     advert: Vec<u32>,
     /// Add a cluster with a cluster key for each timing.
     #[arg(long)]
     key: bool,
+    /// The hosts of each cluster.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=30))]
+    nodes: u8,
+    /// The addresses of each cluster, for `--measure start,rest`.
+    #[arg(long, default_value_t = 1, conflicts_with = "minutes", value_parser = clap::value_parser!(u8).range(1..=250))]
+    addresses: u8,
     /// What to measure.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "rest,power,killed")]
     measure: Vec<Measure>,
@@ -70,7 +77,9 @@ pub(crate) struct Args {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Measure {
-    /// CPU use of a host at rest
+    /// Time from the start of all daemons until all addresses answer
+    Start,
+    /// CPU use and memory of a host at rest
     Rest,
     /// Downtime when the holder loses power
     Power,
@@ -87,24 +96,30 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     if !args.advert.is_empty() {
         has_keepalived()?;
     }
-    let build = |name| build::program(root, "standin-node", name, "release").map_err(Failure::cannot_run);
+    let build = |name| build::program(root, "standin-node", name, "dist").map_err(Failure::cannot_run);
     let path = args.path.clone().map_or_else(|| build("standin").and_then(|_| build("standind")), Ok)?;
     let name = |place: usize| format!("{}-{place}", args.name);
     let mut clusters = Vec::new();
     for key in [false, true].into_iter().filter(|key| args.key || !key) {
         for timing in &args.timing {
             let program = Program::Standind { path: path.clone(), strict: false };
-            clusters.push(Cluster::standin(&name(clusters.len()), &program, timing, key)?);
+            clusters.push(Cluster::standin(&name(clusters.len()), args, &program, timing, key)?);
         }
     }
     for &advert_ms in &args.advert {
-        clusters.push(Cluster::keepalived(&name(clusters.len()), advert_ms)?);
+        clusters.push(Cluster::keepalived(&name(clusters.len()), args, advert_ms)?);
     }
     let mut other = None;
     if let Some(path) = args.against.clone() {
         let program = Program::Standind { path, strict: false };
-        other = Some(Cluster::standin(&name(clusters.len()), &program, "normal", false)?);
+        other = Some(Cluster::standin(&name(clusters.len()), args, &program, "normal", false)?);
     }
+    if args.measure.contains(&Measure::Start) {
+        start::run(&clusters)?;
+    } else {
+        clusters.iter().try_for_each(|cluster| cluster.bed.start_all())?;
+    }
+    other.iter().try_for_each(|cluster| cluster.bed.start_all())?;
     clusters.iter().chain(&other).try_for_each(Cluster::wait_until_served)?;
     match args.minutes {
         Some(minutes) => load::run(&clusters, args, minutes)?,
