@@ -36,6 +36,7 @@ struct State {
     active: RefCell<Option<Arc<Baseline>>>,
     edit: RefCell<Option<Edit>>,
     turn: tokio::sync::Mutex<()>,
+    activated: tokio::sync::Notify,
     /// When the comparison that is under way began.
     began: Cell<Option<Instant>>,
 }
@@ -50,6 +51,8 @@ impl Edits {
                 sleep(POLL_INTERVAL).await;
                 if polled.0.active.borrow().as_ref().is_some_and(|active| active.file.metrics.is_some()) {
                     polled.refresh().await;
+                } else {
+                    polled.0.activated.notified().await;
                 }
             }
         });
@@ -62,6 +65,7 @@ impl Edits {
             Baseline { file: Arc::clone(file), sources: Arc::clone(sources), last: Mutex::default() };
         self.0.active.replace(Some(Arc::new(baseline)));
         self.0.edit.take();
+        self.0.activated.notify_one();
     }
 
     /// Adds the result of the last comparison to a status.

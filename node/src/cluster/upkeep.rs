@@ -8,25 +8,28 @@ use std::sync::{Arc, Mutex, Weak};
 use standin_core::cluster::Cluster;
 use standin_core::host::Placed;
 use standin_core::time::{Duration, Instant};
-use tokio::task::spawn_blocking;
-use tokio::time::sleep;
 
 use crate::clock::Clock;
 use crate::net::Net;
 use crate::os::daemon::PidFile;
 use crate::os::mutex::lock;
 use crate::os::run_files;
+use crate::runtime::file_checks;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// Restores the files in the run directory, for as long as the pid file is held.
-pub(super) async fn keep_files(pid_file: Weak<Mutex<PidFile>>) {
-    loop {
-        sleep(std::time::Duration::from_micros(INTERVAL.0)).await;
-        let Some(pid_file) = pid_file.upgrade() else { return };
+/// Restores the files in the run directory, for as long as the pid file is held. Within a runtime.
+pub(super) fn keep_files(pid_file: Weak<Mutex<PidFile>>) {
+    let repeated = file_checks::repeat(move || {
         // The pid file comes first: it creates the directory, and shows that no other daemon has taken that over.
-        // Using tokio's pool keeps a thread there for `tokio::fs`, which panics if it has none and cannot start one.
-        let _ = spawn_blocking(move || lock(&pid_file).restore().map(|()| run_files::restore())).await;
+        let restored = pid_file.upgrade().map(|file| lock(&file).restore());
+        if matches!(restored, Some(Ok(()))) {
+            run_files::restore();
+        }
+        restored.is_some()
+    });
+    if let Err(error) = repeated.and_then(|()| file_checks::keep_blocking_thread()) {
+        tracing::warn!(%error, "files in the run directory will not be restored");
     }
 }
 

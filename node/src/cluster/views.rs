@@ -10,6 +10,42 @@ use super::edits::Edits;
 use crate::os::systemd::{Service, serving, waiting};
 use crate::runtime::metrics::node::{AddressChecks, NodeMetrics, Snapshot};
 
+/// While only heartbeats and beacons are exchanged, views are updated at the first input after this time.
+const IDLE_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Decides which turns update the views, and poll what other threads have found.
+#[derive(Default)]
+pub(super) struct Schedule {
+    /// The time of the last input.
+    pub(super) now: Option<Instant>,
+    /// None if something has happened since the last update.
+    due: Option<Instant>,
+    seen: ([u64; 3], bool),
+}
+
+impl Schedule {
+    pub(super) const fn mark_changed(&mut self) {
+        self.due = None;
+    }
+
+    pub(super) fn is_due(&mut self, cluster: &Cluster) -> bool {
+        let state = (
+            [cluster.status_revision(), cluster.held_revision(), cluster.blocked_revision()],
+            cluster.is_ready(),
+        );
+        if std::mem::replace(&mut self.seen, state) != state {
+            self.mark_changed();
+        }
+        self.due <= self.now || !cluster.provisional_addresses().is_empty()
+    }
+
+    pub(super) fn updated(&mut self, cluster: &Cluster) {
+        // Another host's claim to a provisional address is urgent, and so is the end of that state.
+        self.due =
+            self.now.filter(|_| cluster.provisional_addresses().is_empty()).map(|now| now + IDLE_INTERVAL);
+    }
+}
+
 /// What shows the machine's state to other programs.
 #[derive(Debug)]
 pub(super) struct Views {

@@ -230,6 +230,7 @@ async fn run(
         end_with_stdin(&tell);
     }
     let scripts = Scripts::new(setting);
+    crate::runtime::file_checks::keep_blocking_thread().map_err(system("cannot start a thread"))?;
     let events = SocketFile::open(&paths.event_socket).map_err(system("cannot open the event socket"))?;
     let directory = PathBuf::from(config.events.as_ref());
     tokio::task::spawn_local(eventd::serve(events, scripts.clone(), directory));

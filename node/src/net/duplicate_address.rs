@@ -11,22 +11,24 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsRawFd;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{LinkAddr, recvfrom};
 use serde::{Deserialize, Serialize};
-use socket2::{Domain, Protocol, SockFilter, Socket, Type};
+use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::host::Placed;
 use standin_core::time;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::sync::watch;
 
+use super::address_filter::Field;
 use super::ndp;
 use crate::clock::Clock;
+use crate::os::mutex::lock;
 
 /// Shortest time between two warnings about an address.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -46,6 +48,8 @@ const ANSWER_INTERVAL: Duration = Duration::from_secs(1);
 /// A claim that all neighbours have heard since the answer is answered once more, so much later: hosts announce in bursts.
 const AFTER_A_BURST: Duration = Duration::from_millis(100);
 
+/// A filter is built only for addresses that have not changed for so long, so that a failover does not wait for it.
+const FILTER_AFTER: Duration = Duration::from_millis(500);
 /// Packets looked at before others have their turn.
 const BATCH: usize = 64;
 
@@ -90,9 +94,27 @@ pub(super) struct Held {
     provisional: Mutex<BTreeMap<IpAddr, Option<Instant>>>,
     /// None if the machine reports no leases.
     pub(super) lease: watch::Sender<Option<LeaseTimes>>,
+    /// When `interfaces` last changed, and the sockets that have been filtered since.
+    filters: Mutex<(Option<Instant>, Vec<Filtered>)>,
 }
 
+type Filtered = (Field, Arc<Socket>);
+
 impl Held {
+    /// Limits a socket to the held addresses until they change. False if that is done already, or it is too early.
+    fn filter(&self, field: Field, socket: &Arc<Socket>) -> bool {
+        let (held, mut filters) = (lock(&self.interfaces), lock(&self.filters));
+        let (changed, filtered) = &mut *filters;
+        if changed.is_some_and(|at| at.elapsed() < FILTER_AFTER)
+            || filtered.iter().any(|(done, _)| *done == field)
+        {
+            return false;
+        }
+        field.pass_only(socket, held.keys());
+        filtered.push((field, Arc::clone(socket)));
+        true
+    }
+
     /// Waits until a heartbeat that is sent from now on has renewed the lease. False if the lease ends first.
     pub(super) async fn lease_is_confirmed(&self) -> bool {
         let mut lease = self.lease.subscribe();
@@ -127,6 +149,11 @@ impl Held {
         let mut held = self.interfaces.lock().unwrap_or_else(PoisonError::into_inner);
         let before = std::mem::take(&mut *held);
         all.iter().for_each(|one| held.entry(one.address).or_default().push(one.interface.clone()));
+        if !held.keys().eq(before.keys()) {
+            let (_, filtered) =
+                std::mem::replace(&mut *lock(&self.filters), (Some(Instant::now()), Vec::new()));
+            filtered.iter().for_each(|(field, socket)| field.pass_all(socket));
+        }
         all.iter()
             .filter(|one| before.get(&one.address).is_none_or(|on| !on.contains(&one.interface)))
             .collect()
@@ -227,34 +254,25 @@ pub(super) fn arp_socket() -> io::Result<Socket> {
 
 /// The same for neighbour advertisements.
 pub(super) fn ndp_socket() -> io::Result<Socket> {
-    const LOAD_BYTE: u16 = 0x30;
-    const JUMP_EQUAL: u16 = 0x15;
-    const RETURN: u16 = 0x06;
     let ipv6 = u16::try_from(libc::ETH_P_IPV6).expect("a small constant").to_be();
     let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from(ipv6))))?;
     // All other IPv6 packets stay in the kernel.
-    socket.attach_filter(&[
-        SockFilter::new(LOAD_BYTE, 0, 0, 6),
-        SockFilter::new(JUMP_EQUAL, 0, 3, ndp::ICMPV6.into()),
-        SockFilter::new(LOAD_BYTE, 0, 0, 40),
-        SockFilter::new(JUMP_EQUAL, 0, 1, ndp::ADVERTISEMENT.into()),
-        SockFilter::new(RETURN, 0, 0, u32::MAX),
-        SockFilter::new(RETURN, 0, 0, 0),
-    ])?;
+    socket.attach_filter(&Field::Advertised.any())?;
     socket.set_nonblocking(true)?;
     Ok(socket)
 }
 
-/// Sees every ARP packet, or every neighbour advertisement, that comes in by any interface.
+/// Receives ARP packets or neighbour advertisements from all interfaces. The first one after a change has it attach a filter.
 #[derive(Debug)]
-pub(super) struct Listener(AsyncFd<Socket>);
+pub(super) struct Listener(AsyncFd<Arc<Socket>>, Field);
 
 impl Listener {
     pub(super) fn open(ipv6: bool) -> io::Result<Self> {
-        let socket = if ipv6 { ndp_socket() } else { arp_socket() }?;
+        let (socket, field) =
+            if ipv6 { (ndp_socket()?, Field::Advertised) } else { (arp_socket()?, Field::ArpSender) };
         // SAFETY: the socket owns its descriptor, gives out no other, and is closed only when
-        // dropped, which `AsyncFd` does itself.
-        Ok(Self(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE)? }))
+        // its last owner, of which `AsyncFd` is one, is dropped.
+        Ok(Self(unsafe { AsyncFd::register_with_interest(Arc::new(socket), Interest::READABLE)? }, field))
     }
 
     /// Follows for ever. `contested` says which of an address's interfaces a claim concerns: none if it is this host's
@@ -268,6 +286,9 @@ impl Listener {
         let mut rivals: BTreeMap<IpAddr, BTreeMap<String, Option<Rival>>> = BTreeMap::new();
         loop {
             let Ok(mut ready) = self.0.readable().await else { return };
+            if held.filter(self.1, self.0.get_ref()) {
+                rivals.retain(|address, _| held.interfaces(*address).is_some());
+            }
             for _ in 0..BATCH {
                 let mut packet = [0; 64];
                 match recvfrom::<LinkAddr>(self.0.get_ref().as_raw_fd(), &mut packet) {
@@ -354,6 +375,19 @@ pub(super) fn shown(mac: [u8; 6]) -> String {
 mod tests {
     use super::*;
     use crate::net::arp;
+
+    #[test]
+    fn a_filter_does_not_hide_claims_to_a_new_address() {
+        let (sender, receiver) = Socket::pair(Domain::UNIX, Type::DGRAM.nonblocking(), None).unwrap();
+        let (held, receiver, address) = (Held::default(), Arc::new(receiver), Ipv4Addr::new(10, 0, 0, 1));
+        let passes = || {
+            sender.send(&arp::frames([2; 6], address)[0][14..]).unwrap();
+            io::Read::read(&mut &*receiver, &mut [0; 64]).is_ok()
+        };
+        assert!(held.filter(Field::ArpSender, &receiver) && !passes());
+        held.set(&[Placed { interface: "eth0".into(), address: address.into(), prefix: 24 }]);
+        assert!(passes());
+    }
 
     #[test]
     fn an_answer_waits_for_a_newer_renewal_and_is_dropped_with_the_lease() {

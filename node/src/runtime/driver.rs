@@ -85,6 +85,12 @@ pub trait HostOps<M: Machine> {
     fn turned(&mut self, machine: &M) {
         let _ = machine;
     }
+    /// Whether one call of [`turned`](Self::turned) is enough for datagrams that have arrived together and had no effects.
+    /// It still precedes the sending of their answers.
+    fn accepts_batches(&self) -> bool {
+        false
+    }
+
     /// The machine has ended.
     fn ended(&mut self) {}
 }
@@ -113,7 +119,11 @@ const LATE: Duration = Duration::from_millis(200);
 const YIELDS: u32 = 32;
 const EVENTS_FIRST: u32 = 4096;
 /// How often the clock is checked for having been set.
-const CLOCK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
+const CLOCK_EVERY: Duration = Duration::from_secs(1);
+/// An input that comes at most this much earlier has it checked, which saves a wake-up.
+const CLOCK_SLACK: Duration = Duration::from_millis(150);
+/// A batch of datagrams ends after this time, since its answers and the renewal of the fence wait for that.
+const BATCH_TIME: Duration = Duration::from_micros(250);
 
 /// Runs one machine: [`new`](Self::new), then [`run`](Self::run) to its end.
 ///
@@ -180,8 +190,7 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         let offset = self.clock.offset();
         self.input(Input::Fact(self.host.time_of_day(offset)));
         self.take_facts();
-        let mut looks = tokio::time::interval(CLOCK_EVERY);
-        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
+        let mut clock_due = self.now + CLOCK_EVERY;
         // A host event waits for the facts before it, one at a time: thousands in one go would hold up the others' heartbeats.
         let mut waiting = None;
         while self.status.is_none() {
@@ -197,16 +206,15 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
             if !datagrams.is_empty() {
                 self.datagrams.send(self.host.seal(&self.machine, datagrams)).await;
             }
+            if self.now + CLOCK_SLACK >= clock_due {
+                clock_due = self.clock.now().max(self.now) + CLOCK_EVERY;
+                self.check_clock();
+                self.datagrams.retry().await;
+                continue;
+            }
+            let due = due.filter(|due| *due <= clock_due);
             tokio::select! {
-                datagram = self.datagrams.next() => {
-                    let mut answers = Vec::new();
-                    let opened = self.host.open(&self.machine, datagram, &mut answers);
-                    self.datagrams.send(answers).await;
-                    if let Some(datagram) = opened {
-                        self.check_for_suspend();
-                        self.turn(|driver| driver.give_datagram(&datagram));
-                    }
-                }
+                datagram = self.datagrams.next() => self.receive_batch(datagram).await,
                 event = self.link_events.recv() => if let Some(event) = event {
                     self.check_for_suspend();
                     self.link_event(event);
@@ -219,11 +227,10 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
                     self.check_for_suspend();
                     waiting = Some(event);
                 }
-                () = self.timer.until(due) => self.wake(due).await,
-                _ = looks.tick() => {
-                    self.check_clock();
-                    self.datagrams.retry().await;
-                }
+                () = self.timer.until(due.or(Some(clock_due))) => match due {
+                    Some(due) => self.wake(due).await,
+                    None => clock_due = self.now,
+                },
             }
         }
         self.host.ended();
@@ -244,8 +251,27 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         }
     }
 
-    async fn wake(&mut self, due: Option<Instant>) {
-        let delay = due.map_or(Duration::ZERO, |due| self.clock.now().since(due));
+    /// Handles a datagram, and those that were read with it until one has effects.
+    async fn receive_batch(&mut self, first: Datagram) {
+        let (mut next, mut began, mut answers) = (Some(first), None, Vec::new());
+        while let Some(datagram) = next.and_then(|sealed| self.host.open(&self.machine, sealed, &mut answers))
+        {
+            self.check_for_suspend();
+            self.give_datagram(&datagram);
+            let is_short = self.now.since(*began.get_or_insert(self.now)) < BATCH_TIME;
+            let goes_on = is_short && self.out.pending().0.is_empty() && self.host.accepts_batches();
+            next = if goes_on { self.datagrams.next_of_batch() } else { None };
+        }
+        if began.is_some() {
+            self.finish_turn();
+        }
+        if !answers.is_empty() {
+            self.datagrams.send(answers).await;
+        }
+    }
+
+    async fn wake(&mut self, due: Instant) {
+        let delay = self.clock.now().since(due);
         self.host.woke_late(delay);
         if delay >= LATE {
             self.check_clock();
@@ -266,11 +292,13 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         }
     }
 
-    /// After a while without input the host may have slept: the machine learns that first.
+    /// Advances the time. After a while without input the host may have slept: the machine learns that first.
     fn check_for_suspend(&mut self) {
-        if self.clock.now().since(self.now) >= LATE {
+        let now = self.clock.now();
+        if now.since(self.now) >= LATE {
             self.check_clock();
         }
+        self.now = self.now.max(now);
     }
 
     fn check_clock(&mut self) {
@@ -320,7 +348,9 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
     }
 
     fn input(&mut self, input: Input<'_, M>) {
-        self.turn(|driver| driver.give(input));
+        self.now = self.now.max(self.clock.now());
+        self.give(input);
+        self.finish_turn();
     }
 
     fn give(&mut self, input: Input<'_, M>) {
@@ -340,10 +370,8 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         self.host.decided(&self.machine, effects, &datagrams[unsent..]);
     }
 
-    /// One turn, and those that follow from effects that fail at once.
-    fn turn(&mut self, give: impl FnOnce(&mut Self)) {
-        self.now = self.now.max(self.clock.now());
-        give(self);
+    /// Carries out the effects, and handles the inputs that follow from those that fail at once.
+    fn finish_turn(&mut self) {
         let mut later = self.effects();
         while let Some(follows) = later.pop() {
             if self.status.is_some() {

@@ -8,6 +8,7 @@
 //! | `streams` | the kernel's sockets, optionally with TLS or the cluster key, or madsim's |
 //! | `cluster_key` | authenticates traffic between nodes |
 //! | `jobs` | files, scripts and the cluster lock |
+//! | `file_checks` | the thread that restores the daemon's files and sockets |
 //! | `private_files` | text that only root and `status-group` may read |
 //! | `metrics` | the Prometheus server |
 
@@ -17,6 +18,8 @@ pub mod cluster_key;
 mod datagrams;
 #[cfg(any(feature = "tokio", madsim))]
 pub mod driver;
+#[cfg(feature = "tokio")]
+pub(crate) mod file_checks;
 #[cfg(feature = "tokio")]
 pub mod jobs;
 #[cfg(any(feature = "tokio", madsim))]

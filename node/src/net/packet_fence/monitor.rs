@@ -16,12 +16,13 @@ use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::{Duration, Instant};
 
 use netlink_sys::protocols::NETLINK_ROUTE;
+use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{LinkAddr, MsgFlags, recv, recvfrom};
 use socket2::Socket;
 
-use super::super::duplicate_address::arp_socket;
+use super::super::address_filter::Field;
 use super::super::netlink::{ANSWER_BYTES, Netlink, messages, subscribe};
 use super::attach::Hook;
 use super::interfaces::{FencedInterfaces, Interface, virtual_uplinks};
@@ -30,13 +31,13 @@ use super::{Maps, key};
 /// How often the configured interfaces are checked, and how often all.
 const CONFIGURED_EVERY: Duration = Duration::from_millis(250);
 const ALL_EVERY: Duration = Duration::from_secs(1);
+/// How often the interfaces are listed although the kernel has reported no change.
+const LIST_EVERY: Duration = Duration::from_secs(30);
 /// How long a start waits for interfaces that are not configured. Each attachment by tcx takes milliseconds, and a host may
 /// have hundreds of containers.
 const START_MAX: Duration = Duration::from_millis(250);
 /// How many messages are read from a socket before anything else has its turn.
 const BATCH: usize = 64;
-/// Where an ARP packet has the address that it asks for.
-const ARP_TARGET: usize = 24;
 
 pub(super) struct Monitor {
     fenced: Arc<FencedInterfaces>,
@@ -46,7 +47,9 @@ pub(super) struct Monitor {
     netlink: Netlink,
     link_changes: netlink_sys::Socket,
     /// Without tcx: shows where neighbours ask for public addresses.
-    arp: Option<Socket>,
+    arp: Option<Arc<Socket>>,
+    /// When the interfaces were last listed; none if the kernel has reported a change, or lost a report, since then.
+    listed: Option<Instant>,
     interfaces: BTreeMap<u32, Interface>,
     /// The interfaces whose check is due. Low indexes come first: physical interfaces have those.
     due: BTreeSet<u32>,
@@ -59,12 +62,13 @@ impl Monitor {
         fenced: Arc<FencedInterfaces>,
         maps: Arc<Maps>,
         reloads: Receiver<BTreeSet<String>>,
+        arp: Option<Arc<Socket>>,
     ) -> io::Result<Self> {
         let (mut netlink, link_changes) = (Netlink::open(NETLINK_ROUTE)?, subscribe(&[libc::RTNLGRP_LINK])?);
-        let arp = (fenced.hook() == Hook::ClsBpf).then(arp_socket).transpose()?;
         let interfaces = Interface::all(&mut netlink)?;
         let (due, buffer) = (interfaces.keys().copied().collect(), vec![0; ANSWER_BYTES]);
-        let mut monitor = Self { fenced, maps, reloads, netlink, link_changes, arp, interfaces, due, buffer };
+        let mut monitor =
+            Self { fenced, maps, reloads, netlink, link_changes, arp, listed: None, interfaces, due, buffer };
         monitor.check_configured();
         monitor.find_uplinks();
         let begin = Instant::now();
@@ -78,21 +82,22 @@ impl Monitor {
     pub(super) fn run(mut self) {
         let (mut configured_checked, mut all_checked) = (Instant::now(), Instant::now());
         loop {
-            if self.due.is_empty() {
-                self.wait(CONFIGURED_EVERY.saturating_sub(configured_checked.elapsed()));
-            }
+            let pause = if self.due.is_empty() { CONFIGURED_EVERY } else { Duration::ZERO };
+            let is_readable = self.wait(pause.saturating_sub(configured_checked.elapsed()));
             match self.reloads.try_recv() {
                 Ok(configured) => drop(self.fenced.with_scope(|scope| scope.configured = configured)),
                 Err(TryRecvError::Empty) => {}
                 Err(TryRecvError::Disconnected) => return,
             }
-            self.read_link_changes();
-            self.read_arp();
+            if is_readable {
+                self.read_link_changes();
+                self.read_arp();
+            }
             if configured_checked.elapsed() >= CONFIGURED_EVERY {
                 configured_checked = Instant::now();
                 if all_checked.elapsed() >= ALL_EVERY {
                     all_checked = configured_checked;
-                    self.list_interfaces();
+                    self.begin_round();
                 }
                 self.check_configured();
             }
@@ -100,21 +105,21 @@ impl Monitor {
         }
     }
 
-    fn wait(&self, at_most: Duration) {
-        let sockets = [Some(self.link_changes.as_fd()), self.arp.as_ref().map(Socket::as_fd)];
+    /// Returns whether a socket may have something to read.
+    fn wait(&self, at_most: Duration) -> bool {
+        let sockets = [Some(self.link_changes.as_fd()), self.arp.as_deref().map(Socket::as_fd)];
         let mut sockets: Vec<_> =
             sockets.into_iter().flatten().map(|fd| PollFd::new(fd, PollFlags::POLLIN)).collect();
         // A signal only ends the wait early.
-        let _ = poll(&mut sockets, PollTimeout::from(at_most.as_micros().div_ceil(1_000) as u16));
+        poll(&mut sockets, PollTimeout::from(at_most.as_micros().div_ceil(1_000) as u16)) != Ok(0)
     }
 
     fn read_link_changes(&mut self) {
         for _ in 0..BATCH {
             // What the kernel could not queue is made up for by the next list.
-            let Ok(length) = recv(self.link_changes.as_raw_fd(), &mut self.buffer, MsgFlags::MSG_DONTWAIT)
-            else {
-                return;
-            };
+            let received = recv(self.link_changes.as_raw_fd(), &mut self.buffer, MsgFlags::MSG_DONTWAIT);
+            self.listed.take_if(|_| received != Err(Errno::EAGAIN));
+            let Ok(length) = received else { return };
             for message in messages(&self.buffer[..length]) {
                 let Some(interface) = Interface::read(&message) else { continue };
                 let index = interface.link.index;
@@ -136,7 +141,8 @@ impl Monitor {
             let Ok((length, Some(from))) = recvfrom::<LinkAddr>(socket.as_raw_fd(), &mut self.buffer) else {
                 return;
             };
-            let target = self.buffer[..length].get(ARP_TARGET..).and_then(<[u8]>::first_chunk::<4>);
+            let target =
+                self.buffer[..length].get(Field::ArpTarget as usize..).and_then(<[u8]>::first_chunk::<4>);
             let index = from.ifindex() as u32;
             if target
                 .is_some_and(|target| self.maps.addresses.get(&key(Ipv4Addr::from(*target).into())).is_ok())
@@ -156,7 +162,13 @@ impl Monitor {
                 .into_iter()
                 .filter(|index| !all.contains_key(index))
                 .for_each(|index| self.fenced.forget(index));
-            self.interfaces = all;
+            (self.interfaces, self.listed) = (all, Some(Instant::now()));
+        }
+    }
+
+    fn begin_round(&mut self) {
+        if self.listed.is_none_or(|listed| listed.elapsed() >= LIST_EVERY) {
+            self.list_interfaces();
         }
         self.find_uplinks();
         // A round that takes longer than the interval is finished first.

@@ -9,16 +9,23 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::os::fd::AsRawFd as _;
 use std::task::Poll;
 
+use nix::errno::Errno;
 use nix::libc;
-use nix::sys::socket::{setsockopt, sockopt};
+use nix::sys::socket::{SockaddrIn, SockaddrIn6, SockaddrLike as _, setsockopt, sockopt};
 use socket2::{Domain, SockRef, Type};
+use standin_core::machine::Datagram;
 use tokio::io::{Interest, unix::AsyncFd};
+use tokio::task::coop;
 
+use super::{LONGEST, Received};
 use crate::net::port_probe;
 use crate::net::priority::prioritise;
 
+/// The most datagrams that one system call receives.
+const BATCH: usize = 8;
 /// More destinations than a cluster has nodes share the receiving socket.
 const SENDERS_MAX: usize = 256;
 /// A sending socket is closed when [`Socket::close_idle`] has found it unused so often in a row.
@@ -86,28 +93,66 @@ impl Socket {
     }
 }
 
-/// Waits for a datagram: where it has arrived, its length and its sender.
-pub(super) async fn receive(
-    sockets: &[(SocketAddr, Socket)],
-    buffer: &mut [u8],
-) -> io::Result<(SocketAddr, usize, SocketAddr)> {
+/// Waits for datagrams, and adds those of one socket to `received`, each with where it has arrived; possibly none.
+pub(super) async fn receive(sockets: &[(SocketAddr, Socket)], buffer: &mut Vec<u8>, received: &mut Received) {
     poll_fn(|cx| {
         for (on, socket) in sockets {
-            while let Poll::Ready(mut ready) = socket.receiver.poll_read_ready(cx)? {
-                if let Ok(received) = ready.try_io(|socket| socket.get_ref().recv_from(buffer)) {
-                    if let Ok((length, peer)) = received
-                        && buffer[..length] == *port_probe::REQUEST
-                    {
-                        socket.answer_probe(peer);
-                        return Poll::Ready(Err(io::ErrorKind::Interrupted.into()));
-                    }
-                    return Poll::Ready(received.map(|(length, peer)| (*on, length, peer)));
+            let Poll::Ready(Ok(mut ready)) = socket.receiver.poll_read_ready(cx) else { continue };
+            let count = receive_batch(socket.receiver.get_ref(), buffer, |peer, bytes| {
+                // Each one counts, so that other tasks get their turn during a flood.
+                let _ = coop::poll_proceed(cx).map(|budget| budget.made_progress());
+                if *bytes == *port_probe::REQUEST {
+                    socket.answer_probe(peer);
+                } else {
+                    received.push_back((*on, Datagram { peer, bytes: bytes.to_vec() }));
                 }
+            });
+            // A short batch has emptied the queue. Other errors result from an earlier send.
+            if matches!(count, Ok(..BATCH) | Err(Errno::EAGAIN)) {
+                ready.clear_ready();
             }
+            return Poll::Ready(());
         }
         Poll::Pending
     })
-    .await
+    .await;
+}
+
+/// One `recvmmsg` into the spare capacity of `buffer`. nix's needs initialised buffers, all of which would be locked in memory.
+fn receive_batch(
+    socket: &UdpSocket,
+    buffer: &mut Vec<u8>,
+    mut each: impl FnMut(SocketAddr, &[u8]),
+) -> Result<usize, Errno> {
+    buffer.reserve(BATCH * LONGEST);
+    // SAFETY: all zeros are valid for these C structures.
+    let (mut headers, mut slots): ([libc::mmsghdr; BATCH], [(libc::iovec, libc::sockaddr_in6); BATCH]) =
+        unsafe { std::mem::zeroed() };
+    let spaces = buffer.spare_capacity_mut().chunks_exact_mut(LONGEST);
+    for ((header, (data, sender)), space) in headers.iter_mut().zip(&mut slots).zip(spaces) {
+        let header = &mut header.msg_hdr;
+        (data.iov_base, data.iov_len) = (space.as_mut_ptr().cast(), LONGEST);
+        (header.msg_iov, header.msg_iovlen) = (&raw mut *data, 1);
+        (header.msg_namelen, header.msg_name) = (size_of_val(sender) as _, (&raw mut *sender).cast());
+    }
+    // SAFETY: each header points at memory of its own, which has the stated length and outlives the call.
+    let count = unsafe {
+        libc::recvmmsg(socket.as_raw_fd(), headers.as_mut_ptr(), BATCH as _, 0, std::ptr::null_mut())
+    };
+    let count = Errno::result(count)? as usize;
+    for libc::mmsghdr { msg_hdr: header, msg_len, .. } in &headers[..count] {
+        let (sender, length) = (header.msg_name.cast_const().cast(), Some(header.msg_namelen));
+        // SAFETY: the kernel has written an address and a payload of these lengths. `from_raw` checks the family.
+        let (peer, bytes) = unsafe {
+            let ipv4 = SockaddrIn::from_raw(sender, length).map(SocketAddr::from);
+            (
+                ipv4.or_else(|| SockaddrIn6::from_raw(sender, length).map(SocketAddr::from)),
+                std::slice::from_raw_parts((*header.msg_iov).iov_base.cast(), *msg_len as usize),
+            )
+        };
+        peer.into_iter().for_each(|peer| each(peer, bytes));
+    }
+    Ok(count)
 }
 
 fn bind_shared(on: SocketAddr) -> io::Result<UdpSocket> {

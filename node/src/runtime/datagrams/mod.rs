@@ -5,7 +5,7 @@ mod kernel;
 #[cfg(madsim)]
 mod simulated;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
 use standin_core::machine::{Datagram, DatagramPath};
@@ -18,6 +18,9 @@ use self::simulated::{Socket, receive};
 /// The longest datagram there is.
 const LONGEST: usize = 65_535;
 
+/// Datagrams that have been read, each with the address of its socket.
+type Received = VecDeque<(SocketAddr, Datagram)>;
+
 /// Opened and closed as the machine wants them.
 #[derive(Debug, Default)]
 pub(crate) struct Datagrams {
@@ -29,6 +32,7 @@ pub(crate) struct Datagrams {
     /// Where a socket could not be opened.
     missing: BTreeSet<SocketAddr>,
     buffer: Vec<u8>,
+    received: Received,
 }
 
 impl Datagrams {
@@ -70,7 +74,6 @@ impl Datagrams {
 
     async fn open(&mut self, on: SocketAddr) -> std::io::Result<()> {
         self.sockets.push((on, Socket::open(on).await?));
-        self.buffer.resize(LONGEST, 0);
         Ok(())
     }
 
@@ -91,14 +94,23 @@ impl Datagrams {
     /// The next one. Without a socket there is none.
     pub(crate) async fn next(&mut self) -> Datagram {
         loop {
-            let received = receive(&self.sockets, &mut self.buffer).await;
+            if let Some(datagram) = self.next_of_batch() {
+                return datagram;
+            }
+            receive(&self.sockets, &mut self.buffer, &mut self.received).await;
             // A flood on one path must not starve the others.
             self.sockets.rotate_left(1);
-            // An error is a probe that has been answered, or the result of an earlier send, such as a closed port.
-            let Ok((on, length, peer)) = received else { continue };
-            let is_its_path = |path: &DatagramPath| (path.local, path.remote) == (on.ip(), peer.ip());
+        }
+    }
+
+    /// The next of those that have been read already.
+    pub(crate) fn next_of_batch(&mut self) -> Option<Datagram> {
+        loop {
+            let (on, datagram) = self.received.pop_front()?;
+            let is_its_path =
+                |path: &DatagramPath| (path.local, path.remote) == (on.ip(), datagram.peer.ip());
             if Some(on) == self.main || self.paths.iter().any(is_its_path) {
-                return Datagram { peer, bytes: self.buffer[..length].to_vec() };
+                return Some(datagram);
             }
         }
     }
@@ -141,6 +153,20 @@ mod tests {
             assert_eq!(peer.recv_from(&mut [0; 8]).unwrap(), (1, on));
             peer.send_to(&[host], on).unwrap();
             assert_eq!(own.next().await, datagram);
+        }
+    }
+
+    #[tokio::test]
+    async fn bursts_of_any_length_arrive_whole_and_in_order() {
+        let (on, mut own) = (free(), Datagrams::default());
+        own.follow(Some(on), &[]).await;
+        let peer = UdpSocket::bind((loopback(2), 0)).unwrap();
+        for count in 1..20 {
+            let burst = (0..count).map(|at| vec![at; if at == 3 { 65_507 } else { at.into() }]);
+            burst.clone().for_each(|bytes| _ = peer.send_to(&bytes, on).unwrap());
+            for bytes in burst {
+                assert_eq!(own.next().await, Datagram { peer: peer.local_addr().unwrap(), bytes });
+            }
         }
     }
 

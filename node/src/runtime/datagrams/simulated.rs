@@ -3,7 +3,10 @@
 use std::io;
 use std::net::SocketAddr;
 
+use standin_core::machine::Datagram;
 use tokio::net::UdpSocket;
+
+use super::{LONGEST, Received};
 
 #[derive(Debug)]
 pub(super) struct Socket(UdpSocket);
@@ -20,11 +23,11 @@ impl Socket {
     pub(super) const fn close_idle(&mut self) {}
 }
 
-/// Waits for a datagram: where it has arrived, its length and its sender.
-pub(super) async fn receive(
-    sockets: &[(SocketAddr, Socket)],
-    buffer: &mut [u8],
-) -> io::Result<(SocketAddr, usize, SocketAddr)> {
+/// Waits for a datagram, and adds it to `received` with where it has arrived.
+pub(super) async fn receive(sockets: &[(SocketAddr, Socket)], buffer: &mut Vec<u8>, received: &mut Received) {
     let Some((on, socket)) = sockets.first() else { return std::future::pending().await };
-    socket.0.recv_from(buffer).await.map(|(length, peer)| (*on, length, peer))
+    buffer.resize(LONGEST, 0);
+    if let Ok((length, peer)) = socket.0.recv_from(buffer).await {
+        received.push_back((*on, Datagram { peer, bytes: buffer[..length].to_vec() }));
+    }
 }

@@ -8,34 +8,28 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::os::unix::net;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::path::Path;
 
 use tokio::net::{UnixListener, UnixStream};
-use tokio::task::{JoinHandle, spawn_blocking};
-use tokio::time::sleep;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use crate::os::daemon::REMOVED_AT_EXIT;
 use crate::os::mutex::lock;
-
-/// How often it is looked whether the file is there.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+use crate::runtime::file_checks;
 
 /// A listening socket, opened anew when its file is gone.
 #[derive(Debug)]
 pub struct SocketFile {
-    path: PathBuf,
     listener: UnixListener,
-    file: Identity,
-    /// The check of the file that is running. Clients are accepted while it waits for the file system.
-    check: Option<JoinHandle<Checked>>,
+    /// Its replacements. Dropping this ends the checks of the file.
+    reopened: UnboundedReceiver<net::UnixListener>,
 }
 
 /// What the file is now, and a new listener if it was gone.
 type Checked = (Identity, Option<net::UnixListener>);
 
 /// What the file is, and which users may open it.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 struct Identity {
     device_and_inode: (u64, u64),
     group: u32,
@@ -45,7 +39,7 @@ struct Identity {
 /// A socket that the caller has opened: its file is not looked after.
 impl From<UnixListener> for SocketFile {
     fn from(listener: UnixListener) -> Self {
-        Self { path: PathBuf::new(), listener, file: Identity::default(), check: None }
+        Self { listener, reopened: unbounded_channel().1 }
     }
 }
 
@@ -55,9 +49,18 @@ impl SocketFile {
     /// # Errors
     /// [`io::ErrorKind::AddrInUse`] if a program answers there; any other as the system says.
     pub fn open(path: &Path) -> io::Result<Self> {
-        let (file, listener) = bind(path)?;
+        let (mut known, listener) = bind(path)?;
         lock(&REMOVED_AT_EXIT).remove(path);
-        Ok(Self { path: path.to_owned(), listener: UnixListener::from_std(listener)?, file, check: None })
+        let (path, (replace, reopened)) = (path.to_owned(), unbounded_channel());
+        file_checks::repeat(move || {
+            if replace.is_closed() {
+                return false;
+            }
+            let (file, listener) = check(&path, known);
+            known = file;
+            listener.is_none_or(|listener| replace.send(listener).is_ok())
+        })?;
+        Ok(Self { listener: UnixListener::from_std(listener)?, reopened })
     }
 
     /// The next connection. Safe to be given up and asked again.
@@ -66,22 +69,9 @@ impl SocketFile {
     /// As the system says.
     pub async fn accept(&mut self) -> io::Result<UnixStream> {
         loop {
-            let is_due = self.check.is_none() && !self.path.as_os_str().is_empty();
-            let running = async { Some(self.check.as_mut()?.await) };
             tokio::select! {
                 accepted = self.listener.accept() => return accepted.map(|(stream, _)| stream),
-                () = sleep(LOOK_EVERY), if is_due => {
-                    let (path, known) = (self.path.clone(), self.file);
-                    self.check = Some(spawn_blocking(move || check(&path, known)));
-                }
-                Some(checked) = running => {
-                    self.check = None;
-                    let (file, reopened) = checked?;
-                    if let Some(listener) = reopened {
-                        self.listener = UnixListener::from_std(listener)?;
-                    }
-                    self.file = file;
-                }
+                Some(listener) = self.reopened.recv() => self.listener = UnixListener::from_std(listener)?,
             }
         }
     }
