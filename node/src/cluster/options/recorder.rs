@@ -18,7 +18,7 @@ pub(super) const RECORDER: &[Spec] = &[
         .read(|value, parsed| value.yes_no().map(|yes| parsed.file.recorder.enabled = yes)),
     Spec::new("ring-size")
         .takes("a size from \"256KiB\" to \"128MiB\"")
-        .default("\"4MiB\"")
+        .default("\"3MiB\"")
         .says(&["The memory for the most recent inputs, in /run/standin/recording. Changing it requires a restart."])
         .read(|value, parsed| size(value, ring::SIZES).map(|bytes| parsed.file.recorder.ring_size = bytes)),
     Spec::new("disk-size")

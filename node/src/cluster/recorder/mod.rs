@@ -69,7 +69,7 @@ pub struct RecorderOptions {
 
 impl Default for RecorderOptions {
     fn default() -> Self {
-        Self { enabled: true, ring_size: 4 << 20, disk_size: 64 << 20 }
+        Self { enabled: true, ring_size: 3 << 20, disk_size: 64 << 20 }
     }
 }
 
