@@ -25,6 +25,8 @@ bitflags::bitflags! {
         const HEARS_PARTNER = 4;
         /// [`Sender::is_paired`].
         const PAIRED = 8;
+        /// The sender of this reply has just stalled, so the ping may be of any age.
+        const LATE = 16;
     }
 }
 

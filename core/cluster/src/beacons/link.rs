@@ -20,6 +20,12 @@ const FRAME_SPACING: Duration = Duration::from_millis(2);
 /// The most replies to one node between two regular broadcasts: enough for a burst from several interfaces.
 const REPLIES_MAX: u8 = 100;
 const REPLY_TO_ALL_EVERY: Duration = Duration::from_millis(50);
+/// For how long a reply shows that the link works.
+const REPLY_VALIDITY: Duration = Duration::from_secs(3);
+/// After a longer stall, the frames that have queued up say nothing about the link's present state.
+const STALL: Duration = Duration::from_millis(200);
+/// The time allowed for reading those frames.
+const BACKLOG_TIME: Duration = Duration::from_millis(100);
 
 /// Another node, as seen on one link.
 #[derive(Clone, Debug, Default)]
@@ -29,6 +35,9 @@ pub(super) struct Contact {
     /// When its last beacon arrived, and its last reply.
     pub(super) heard: Option<Instant>,
     pub(super) replied: Option<Instant>,
+    /// When the last reply arrived that no stall of either node had delayed.
+    #[cfg_attr(feature = "serde", serde(default))]
+    confirmed: Option<Instant>,
     /// The grant in its last beacon.
     grant: Duration,
     replies: u8,
@@ -51,7 +60,11 @@ impl Contact {
 
     /// Whether beacons have lately passed in both directions.
     pub(super) fn is_two_way(&self, now: Instant) -> bool {
-        self.replied.is_some_and(|at| now.since(at) < BROADCAST_EVERY.times(3))
+        self.has_replied(now) && self.confirmed.is_some_and(|at| now.since(at) < REPLY_VALIDITY)
+    }
+
+    fn has_replied(&self, now: Instant) -> bool {
+        self.replied.is_some_and(|at| now.since(at) < REPLY_VALIDITY)
     }
 }
 
@@ -73,6 +86,9 @@ pub(super) struct Link {
     frames: Vec<Sections<Instant>>,
     sent: Instant,
     reply_to_all_at: Instant,
+    /// Frames that are read before this may have queued up during a stall.
+    #[cfg_attr(feature = "serde", serde(default))]
+    backlog_ends: Instant,
     /// When the last regular broadcast was sent, which is also a ping.
     pub(super) pinged: Option<Instant>,
     /// A round is to be broadcast as soon as the spacing allows.
@@ -104,6 +120,12 @@ impl Link {
         if core::mem::replace(&mut self.is_up, is_up) != is_up {
             (self.pinged, self.is_cut_off) = (None, false);
             self.contacts.values_mut().for_each(|contact| contact.misses = 0);
+        }
+    }
+
+    pub(super) fn record_stall(&mut self, now: Instant, late: Duration) {
+        if late > STALL {
+            self.backlog_ends = now + BACKLOG_TIME;
         }
     }
 
@@ -163,21 +185,26 @@ impl Link {
         from: &Header,
         mut own: Header,
     ) {
+        let is_late = cx.now < self.backlog_ends;
+        own.flags = Flags::REPLY;
+        own.flags.set(Flags::LATE, is_late);
         let contact = self.contacts.entry(from.sender.address).or_default();
         (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), from.grant);
         if from.flags.contains(Flags::REPLY) {
             contact.has_returned |= contact.misses > 0;
             (contact.replied, contact.misses) = (Some(cx.now), 0);
+            if !is_late && !from.flags.contains(Flags::LATE) {
+                contact.confirmed = Some(cx.now);
+            }
         }
         if from.flags.contains(Flags::PING) && contact.replies < REPLIES_MAX {
             contact.replies += 1;
             // A node that has just appeared is asked in return.
-            own.flags = Flags::REPLY;
-            own.flags.set(Flags::PING, !contact.is_two_way(cx.now));
+            own.flags.set(Flags::PING, !contact.has_replied(cx.now));
             self.send(cx, mac, &own, &[]);
         } else if from.flags.contains(Flags::PING) && cx.now >= self.reply_to_all_at {
             // The pings that have used up the replies may be forged, and the real node must not go without one.
-            (self.reply_to_all_at, own.flags) = (cx.now + REPLY_TO_ALL_EVERY, Flags::REPLY);
+            self.reply_to_all_at = cx.now + REPLY_TO_ALL_EVERY;
             self.send(cx, None, &own, &[]);
         }
     }

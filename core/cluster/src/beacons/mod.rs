@@ -18,7 +18,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::time::Instant;
+use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 use standin_leases::lists::{Lists, digest};
 use standin_leases::message::Report;
@@ -94,6 +94,11 @@ impl Beacons {
         if let Some(end) = self.partner.as_mut().and_then(|partner| partner.rule.confirm(now)) {
             quorum.end_lease(now, end);
         }
+    }
+
+    /// Notes how late this node runs. To be called before each input.
+    pub(crate) fn record_stall(&mut self, now: Instant, late: Duration) {
+        self.links.values_mut().for_each(|link| link.record_stall(now, late));
     }
 
     /// Follows the configuration, the interfaces, the node list and the lease. To be called before offers are computed.

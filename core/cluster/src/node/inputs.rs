@@ -134,6 +134,7 @@ impl Node {
         }
         let due = self.quorum.leases().heartbeat_due().max(self.clock.last_input);
         self.pace.record_stall(cx.now, cx.now.since(due));
+        self.beacons.record_stall(cx.now, cx.now.since(due));
         if cx.now.since(core::mem::replace(&mut self.clock.last_input, cx.now))
             > self.pace.timing().heartbeat.times(2)
         {
