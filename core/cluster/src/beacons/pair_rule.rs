@@ -133,7 +133,7 @@ struct Slot {
     blocked_until: Instant,
     /// The end of the blocks during which this node does not even want it.
     defers_until: Instant,
-    /// The last beacon in which the partner held it, and until when that counts.
+    /// The last beacon in which the partner held it ([`Instant::START`] if it did not serve it yet), and until when that counts.
     partner_held: (Instant, Instant),
     partner_serves: bool,
     partner_stands_by_until: Instant,
@@ -158,17 +158,18 @@ impl Slot {
         is_apart: bool,
         steps: &mut Steps,
     ) -> Instant {
-        let serves = now < self.partner_held.1 && is_apart;
+        let partner_holds = now < self.partner_held.1 && is_apart;
+        let serves = partner_holds && self.partner_held.0 > Instant::START;
         if core::mem::replace(&mut self.partner_serves, serves) != serves {
             steps.partner_changed.push(address);
         }
         let is_held = self.held_since().is_some();
-        let mut announces = self.conflict.take_if(|_| !serves || !is_held).is_some() && is_held;
+        let mut announces = self.conflict.take_if(|_| !partner_holds || !is_held).is_some() && is_held;
         if let Some(conflict) = self.conflict.as_mut().filter(|it| now >= it.announce_at) {
             (conflict.announce_at, announces) = (Instant::NEVER, true);
         }
         steps.announce.extend(announces.then_some(address));
-        let expiry = if serves { self.partner_held.1 } else { Instant::NEVER };
+        let expiry = if partner_holds { self.partner_held.1 } else { Instant::NEVER };
         self.conflict.map_or(expiry, |conflict| expiry.min(conflict.announce_at))
     }
 }
@@ -300,7 +301,9 @@ impl PairRule {
             Mark::Held(_) => {
                 slot.partner_serves && matches!(slot.mark, None | Some(Mark::Standby)) && !slot.is_free
             }
-            Mark::Wanted => is_alone && !slot.partner_serves && slot.held_since().is_some(),
+            Mark::Wanted => {
+                is_alone && !slot.partner_serves && slot.conflict.is_none() && slot.held_since().is_some()
+            }
             Mark::Standby => now < slot.partner_stands_by_until || !heard.is_mutual,
             Mark::Asked => true,
         };
@@ -316,9 +319,11 @@ impl PairRule {
             }
             Mark::Held(age) => {
                 slot.block(now + heard.grant, now + grant);
-                // An address has no age until the partner serves it.
-                if age > Duration::ZERO || slot.held_since().is_some() {
+                // An address has no age until the partner serves it. Before that it counts only as a conflict.
+                if age > Duration::ZERO {
                     slot.partner_held = (now, now + heard.grant);
+                } else if slot.held_since().is_some() {
+                    slot.partner_held = (Instant::START, now + heard.grant);
                 }
                 let Some(since) = slot.held_since().filter(|_| now >= it.apart_at) else { return false };
                 let own = now.since(since);

@@ -205,10 +205,12 @@ impl Moves {
         let is_local = overview.addresses.local().holds(address) && !is_claiming;
         let is_credulous = overview.settings.plants.has(Plant::OutdatedReportIsAMove);
         let last = self.arrivals.get(&address).copied().filter(|_| !is_credulous);
+        let leases = overview.quorum.leases();
+        let is_revoked = |peer: &Peer| leases.is_revoked(peer.member, peer.incarnation());
         // What a peer has reported is outdated once its lease has ended, or another node has acquired the address.
         let serves = |peer: &&Peer| {
             peer.serves(address)
-                && (is_credulous || !overview.quorum.leases().is_revoked(peer.member, peer.incarnation()))
+                && (is_credulous || !is_revoked(peer))
                 && last.is_none_or(|(holder, at)| holder == peer.member || peer.heard >= Some(at.min(now)))
         };
         let claims = overview.peers.iter().map(|(_, peer)| peer).filter(serves);
@@ -217,6 +219,11 @@ impl Moves {
         let unheard = overview.beacons.unheard_holder(now, address, overview.peers);
         let peer = || claims.max_by_key(rank).map(|peer| peer.member).or(unheard);
         let holder = is_local.then_some(overview.quorum.me()).or_else(peer).filter(|_| !is_claiming);
+        // A pair withdraws its revocations when it reunites. The same report then counts again, and no change shows that.
+        let partner = leases.partner().and_then(|partner| overview.peers.by_member(partner));
+        if holder.is_none() && partner.is_some_and(|(_, peer)| peer.serves(address) && is_revoked(peer)) {
+            self.unconfirmed.insert(address);
+        }
         let doubted = self.doubted.remove(&address).filter(|(peer, _)| Some(*peer) == holder);
         let arrived = doubted.map_or(now, |(_, since)| since);
         if let Some(holder) = holder.filter(|holder| {
