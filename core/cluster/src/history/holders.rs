@@ -223,6 +223,16 @@ impl Moves {
         let partner = leases.partner().and_then(|partner| overview.peers.by_member(partner));
         if holder.is_none() && partner.is_some_and(|(_, peer)| peer.serves(address) && is_revoked(peer)) {
             self.unconfirmed.insert(address);
+            // That takes heartbeats in both directions. Until then, beacons show that the partner still serves.
+            let beacon = overview.beacons.partner_last_held(address);
+            let is_kept = partner.zip(beacon).is_some_and(|((_, peer), at)| {
+                self.history.holder(address) == Some(peer.member)
+                    && !peer.is_dead()
+                    && now.since(at) < peer.requested
+            });
+            if is_kept && !is_claiming {
+                return;
+            }
         }
         let doubted = self.doubted.remove(&address).filter(|(peer, _)| Some(*peer) == holder);
         let arrived = doubted.map_or(now, |(_, since)| since);
