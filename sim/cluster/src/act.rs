@@ -309,6 +309,10 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         } else {
             world.order(host, Order::Reload);
         }
+        if let Some(node) = host::number_after_start(world, host) {
+            // It may have read a mark before that was removed. The request waits until it has started.
+            ask(world, host, Request::Undrain { node, state: Maintenance::Drained });
+        }
         for state in [Maintenance::Drained, Maintenance::Stopped, Maintenance::Banned] {
             act_on(
                 layout,

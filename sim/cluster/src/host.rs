@@ -235,6 +235,13 @@ pub(super) fn number_at(world: &World<impl Simulated>, at: HostId, node: IpAddr)
     Some(world.host(at).cluster()?.node_list()?.find(node)?.0)
 }
 
+/// The number that a daemon will have which is still starting.
+pub(super) fn number_after_start(world: &World<impl Simulated>, host: HostId) -> Option<u32> {
+    let daemon = world.host(host).cluster().filter(|daemon| daemon.node_list().is_none())?;
+    let find = |list: NodeList| Some(list.find(daemon.address())?.0);
+    stored_list(world, host).and_then(find).or_else(|| find(NodeList::from_config(&daemon.config().nodes)))
+}
+
 /// The hosts whose daemon thinks that it leads.
 pub(super) fn leaders(world: &World<impl Simulated>) -> impl Iterator<Item = HostId> {
     world.members().filter(|host| world.host(*host).cluster().is_some_and(Cluster::is_leader))
