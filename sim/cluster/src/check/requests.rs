@@ -139,7 +139,10 @@ impl Requests {
         on: HostId,
         request: &Request,
     ) -> Option<Subject> {
-        let named = |node| layout.host_at(world.host(on).cluster()?.node_list()?.get(Member(node))?.address);
+        let named = |node| match world.host(on).cluster()?.node_list() {
+            Some(list) => layout.host_at(list.get(Member(node))?.address),
+            None => (host::number_after_start(world, on) == Some(node)).then_some(on),
+        };
         let (kind, node, state, seconds) = match *request {
             Request::Move { address, node } => {
                 self.moves.push(Move { address, to: named(node)?, on, asked: world.now(), answer: None });
