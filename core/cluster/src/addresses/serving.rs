@@ -35,6 +35,7 @@ impl Addresses {
         peers: &Peers,
         quorum: &Quorum,
         pace: &Pace,
+        is_defended: impl Fn(IpAddr) -> bool,
     ) -> Option<IpAddr> {
         let leases = quorum.leases();
         let is_safe = |address, incarnation| {
@@ -42,7 +43,8 @@ impl Addresses {
             incarnation == leases.incarnation()
                 && leases.lease_end().is_some_and(|end| cx.now < end)
                 && !(quorum.membership().is_pair()
-                    && (is_held_elsewhere() || !leases.serves(address) && pace.is_apart(cx, quorum)))
+                    && (is_held_elsewhere()
+                        || !leases.serves(address) && pace.is_apart(cx, quorum) && !is_defended(address)))
         };
         self.services.abort_waits(is_safe).into_iter().for_each(|address| self.local.mark(address));
         self.local.next_marked()

@@ -322,6 +322,11 @@ impl Beacons {
         self.partner.iter_mut().for_each(|partner| partner.died(incarnation));
     }
 
+    /// Whether beacons keep a pair's other node from taking an address.
+    pub(crate) fn defends(&self, now: Instant, address: IpAddr) -> bool {
+        self.partner.as_ref().is_some_and(|partner| partner.rule.defends(now, address))
+    }
+
     pub(crate) fn flushed(&mut self) {
         self.partner.iter_mut().for_each(|partner| partner.rule.flushed());
     }

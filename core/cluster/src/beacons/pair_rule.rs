@@ -475,6 +475,13 @@ impl PairRule {
         self.slot(address).is_some_and(|slot| slot.is_free || slot.held_since().is_some())
     }
 
+    /// Whether this node's beacons block an address for the partner, which does not hold it either.
+    pub(super) fn defends(&self, now: Instant, address: IpAddr) -> bool {
+        self.slot(address).is_some_and(|slot| {
+            (slot.is_assigned || slot.is_leaving) && !slot.lacks_carrier && now >= slot.partner_held.1
+        })
+    }
+
     /// When the fence has to close at the latest.
     #[must_use]
     pub const fn fence_end(&self) -> Option<Instant> {

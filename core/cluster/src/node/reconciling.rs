@@ -18,11 +18,10 @@ use crate::transport::wire::Message;
 impl Node {
     /// Takes the next step for each address whose assignment or kernel state has changed.
     pub(super) fn reconcile(&mut self, cx: &mut Context<'_>) {
-        while let Some(address) = self
-            .addresses
-            .next_marked()
-            .or_else(|| self.addresses.next_aborted_wait(cx, &self.peers, &self.quorum, &self.pace))
-        {
+        while let Some(address) = self.addresses.next_marked().or_else(|| {
+            let is_defended = |address| self.beacons.defends(cx.now, address);
+            self.addresses.next_aborted_wait(cx, &self.peers, &self.quorum, &self.pace, is_defended)
+        }) {
             let is_assigned = is_assigned(address, &self.quorum, &self.shutdown);
             if self.addresses.delays_release(cx, address, is_assigned, &self.quorum) {
                 continue;

@@ -99,8 +99,15 @@ impl Rule for Units {
     ) -> Verdict {
         let Notice::Releasing { address } = notice else { return Ok(()) };
         let (it, there) = (seen.hosts.get(host), world.host(host));
+        // Neither heartbeats nor beacons protect the address, so waiting would risk a split brain.
+        let is_unprotected = |from| {
+            let pair = seen.membership.settled().filter(|voters| voters.len() == 2);
+            pair.is_some_and(|pair| pair & seen.hosts.steady(from) != pair)
+                && it.eligibility.has_no_link(world.now())
+        };
         let is_planned = |from| {
             seen.is_undisturbed(from)
+                && !is_unprotected(from)
                 && it.loaded.max(seen.lists_changed) <= from
                 && there.cluster().and_then(Cluster::lease_end).is_some()
         };
