@@ -428,6 +428,21 @@ impl<M: Machine> Outbox<M> {
         core::mem::take(&mut self.datagrams)
     }
 
+    /// Takes back the list of [`take_datagrams`](Self::take_datagrams), so that the next input allocates none.
+    #[doc(hidden, alias = "internal")]
+    pub fn restore_datagrams(&mut self, emptied: Vec<Datagram>) {
+        assert!(emptied.is_empty() && self.datagrams.is_empty(), "datagrams left unsent");
+        self.datagrams = emptied;
+    }
+
+    /// [Recycles](Self::recycle) a datagram's bytes. Only a few are kept, since not every machine asks for them.
+    #[doc(hidden, alias = "internal")]
+    pub fn recycle_datagram(&mut self, bytes: Vec<u8>) {
+        if self.pool.len() < 64 {
+            self.recycle(bytes);
+        }
+    }
+
     #[cold]
     fn make_room(&mut self) {
         self.effects.reserve(1);

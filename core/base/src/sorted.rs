@@ -7,7 +7,6 @@
 
 use alloc::vec::{self, Vec};
 use core::borrow::Borrow;
-use core::cmp::Ordering;
 use core::fmt::{self, Debug, Formatter};
 use core::iter::{self, Map};
 use core::mem;
@@ -161,7 +160,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// The place of `key`, with or without a value.
     #[inline]
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
-        Entry { at: self.find(&key), key, map: self }
+        Entry { at: self.position(&key).map_or_else(|| self.find(&key), Ok), key, map: self }
     }
 }
 
@@ -361,14 +360,14 @@ pub fn difference<K: Ord>(
     let mut right = right.into_iter().peekable();
     left.into_iter().filter(move |key| {
         while let Some(other) = right.peek() {
-            match other.cmp(key) {
-                Ordering::Less => _ = right.next(),
-                Ordering::Equal => {
-                    right.next();
-                    return false;
-                }
-                Ordering::Greater => break,
+            // Most keys are in both, and equality is cheaper to test than order.
+            if other == key {
+                right.next();
+                return false;
+            } else if other > key {
+                break;
             }
+            right.next();
         }
         true
     })

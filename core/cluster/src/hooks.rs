@@ -207,6 +207,9 @@ impl Hooks {
         config: &HookConfig,
         served: impl Fn(IpAddr) -> Option<(&'a Placed, Option<Serial>)>,
     ) {
+        if self.cleaned_up.is_empty() && self.counted[1].is_empty() && self.addresses.is_empty() {
+            return;
+        }
         for held in self.cleaned_up.clone().into_iter().filter_map(served) {
             self.cleaned_up.remove(&held.0.address);
             self.address_up(cx, config, held, [false, true], || "the daemon was frozen".into());

@@ -142,6 +142,7 @@ impl WithCtdbTools {
         self.cluster.handle(now, input, &mut self.effects);
     }
 
+    #[inline(never)]
     fn link_input(&mut self, now: Instant, link: LinkId, input: LinkInput<'_>, out: Out<'_>) {
         if let Some(frames) = self.clients.link_input(link, &input, &mut self.tool_events, out) {
             frames.iter().for_each(|frame| self.client_frame(now, link, frame, out));
@@ -167,10 +168,14 @@ impl WithCtdbTools {
                 self.peers.observe(&effect);
                 self.forward_effect(now, effect, out);
             }
-            for Datagram { peer, bytes } in self.effects.take_datagrams() {
+            let mut datagrams = self.effects.take_datagrams();
+            for Datagram { peer, bytes } in datagrams.drain(..) {
                 self.copy_to_stream(now, peer.ip(), &bytes, out);
                 self.counters.keepalive_sent();
                 out.send_datagram(peer, bytes);
+            }
+            if self.effects.is_empty() {
+                self.effects.restore_datagrams(datagrams);
             }
         }
         self.send_keepalives(now, out);

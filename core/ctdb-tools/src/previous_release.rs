@@ -118,6 +118,9 @@ impl WithCtdbTools {
     /// Any packet keeps a link alive. This one also says that this node uses leases, without which the peer would never
     /// fall back to TCP for them.
     pub(super) fn send_keepalives(&mut self, now: Instant, out: Out<'_>) {
+        if self.peers.outgoing.is_empty() {
+            return;
+        }
         for peer in self.peers.take_due(now) {
             self.send_message(now, peer, Message { srvid: SrvId::KNOWS_LEASES, data: &[0; 4] }, out);
         }

@@ -179,6 +179,11 @@ impl WithCtdbTools {
         if self.waiting.leader.is_empty() && self.waiting.settled.is_empty() {
             return;
         }
+        self.answer_waiting(now, out);
+    }
+
+    #[inline(never)]
+    fn answer_waiting(&mut self, now: Instant, out: Out<'_>) {
         let status = self.status(now);
         if let Some(leader) = status.leader {
             for link in core::mem::take(&mut self.waiting.leader) {

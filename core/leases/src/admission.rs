@@ -20,10 +20,11 @@ impl Leases {
     /// The other voter, if addresses wait to be admitted.
     #[doc(hidden, alias = "internal")]
     #[must_use]
+    #[inline]
     pub fn partner(&self) -> Option<Member> {
-        self.others().next().filter(|_| {
-            self.pair.requires_admission && self.voters.one_suffices() && self.voters.contains(self.me)
-        })
+        let is_paired =
+            self.voters.one_suffices() && self.pair.requires_admission && self.voters.contains(self.me);
+        is_paired.then(|| self.others().next())?
     }
 
     /// From when on the partner counts as lost, unless a heartbeat shows before that each node hears the other.

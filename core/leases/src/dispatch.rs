@@ -14,8 +14,8 @@ use super::{Effect, Leases, Member, Plant};
 const INCARNATION_GAP: u64 = 1_000_000;
 
 impl Leases {
-    pub(super) fn receive(&mut self, now: Instant, from: Member, message: Message, out: &mut Vec<Effect>) {
-        if self.handle_death(now, from, &message, out) {
+    pub(super) fn receive(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
+        if self.handle_death(now, from, message, out) {
             return;
         }
         let was_silent = self.peers.record_contact(now, from, self.timing.lease);
@@ -26,9 +26,9 @@ impl Leases {
             // The peer grants nothing until a heartbeat shows that its messages arrive.
             self.heartbeats.send_at(now);
         }
-        match message {
-            Message::Heartbeat { number, asks, term, report, shuns } => {
-                self.on_heartbeat(now, from, (number, asks, term), (report, shuns), out);
+        match *message {
+            Message::Heartbeat { number, asks, term, ref report, shuns } => {
+                self.on_heartbeat(now, from, (number, asks, term), (report.clone(), shuns), out);
             }
             Message::Answer { number, life, term, knows } => {
                 self.observe_term(term);
@@ -49,16 +49,18 @@ impl Leases {
                 }
             }
             Message::Candidate { term, real, reaches } => {
+                self.retry_soon(now);
                 self.on_vote_request(now, from, (term, Round::from_flag(real)), reaches, out);
             }
-            Message::Vote { term, real, report } => {
-                if let Some(report) = self.peers.resolve_lists(from, report) {
+            Message::Vote { term, real, ref report } => {
+                if let Some(report) = self.peers.resolve_lists(from, report.clone()) {
                     self.on_vote(now, from, (term, Round::from_flag(real)), report, out);
                 }
             }
             Message::Resigned { term, successor } => self.election.on_resignation(term, successor),
             Message::ServedElsewhere { by_sender } => self.defer_to_foreign_list(now, by_sender),
-            Message::Order { term, life: incarnation, answers: heartbeat, number, addresses } => {
+            Message::Order { term, life: incarnation, answers: heartbeat, number, ref addresses } => {
+                let addresses = addresses.clone();
                 self.on_assignment(now, Assignment { term, incarnation, heartbeat, number, addresses }, out);
             }
             // `Membership` handles these.
@@ -77,7 +79,12 @@ impl Leases {
             if self.plants.has(Plant::CountsFromAnswer) {
                 self.lease.count_grant(from, now);
             }
+            let needed = self.grants_needed(now);
+            let before = self.lease.renewed_at(needed);
             self.lease.granted(from, number);
+            if let Some(sent) = self.lease.renewed_at(needed).filter(|sent| Some(*sent) > before) {
+                self.majority_answered(now, sent);
+            }
             self.renew_lease(now, out);
         } else if incarnation > self.incarnation
             && (!self.lease.is_held()
@@ -85,6 +92,7 @@ impl Leases {
         {
             // The peer knows a later incarnation of this node: the time of day was set back before this start. A node of a
             // pair has a lease even so.
+            self.retry_soon(now);
             self.incarnation = incarnation.saturating_add(self.incarnation_gap());
             self.start_incarnation(out);
         }
@@ -101,8 +109,10 @@ impl Leases {
         }
     }
 
+    #[inline(never)]
     fn on_revocation(&mut self, now: Instant, incarnation: u64, out: &mut Vec<Effect>) {
         if incarnation == self.incarnation {
+            self.retry_soon(now);
             // The fence does not learn of this, and acts when the lease would have ended.
             let end = self.lease_end().map_or(now, |end| end.max(now));
             self.release_all(out);
@@ -112,6 +122,7 @@ impl Leases {
     }
 
     /// Confirms that this node's grant to `of` has expired, and gives it none while the confirmation is valid.
+    #[inline(never)]
     fn on_expiry_query(
         &mut self,
         now: Instant,
@@ -134,6 +145,7 @@ impl Leases {
         }
     }
 
+    #[inline(never)]
     fn on_expiry_confirmation(
         &mut self,
         now: Instant,

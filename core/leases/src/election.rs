@@ -156,8 +156,8 @@ impl Leases {
 
     /// This node's turn to campaign, if it is still ahead.
     pub(super) fn campaign_deadline(&self) -> Option<Instant> {
-        let at = self.campaigns_at(self.election.leaderless_since?);
-        (at > self.heartbeats.sent_at() && self.lease.is_held()).then_some(at)
+        let at = self.campaigns_at(self.election.leaderless_since.filter(|_| self.lease.is_held())?);
+        (at > self.heartbeats.sent_at()).then_some(at)
     }
 
     /// For the leader its next round; for a follower the expiry of its grant to the leader.
@@ -173,6 +173,7 @@ impl Leases {
     }
 
     /// A candidate that reaches `reaches` other nodes asks for a vote or a pre-vote.
+    #[inline(never)]
     pub(super) fn on_vote_request(
         &mut self,
         now: Instant,
@@ -215,6 +216,7 @@ impl Leases {
         out.push(Effect::Send(from, Message::Vote { term, real: round == Round::Vote, report }));
     }
 
+    #[inline(never)]
     pub(super) fn on_vote(
         &mut self,
         now: Instant,
@@ -241,6 +243,9 @@ impl Leases {
 
     /// Whether the last leader has resigned, restarted, lost its lease or outlived this node's grant.
     fn is_leaderless(&self, now: Instant) -> bool {
+        if self.leads() {
+            return false;
+        }
         let last = self.term().leader;
         // Under the two-node rule a node elects itself, so a missing grant is not enough.
         let is_sending = || match self.partner() {
@@ -250,7 +255,7 @@ impl Leases {
         let is_alive = self.grants.is_active(now, last) || self.voters.one_suffices() && is_sending();
         let lost_lease = self.grants.incarnation(last) > self.term().life
             || self.report_of(last).is_some_and(|report| !report.leased);
-        !self.leads() && (self.election.vacant || last == self.me || !is_alive || lost_lease)
+        self.election.vacant || last == self.me || !is_alive || lost_lease
     }
 
     /// How many other nodes this node reaches, not counting the last leader.

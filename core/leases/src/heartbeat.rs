@@ -56,8 +56,10 @@ impl Leases {
     /// Each change of long lists costs the receivers time, and the leader answers it with assignments that cause more
     /// changes. So such heartbeats are spaced, though never further apart than retries.
     #[doc(hidden, alias = "internal")]
+    #[inline]
     pub fn heartbeat_due(&self) -> Instant {
         let Heartbeats { due, sent_at, .. } = self.heartbeats;
+        let due = due.max(self.backoff.not_before);
         match self.holdings.address_count() {
             ..=UNSPACED_MAX => due,
             count => due.max(sent_at + SPACING_PER_ADDRESS.times(count as u64).min(self.timing.retry)),
@@ -67,7 +69,9 @@ impl Leases {
     /// When the heartbeat leaves that would be due by now without spacing, if there is one.
     #[doc(hidden, alias = "internal")]
     pub fn spaced_heartbeat(&self, now: Instant) -> Option<Instant> {
-        let is_waiting = self.holdings.address_count() > UNSPACED_MAX && self.heartbeats.due <= now;
+        let is_spaced =
+            self.holdings.address_count() > UNSPACED_MAX || self.heartbeats.due < self.backoff.not_before;
+        let is_waiting = is_spaced && self.heartbeats.due <= now;
         is_waiting.then(|| self.heartbeat_due().max(now))
     }
 
@@ -96,7 +100,7 @@ impl Leases {
         let number = self.heartbeats.number + 1;
         (self.heartbeats.number, self.heartbeats.sent_at) = (number, now);
         // Postponed to the regular interval once a quorum has granted.
-        self.heartbeats.due = now + self.timing.retry;
+        self.schedule_retry(now);
         self.lease.sent(number, now);
         let asks = if self.external.is_active() { EXTERNAL_GRANT } else { self.timing.requested() };
         let mut report = self.report(now);
@@ -119,6 +123,9 @@ impl Leases {
             let aligns = self.others().any(|other| self.aligns_with(other) && self.is_live(now, other));
             let wait = if aligns { self.timing.shortened(ALIGN_WAIT) } else { Duration::ZERO };
             self.heartbeats.due = self.heartbeats.sent_at + self.timing.heartbeat + wait;
+        }
+        if renewed_at >= self.heartbeats.sent_at {
+            self.backoff.not_before = Instant::START;
         }
         let end = renewed_at + self.timing.lease;
         if now < end {
@@ -151,6 +158,9 @@ impl Leases {
             // The digest in the reply makes the sender include its lists next time.
             return self.reply(from, 0, 0, out);
         };
+        if !self.lease.is_held() && report.leased && self.report_of(from).is_some_and(|known| !known.leased) {
+            self.retry_soon(now);
+        }
         let from_leader = term == self.term() && term.leader == from;
         let from_leading_partner = from_leader && self.voters.one_suffices();
         if from_leading_partner {

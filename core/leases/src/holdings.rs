@@ -340,7 +340,10 @@ impl Holdings {
 
     pub(super) fn check(&self) {
         self.hosted.check();
-        assert!(self.serving().all(|one| self.assigned.contains(&one)), "only assigned addresses are served");
+        assert!(
+            difference(self.serving(), self.assigned.iter().copied()).next().is_none(),
+            "only assigned addresses are served"
+        );
         assert!(
             self.published_changes != self.changes || self.lists().holds == self.assigned,
             "heartbeats report the current assignment"

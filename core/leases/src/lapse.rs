@@ -55,6 +55,7 @@ impl Leases {
     /// Any other time requires a fence that silences each address from the end of the lease until its next
     /// [`Effect::PutOn`], even after a new lease has begun. The caller must ask [`keeps`](Self::keeps) at each
     /// [`Effect::TakeOff`].
+    #[inline]
     pub fn keep_addresses(&mut self, span: Duration, out: &mut Vec<Effect>) {
         self.lapses.keep_for = Some(span);
         if self.keeps_for() == Duration::ZERO && self.holdings.any(State::Kept) {
@@ -70,6 +71,7 @@ impl Leases {
 
     /// How long addresses would be kept if the lease ended now.
     #[doc(hidden, alias = "internal")]
+    #[inline]
     pub fn keeps_for(&self) -> Duration {
         let may_keep = !self.voters.one_suffices() && !self.external.is_active();
         self.lapses.keep_for.filter(|_| may_keep).unwrap_or_default()
@@ -107,7 +109,7 @@ impl Leases {
     /// has its lease would move that one's addresses.
     pub(super) fn lease_began(&mut self, now: Instant) {
         if core::mem::take(&mut self.lapses.lapsed) {
-            self.postpone_campaign(now + self.timing.retry.times(2));
+            self.postpone_campaign(now + self.retry_interval(now).times(2));
         }
     }
 }

@@ -233,6 +233,7 @@ impl Leader {
     }
 
     /// Whether a node's lease is known to have expired.
+    #[inline]
     pub(super) fn is_expired(&self, member: Member) -> bool {
         self.nodes.get(&member).is_some_and(|node| node.incarnation.is_none())
     }
@@ -278,7 +279,7 @@ impl Leader {
         let incarnation = grants.incarnation(of);
         grants.revoke(of, incarnation);
         self.revoked.push((of, incarnation, now));
-        self.announce_revoked(now, out);
+        out.push(Effect::SendAll(Message::Gone { of, life: incarnation, term: self.term }));
     }
 
     /// One round: sends expiry queries and assignments. Returns a successor if leadership should move.
@@ -341,6 +342,7 @@ impl Leader {
         }
     }
 
+    #[inline(never)]
     fn plan(&self, all_reported: bool) -> SortedMap<Member, Addresses> {
         let mut claims = Vec::new();
         // What a node has merely kept is no reason to take an address from its holder.
@@ -384,6 +386,7 @@ impl Leader {
     }
 
     /// Records a new assignment for a node that has reported, if it differs from the last.
+    #[inline(never)]
     fn record_assignment(&mut self, view: &mut View<'_>, member: Member, wanted: Addresses) {
         let accepts = |node: &&mut NodeRecord| node.leased || view.plants.has(Plant::EarlyOrderKept);
         let Some(node) = self.nodes.get_mut(&member).filter(accepts) else { return };
@@ -419,6 +422,7 @@ impl Leader {
         Some(Effect::Send(member, Message::Order { term, life: incarnation, answers, number, addresses }))
     }
 
+    #[inline(never)]
     fn query_expiry(&mut self, view: &mut View<'_>, of: Member, out: &mut Vec<Effect>) {
         let now = view.now;
         if let Some(timeout) = view.timeout {
@@ -451,8 +455,9 @@ impl Leader {
                 view.grants.suspend(now, of, validity);
             }
         }
+        // Many nodes that fall silent together are more often overloaded than lost.
+        let mut resend = view.timing.shortened(QUERY_RESEND).times(self.queries.len().div_ceil(3) as u64);
         let Some(query) = self.queries.get_mut(&of) else { return };
-        let mut resend = view.timing.shortened(QUERY_RESEND);
         // A query that overtakes a death notice gets no answer, and nothing else delays this failover.
         if view.grants.is_dead(of)
             && query.validity == first
@@ -465,7 +470,7 @@ impl Leader {
         if now.since(query.sent) >= resend && now.since(query.started_at) < query.validity {
             query.sent = now;
             let (number, term, validity) = (query.number, self.term, query.validity);
-            let others = view.voters.iter().filter(|voter| **voter != view.me && **voter != of);
+            let others = view.voters.iter().filter(|it| **it != of && !query.confirmed_by.contains(*it));
             out.extend(
                 others.map(|voter| {
                     Effect::Send(*voter, Message::HasEnded { of, number, term, lasts: validity })
@@ -477,6 +482,7 @@ impl Leader {
 
 impl Leader {
     /// Asserts the safety rule: a node is newly assigned an address only if no other node may have it.
+    #[inline(never)]
     fn check_plan(&self, plan: &SortedMap<Member, Addresses>) {
         for (member, addresses) in plan {
             let own = self.nodes.get(member);
@@ -499,9 +505,8 @@ impl Leader {
             let numbers = assignments.iter().map(|(number, _)| *number);
             assert!(numbers.chain([last + 1]).is_sorted_by(|a, b| a < b), "assignment numbers increase");
             if let Some(node) = self.nodes.get(member).filter(|node| node.incarnation == Some(*incarnation)) {
-                let mut sent = assignments.iter().flat_map(|(_, addresses)| addresses);
                 assert!(
-                    sent.all(|one| node.may_hold.contains(one)),
+                    assignments.iter().all(|(_, sent)| difference(sent, &node.may_hold).next().is_none()),
                     "an assignment in flight counts as held"
                 );
             }

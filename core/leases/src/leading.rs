@@ -22,6 +22,7 @@ impl Leases {
 
     /// Whether this node is the leader and has established that a node's lease has expired.
     #[must_use]
+    #[inline]
     pub fn is_expired(&self, member: Member) -> bool {
         self.election.as_leader().is_some_and(|leader| leader.is_expired(member))
     }
@@ -68,7 +69,8 @@ impl Leases {
             self.offers_changed += 1;
         }
         let to_me = |effect: &mut Effect| matches!(effect, Effect::Send(to, _) if *to == self.me);
-        let loopback: Vec<Effect> = out.extract_if(first_new.., to_me).collect();
+        let loopback: Vec<Effect> =
+            if out.len() > first_new { out.extract_if(first_new.., to_me).collect() } else { Vec::new() };
         for effect in loopback {
             let Effect::Send(
                 _,

@@ -46,6 +46,7 @@ extern crate std;
 #[doc(hidden, alias = "internal")]
 pub mod addresses;
 mod admission;
+mod backoff;
 mod check;
 #[doc(hidden, alias = "internal")]
 pub mod clock_rate;
@@ -89,6 +90,7 @@ use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 
+use self::backoff::Backoff;
 use self::election::Election;
 use self::external::External;
 use self::grants::Grants;
@@ -177,6 +179,8 @@ pub struct Leases {
     voters: Voters,
     quarantine: Quarantine,
     heartbeats: Heartbeats,
+    #[cfg_attr(feature = "serde", serde(default))]
+    backoff: Backoff,
     /// The grants that this node has received.
     lease: OwnLease,
     /// The grants that this node has given.
@@ -207,6 +211,7 @@ impl Leases {
             voters: Voters::new(voters, pairs),
             quarantine: Quarantine::new(now),
             heartbeats: Heartbeats::new(now),
+            backoff: Backoff::default(),
             lease: OwnLease::default(),
             grants: Grants::default(),
             peers: Peers::default(),
@@ -223,14 +228,12 @@ impl Leases {
 
     /// Handles one input.
     pub fn handle(&mut self, now: Instant, input: Input, out: &mut Vec<Effect>) {
-        // Expiry comes first: a message that was queued while this node stalled must not revive its lease.
+        if let Input::Heard(from, message) = &input {
+            return self.handle_message(now, *from, message, out);
+        }
         self.poll_lease(now, out);
         match input {
-            Input::Wake => {}
-            Input::Heard(from, message) if from != self.me && self.voters.contains(from) => {
-                self.receive(now, from, message, out);
-            }
-            Input::Heard(..) => {}
+            Input::Wake | Input::Heard(..) => {}
             Input::IsOn(address) => {
                 // One heartbeat reports a whole batch.
                 if self.holdings.acquired(address) && !self.holdings.any(State::Acquiring) {
@@ -245,6 +248,21 @@ impl Leases {
                 }
             }
         }
+        self.poll_timers(now, out);
+    }
+
+    /// Handles [`Input::Heard`] without a copy of the message.
+    #[doc(hidden, alias = "internal")]
+    pub fn handle_message(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
+        // Expiry comes first: a message that was queued while this node stalled must not revive its lease.
+        self.poll_lease(now, out);
+        if self.is_other_voter(from) {
+            self.receive(now, from, message, out);
+        }
+        self.poll_timers(now, out);
+    }
+
+    fn poll_timers(&mut self, now: Instant, out: &mut Vec<Effect>) {
         if now >= self.heartbeat_due() {
             self.send_heartbeat(now, out);
         } else if self.election.as_leader().is_some_and(|leader| now >= leader.due()) {
@@ -256,9 +274,12 @@ impl Leases {
     /// When the next [`Input::Wake`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Instant {
-        let others =
-            [self.lease_end(), self.campaign_deadline(), self.leader_deadline(), self.holdings.kept_until()];
-        others.into_iter().flatten().fold(self.heartbeat_due(), Instant::min)
+        let at = |deadline: Option<Instant>| deadline.unwrap_or(Instant::NEVER);
+        self.heartbeat_due()
+            .min(at(self.lease_end()))
+            .min(at(self.campaign_deadline()))
+            .min(at(self.leader_deadline()))
+            .min(at(self.holdings.kept_until()))
     }
 
     /// When this node's lease ends; `None` if it has none.
@@ -435,6 +456,7 @@ impl Leases {
 
     /// How many voters have been given a grant within half a lease. Only a planted bug asks.
     #[cold]
+    #[inline(never)]
     fn recently_live(&self, now: Instant) -> usize {
         let recent =
             |expiry: Instant| expiry.since(now) + Duration(self.timing.lease.0 / 2) > self.timing.requested();

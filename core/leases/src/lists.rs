@@ -2,7 +2,7 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::net::IpAddr;
+use core::net::{IpAddr, Ipv6Addr};
 
 use standin_base::bytes::{DecodeError, Reader, Writer};
 use standin_base::sorted::{SortedMap, SortedSet, difference};
@@ -96,9 +96,11 @@ impl Lists {
         put_addresses(out, holds);
         // One bit for each address of `holds`.
         let mut bits = alloc::vec![0_u8; holds.len().div_ceil(8)];
-        let mut served = self.served().peekable();
-        let coming = holds.iter().enumerate().filter(|(_, address)| served.next_if_eq(address).is_none());
-        coming.for_each(|(at, _)| bits[at / 8] |= 1 << (at % 8));
+        if !self.coming.is_empty() {
+            let mut served = self.served().peekable();
+            let coming = holds.iter().enumerate().filter(|(_, address)| served.next_if_eq(address).is_none());
+            coming.for_each(|(at, _)| bits[at / 8] |= 1 << (at % 8));
+        }
         out.bytes(&bits);
         [leaving, offers, refused, failed, wants].into_iter().for_each(|list| put_addresses(out, list));
         if !checks.is_empty() {
@@ -160,10 +162,13 @@ pub fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
     let mut blocks = 0;
     let mut left = addresses.iter().as_slice();
     while let Some(first) = left.first() {
-        let block = split(*first).0;
+        let block = block_of(*first);
         let same;
-        (same, left) = left.split_at(left.partition_point(|address| split(*address).0 == block));
-        let lasts = same.iter().map(|address| split(*address).1);
+        (same, left) = left.split_at(left.partition_point(|address| is_same_block(address, first)));
+        let lasts = same.iter().map(|address| match address {
+            IpAddr::V4(four) => four.to_bits() as u8,
+            IpAddr::V6(six) => six.to_bits() as u8,
+        });
         blocks += 1;
         let (family, shared): (u8, &[u8]) = match &block {
             Block::V4(shared) => (4, shared),
@@ -188,7 +193,7 @@ pub fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
 #[must_use]
 pub fn fitting_addresses(addresses: &[IpAddr], room: usize) -> (usize, usize) {
     let (mut count, mut bytes) = (0, 0);
-    for block in addresses.chunk_by(|one, next| split(*one).0 == split(*next).0) {
+    for block in addresses.chunk_by(is_same_block) {
         let size = block.len().min(LISTED_MAX) + if block[0].is_ipv4() { 5 } else { 17 };
         if bytes + size > room {
             break;
@@ -237,15 +242,23 @@ enum Block {
     V6([u8; 15]),
 }
 
-const fn split(address: IpAddr) -> (Block, u8) {
+const fn is_same_block(one: &IpAddr, other: &IpAddr) -> bool {
+    match (one, other) {
+        (IpAddr::V4(one), IpAddr::V4(other)) => one.to_bits() >> 8 == other.to_bits() >> 8,
+        (IpAddr::V6(one), IpAddr::V6(other)) => one.to_bits() >> 8 == other.to_bits() >> 8,
+        _ => false,
+    }
+}
+
+const fn block_of(address: IpAddr) -> Block {
     match address {
         IpAddr::V4(four) => {
-            let [a, b, c, last] = four.octets();
-            (Block::V4([a, b, c]), last)
+            let [shared @ .., _] = four.octets();
+            Block::V4(shared)
         }
         IpAddr::V6(six) => {
-            let [shared @ .., last] = six.octets();
-            (Block::V6(shared), last)
+            let [shared @ .., _] = six.octets();
+            Block::V6(shared)
         }
     }
 }
@@ -255,11 +268,12 @@ impl Block {
     fn append(self, lasts: &[u8], all: &mut Vec<IpAddr>) {
         match self {
             Self::V4([a, b, c]) => all.extend(lasts.iter().map(|last| IpAddr::from([a, b, c, *last]))),
-            Self::V6(shared) => all.extend(lasts.iter().map(|last| {
-                let mut octets = [*last; 16];
-                octets[..15].copy_from_slice(&shared);
-                IpAddr::from(octets).to_canonical()
-            })),
+            Self::V6(shared) => {
+                let first = shared.iter().fold(0, |bits, byte| (bits | u128::from(*byte)) << 8);
+                all.extend(
+                    lasts.iter().map(|last| Ipv6Addr::from_bits(first | u128::from(*last)).to_canonical()),
+                );
+            }
         }
     }
 }

@@ -27,7 +27,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::sorted::SortedSet;
+use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 
 use self::adoption::Adoption;
@@ -72,7 +72,7 @@ pub struct Membership {
     /// Their [`nodes_digest`].
     configured_digest: u32,
     /// The last heartbeat of each running node.
-    peers: BTreeMap<IpAddr, Peer>,
+    peers: SortedMap<IpAddr, Peer>,
     /// The same for hosts that are neither listed nor configured.
     strangers: BTreeMap<IpAddr, Peer>,
     /// The list that each configured node has sent lately, and when.
@@ -159,7 +159,7 @@ impl Membership {
             storage: Storage::default(),
             configured: configured.to_vec(),
             configured_digest: nodes_digest(configured),
-            peers: BTreeMap::new(),
+            peers: SortedMap::new(),
             strangers: BTreeMap::new(),
             received: BTreeMap::new(),
             active_elsewhere: BTreeMap::new(),
@@ -520,7 +520,9 @@ impl Membership {
         leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
         (self.name, self.list, self.removed_by, self.changed) = (list.name(), list, None, true);
         self.constrain(now, leases);
-        self.informed.clear();
+        if !self.informed.is_empty() {
+            self.informed.clear();
+        }
         if self.list.made.max(self.promised) != ListVersion::default() {
             self.storage.invalidate();
             self.store(now, leases, out);

@@ -2,11 +2,12 @@
 //!
 //! A node keeps its number while others join and leave.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::bytes::{DecodeError, Reader, Wire, Writer};
+use standin_base::sorted::SortedMap;
 
 use super::Member;
 use super::lists::digest;
@@ -81,7 +82,7 @@ pub struct Entry {
 pub struct NodeList {
     /// The list's version.
     pub made: ListVersion,
-    nodes: BTreeMap<Member, Entry>,
+    nodes: SortedMap<Member, Entry>,
     /// The cluster's identity; none in an initial list, and in those of earlier releases.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) identity: Option<Identity>,
@@ -101,12 +102,14 @@ impl NodeList {
 
     /// Whether a leader has committed it, or an operator has forced it. Otherwise it comes from a configuration.
     #[must_use]
+    #[inline]
     pub fn is_committed(&self) -> bool {
         self.made != ListVersion::default()
     }
 
     /// When its cluster was founded, in the unit of incarnations; `None` if that is not known.
     #[must_use]
+    #[inline]
     pub fn founded(&self) -> Option<u64> {
         self.identity.filter(|_| self.is_committed()).map(|identity| identity.founded)
     }

@@ -68,6 +68,11 @@ impl OwnLease {
         self.sent.iter().rfind(|(sent, _)| *sent == number).map(|(_, at)| *at)
     }
 
+    /// When the first heartbeat within `window` was sent.
+    pub(super) fn first_sent_within(&self, now: Instant, window: Duration) -> Option<Instant> {
+        self.sent.iter().map(|(_, at)| *at).find(|at| now.since(*at) < window)
+    }
+
     /// Counts a voter's grant from `at`, unless it has given a later one.
     pub(super) fn count_grant(&mut self, from: Member, at: Instant) {
         let previous = self.grants.get(&from).copied();
@@ -97,7 +102,8 @@ impl OwnLease {
 
     /// When the lease ends or ended; `None` if there was none.
     pub(super) fn end(&self, others: usize, length: Duration) -> Option<Instant> {
-        self.renewed_at(others).map(|at| at + length).max(self.carried_over)
+        let Some(at) = self.renewed_at(others) else { return self.carried_over };
+        Some((at + length).max(self.carried_over.unwrap_or(Instant::START)))
     }
 
     /// Discards all grants. The lease that they gave still lasts until `end`.

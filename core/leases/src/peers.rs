@@ -98,6 +98,7 @@ impl Peers {
     }
 
     /// Fills in a report's lists from its digest. `None` if they are not known.
+    #[inline]
     pub(super) fn resolve_lists(&mut self, from: Member, report: Report) -> Option<Report> {
         let known = &mut self.contacts.entry(from).or_default().lists;
         if let Some(lists) = &report.lists {

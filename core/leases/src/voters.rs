@@ -132,8 +132,10 @@ impl Voters {
         &self.all
     }
 
+    #[inline]
     pub(super) fn contains(&self, member: Member) -> bool {
-        self.all.contains(&member)
+        // Numbers have gaps only after a node has been removed.
+        self.all.get(member.0 as usize) == Some(&member) || self.all.binary_search(&member).is_ok()
     }
 
     /// How many voters make a quorum.

@@ -311,6 +311,18 @@ pub(super) fn permits(config: &Config, address: IpAddr, node: IpAddr) -> bool {
     members_of_group(config, address).all(|one| one.nodes.is_empty() || one.nodes.contains(&node))
 }
 
+/// All addresses for which [`permits`] is false.
+pub(super) fn barred_addresses(config: &Config, node: IpAddr) -> Vec<IpAddr> {
+    let bars = |one: &&AddressConfig| !one.nodes.is_empty() && !one.nodes.contains(&node);
+    let groups: Vec<_> = config.addresses.iter().filter(bars).filter_map(|one| one.group.as_ref()).collect();
+    config
+        .addresses
+        .iter()
+        .filter(|one| bars(one) || one.group.as_ref().is_some_and(|group| groups.contains(&group)))
+        .map(|one| one.address)
+        .collect()
+}
+
 /// The units of an address and the others of its group.
 pub(super) fn units_of(config: &Config, address: IpAddr) -> impl Iterator<Item = &String> {
     members_of_group(config, address).flat_map(|one| &one.units)

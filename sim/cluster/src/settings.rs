@@ -71,6 +71,15 @@ pub struct Layout {
 
 impl Layout {
     pub(super) fn new(setup: &Setup) -> Result<Self, WrongSetting> {
+        Self::build(setup, options::digest_sections)
+    }
+
+    /// Without the digests of the files' sections, which only daemons need.
+    pub(super) fn draft(setup: &Setup) -> Result<Self, WrongSetting> {
+        Self::build(setup, |_| {})
+    }
+
+    fn build(setup: &Setup, digest: fn(&mut Config)) -> Result<Self, WrongSetting> {
         let mut layout = Self {
             hosts: (0..setup.nodes).map(|host| usual_address(Net::Private, false, host)).collect(),
             interfaces: vec![interface_name(Net::Public).to_owned()],
@@ -104,9 +113,13 @@ impl Layout {
                 options::apply(&mut config, layout.scope(host), &one.1.name, &one.1.value)
                     .ok_or_else(|| wrong(one))?;
             }
-            options::digest_sections(&mut config);
+            // The digests follow from the rest, and are costly.
+            config.sections = layout.files.last().map(|last| last.sections.clone()).unwrap_or_default();
             let shared = layout.files.last().filter(|last| ***last == config).cloned();
-            layout.files.push(shared.unwrap_or_else(|| Arc::new(config)));
+            layout.files.push(shared.unwrap_or_else(|| {
+                digest(&mut config);
+                Arc::new(config)
+            }));
         }
         if let Some(name) = &setup.plant {
             let plant = Plant::ALL.iter().find(|plant| plant.name() == name);

@@ -351,7 +351,7 @@ impl Claims {
 
     /// The calls that are not running, each with when it is due.
     fn waiting(&self) -> impl Iterator<Item = (Urgency, Instant, IpAddr)> {
-        let held = self.held.iter().filter(|(_, claim)| claim.target.serial.is_some());
+        let held = self.without_call(&self.held, false).filter(|(_, claim)| claim.target.serial.is_some());
         let held = held.map(|(address, Claim { progress, .. })| {
             let urgency = match progress.action {
                 ClaimAction::Take => Urgency::Take,
@@ -360,8 +360,24 @@ impl Claims {
             };
             (urgency, progress.due, *address)
         });
-        let releases = self.releases.iter().map(|(address, (_, since))| (Urgency::Release, *since, *address));
-        held.chain(releases).filter(|(.., address)| !self.running.contains_key(address))
+        let releases = self
+            .without_call(&self.releases, true)
+            .map(|(address, (_, since))| (Urgency::Release, *since, *address));
+        held.chain(releases)
+    }
+
+    /// The entries of `held` or of `releases` that have no running call. Every call has an entry, so one pass finds them.
+    fn without_call<'a, T>(
+        &self,
+        all: &'a BTreeMap<IpAddr, T>,
+        is_release: bool,
+    ) -> impl Iterator<Item = (&'a IpAddr, &'a T)> {
+        let mut calls = self
+            .running
+            .iter()
+            .filter(move |(_, call)| (call.action == ClaimAction::Release) == is_release)
+            .peekable();
+        all.iter().filter(move |(address, _)| calls.next_if(|(running, _)| running == address).is_none())
     }
 
     /// The address whose call starts next, if there is room for it. A `release` is killed to make room for a claim.
@@ -409,6 +425,14 @@ impl Claims {
             .collect::<Vec<_>>()
             .into_iter()
             .for_each(|address| self.kill(cx, address));
+    }
+
+    /// Whether [`poll`](Self::poll) or [`take_changes`](Self::take_changes) may have something to do.
+    pub(crate) fn has_work(&self, now: Instant) -> bool {
+        self.due.is_some_and(|due| now >= due)
+            || !self.releases.is_empty()
+            || self.failures_changed
+            || !self.changed.is_empty()
     }
 
     pub(super) fn take_changes(&mut self) -> Option<Changes> {

@@ -9,6 +9,7 @@ use core::net::IpAddr;
 
 use standin_base::host;
 use standin_base::host::{AddressError, Placed};
+use standin_base::sorted::difference;
 use standin_base::time::Instant;
 use standin_leases::addresses::announce;
 use standin_leases::addresses::kernel::{Change, Kernel};
@@ -228,6 +229,10 @@ impl LocalAddresses {
     /// The next address that needs [`reconcile`](Self::reconcile).
     pub(crate) fn next_marked(&mut self) -> Option<IpAddr> {
         self.reconciler.next_dirty()
+    }
+
+    pub(super) fn has_marked(&self) -> bool {
+        self.reconciler.has_work()
     }
 
     /// Brings an address one step nearer to being here if it is `assigned`, or gone if not.
@@ -468,6 +473,7 @@ impl LocalAddresses {
     }
 
     /// Sends the announcements that are due. To be called after reconciling, so that a lost address is not announced.
+    #[inline(never)]
     pub(crate) fn poll_announcements(&mut self, cx: &mut Context<'_>, is_assigned: impl Fn(IpAddr) -> bool) {
         while let Some(&(_, address)) = self.announcements.first().filter(|(at, _)| cx.now >= *at) {
             let round =
@@ -484,11 +490,13 @@ impl LocalAddresses {
         }
     }
 
+    #[inline]
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         if self.reconciler.has_work() {
             return Some(Instant::START);
         }
-        self.announcements.first().map(|(at, _)| *at).into_iter().chain(self.reconciler.next_deadline()).min()
+        let retry = self.reconciler.next_deadline();
+        self.announcements.first().map_or(retry, |(at, _)| Some(retry.unwrap_or(*at).min(*at)))
     }
 
     /// The addresses that have an interface with a link, sorted into offers and last resorts.
@@ -576,7 +584,7 @@ impl LocalAddresses {
     /// If an invariant is broken.
     pub(crate) fn check(&self) {
         assert!(
-            self.held.keys().all(|address| self.chosen.contains_key(address)),
+            difference(self.held.keys(), self.chosen.keys()).next().is_none(),
             "a held address has an interface"
         );
         let scheduled = self.held.iter().filter_map(|(address, held)| Some((held.announcement?.1, *address)));

@@ -65,7 +65,9 @@ impl Addresses {
         }
         let yields =
             |address| self.provisional.contains(&address) && is_answered(&host.other_holders, address);
-        self.local.poll_announcements(cx, |address| quorum.leases().serves(address) && !yields(address));
+        if self.local.next_deadline().is_some_and(|due| cx.now >= due) {
+            self.local.poll_announcements(cx, |address| quorum.leases().serves(address) && !yields(address));
+        }
     }
 
     /// Other hosts have begun to answer for addresses of this node, or have stopped.

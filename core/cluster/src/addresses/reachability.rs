@@ -48,6 +48,7 @@ impl Addresses {
     }
 
     /// Offers again what has been withheld long enough.
+    #[inline(never)]
     pub(crate) fn poll_withheld_routes(&mut self, now: Instant, peers: &Peers) -> Changed {
         let holder_fails_too = |address| {
             let mut peers = peers.iter().map(|(_, peer)| peer);

@@ -245,14 +245,18 @@ impl Serials {
         now: Instant,
         leases: &mut Leases,
         lease: Duration,
-    ) -> BTreeMap<Serial, Vec<IpAddr>> {
+    ) -> SortedMap<Serial, Vec<IpAddr>> {
         self.poll_recovery(now);
         self.follow_partner(now, leases, lease);
-        let mut issued: BTreeMap<Serial, Vec<IpAddr>> = BTreeMap::new();
-        // A node that has become a quorum by itself gets no more grants.
         if !(core::mem::take(&mut self.has_news) || leases.quorum() == 1) || self.pending.is_empty() {
-            return issued;
+            return SortedMap::new();
         }
+        self.issue(now, leases)
+    }
+
+    #[inline(never)]
+    fn issue(&mut self, now: Instant, leases: &mut Leases) -> SortedMap<Serial, Vec<IpAddr>> {
+        let mut issued: SortedMap<Serial, Vec<IpAddr>> = SortedMap::new();
         let granted = self.granted_by_quorum(leases);
         let is_read = |it: &Pending| it.serial.is_none() && it.after < granted;
         if self.pending.values().any(is_read) {

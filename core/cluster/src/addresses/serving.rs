@@ -14,6 +14,11 @@ use crate::shutdown::Shutdown;
 use crate::transport::peers::Peers;
 
 impl Addresses {
+    /// Whether an address is marked, or a release waits for units.
+    pub(crate) fn needs_reconciling(&self) -> bool {
+        self.local.has_marked() || self.services.is_waiting()
+    }
+
     /// Whether an address that is no longer wanted stays until its units have stopped.
     pub(crate) fn delays_release(
         &mut self,

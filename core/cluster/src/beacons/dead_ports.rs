@@ -192,10 +192,13 @@ impl Beacons {
         parts: &Parts<'_>,
         quorum: &Quorum,
     ) -> Option<BTreeSet<String>> {
+        let every = if self.ports.is_bursting { BURST_EVERY } else { CHECK_EVERY };
+        (cx.now.since(self.ports.checked) >= every).then(|| self.check_ports(cx, parts, quorum))
+    }
+
+    #[inline(never)]
+    fn check_ports(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> BTreeSet<String> {
         let ports = &mut self.ports;
-        if cx.now.since(ports.checked) < if ports.is_bursting { BURST_EVERY } else { CHECK_EVERY } {
-            return None;
-        }
         ports.checked = cx.now;
         let (ping, serves) =
             (Header { flags: Flags::PING, ..header(parts, quorum) }, parts.local.configured_count() > 0);
@@ -230,7 +233,7 @@ impl Beacons {
         let entries = losses.iter().filter(|(_, side)| **side > 1).take(LOSSES_MAX);
         ports.losses =
             entries.flat_map(|(member, side)| (member | u32::from(*side) << 16).to_le_bytes()).collect();
-        Some(links.iter().filter(|link| link.is_cut_off).map(|link| link.name.clone()).collect())
+        links.iter().filter(|link| link.is_cut_off).map(|link| link.name.clone()).collect()
     }
 
     pub(crate) fn gateway_probed(&mut self, now: Instant, interface: &str, answers: bool) {

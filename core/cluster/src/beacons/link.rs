@@ -134,13 +134,19 @@ impl Link {
     }
 
     /// Sends a round if one is due. Returns when the next is, unless a heartbeat is early enough for that.
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>, mut header: Header, why: Occasion) -> Instant {
+    pub(super) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        header: impl FnOnce() -> Header,
+        why: Occasion,
+    ) -> Instant {
         let now = cx.now;
         let is_regular = self.pinged.is_none_or(|at| now.since(at) >= BROADCAST_EVERY);
         if is_regular
             || why.is_required && !(self.frames.is_empty() && why.is_together)
             || now >= self.due(why)
         {
+            let mut header = header();
             let partner = why.partner.and_then(|partner| self.contacts.get(&partner));
             let hears = partner.and_then(|it| it.heard).is_some_and(|at| now.since(at) < header.grant);
             let is_private = why.is_together && why.every.is_none() && !is_regular && !self.is_urgent;

@@ -25,6 +25,11 @@ impl Beacons {
         if now < self.reports.due {
             return Changed::NOTHING;
         }
+        self.update_link_reports(now, local)
+    }
+
+    #[inline(never)]
+    fn update_link_reports(&mut self, now: Instant, local: &LocalAddresses) -> Changed {
         let (before, shares) = (core::mem::take(&mut self.reports.all), local.shares_networks());
         let report = |InterfaceStatus { name, up, problem }| {
             let (link, in_network) = (self.links.get(&name), shares.get(&name).copied());

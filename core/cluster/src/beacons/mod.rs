@@ -22,6 +22,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 use standin_leases::lists::{Lists, digest};
@@ -80,7 +81,7 @@ pub(crate) struct Beacons {
     /// The interfaces that the host was asked to open.
     requested: Vec<String>,
     /// Those that it has opened, and why it could not open the others.
-    links: BTreeMap<String, Link>,
+    links: SortedMap<String, Link>,
     failures: BTreeMap<String, String>,
     partner: Option<Partner>,
     rivals: Rivals,
@@ -148,11 +149,13 @@ impl Beacons {
             self.rivals.invalidate();
         }
         let is_rival = |it: &Sender| is_rival(&own, it, partner, parts.peers);
-        let changed = self.rivals.poll(cx, is_rival, !self.links.is_empty(), parts.peers, quorum);
+        let changed = self.rivals.is_due(now)
+            && self.rivals.poll(cx, is_rival, !self.links.is_empty(), parts.peers, quorum);
         self.frames_outdated |= changed;
         Changed::OFFERS.and(Changed::STATUS).when(changed)
     }
 
+    #[inline(never)]
     fn configure(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
         let (config, own, local) = (&parts.settings.config, parts.settings.endpoint.ip(), parts.local);
         let (served, only_votes): (Vec<_>, _) = (config.addresses_for(own).collect(), config.only_votes(own));
@@ -161,7 +164,7 @@ impl Beacons {
             names.extend(config.addresses.iter().flat_map(|one| &one.interfaces).cloned());
             // A witness on the clients' link can tell which of two servers is cut off, whatever its interface is called.
             let all = config.additional_addresses.get(&own).into_iter().flatten().chain([&own]);
-            names.extend(all.filter_map(|address| local.interface_of(*address)));
+            names.extend(all.filter_map(|address| local.interface_of(*address)).map(String::from));
         }
         if differs(&mut self.requested, names.into_iter().filter(|_| config.beacons).collect()) {
             cx.run(Job::OpenBeacons { interfaces: self.requested.clone() });
@@ -187,6 +190,7 @@ impl Beacons {
         (self.followed.links, self.followed.lists) = (None, None);
     }
 
+    #[inline(never)]
     fn follow_interfaces(&mut self, now: Instant, parts: &Parts<'_>) {
         let up = parts.local.interfaces().into_iter().filter(|one| one.up);
         let working: BTreeMap<String, bool> = up.map(|one| (one.name, one.problem.is_none())).collect();
@@ -209,6 +213,7 @@ impl Beacons {
         self.followed.working = working;
     }
 
+    #[inline(never)]
     fn listen(&mut self, now: Instant, parts: &Parts<'_>, these: impl Fn(IpAddr) -> bool) {
         if let Some(partner) = &mut self.partner {
             // It has the same file, but its kernel may lack the packet fence.
@@ -363,7 +368,7 @@ impl Beacons {
         self.due = Instant::NEVER;
         for link in self.links.values_mut() {
             match link.is_up {
-                true => self.due = self.due.min(link.poll(cx, header(parts, quorum), why)),
+                true => self.due = self.due.min(link.poll(cx, || header(parts, quorum), why)),
                 false => link.poll_silently(now),
             }
         }
@@ -376,6 +381,7 @@ impl Beacons {
     }
 
     /// Returns whether there is any link.
+    #[inline(never)]
     fn pack_frames(&mut self, parts: &Parts<'_>, lists: &Lists) -> bool {
         let mut marks: Vec<_> = match &self.partner {
             _ if self.links.is_empty() => return false,
@@ -433,6 +439,7 @@ impl Beacons {
     }
 }
 
+#[inline(always)]
 fn header(parts: &Parts<'_>, quorum: &Quorum) -> Header {
     let list = quorum.membership().list();
     let sender = Sender {

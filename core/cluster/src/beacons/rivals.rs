@@ -127,7 +127,12 @@ impl Rivals {
         *known = Some(Answer { holder, until: now + grant + ANSWER_LASTS, log_at });
     }
 
-    /// Returns whether the open or the withheld addresses have changed.
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        now >= self.due || self.has_heard(now) && now >= self.sweep_at
+    }
+
+    /// To be called when [due](Self::is_due). Returns whether the open or the withheld addresses have changed.
+    #[inline(never)]
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
@@ -138,9 +143,7 @@ impl Rivals {
     ) -> bool {
         let (now, leases, count) = (cx.now, quorum.leases(), self.open.len());
         let sweeps = self.has_heard(now) && now >= self.sweep_at;
-        if now < self.due && !sweeps {
-            return false;
-        }
+
         let has_lease = leases.lease_end().is_some();
         let has_holder = |address: &IpAddr| {
             leases.serves(*address)

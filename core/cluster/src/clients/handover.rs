@@ -250,6 +250,7 @@ impl Clients {
     }
 
     /// Sends the tickles that are due. To be called after the announcements.
+    #[inline(never)]
     pub(crate) fn poll_resets(
         &mut self,
         cx: &mut Context<'_>,

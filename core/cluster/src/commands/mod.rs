@@ -96,6 +96,9 @@ impl Commands {
 
     /// Refuses the forwarded requests whose time is over.
     pub(crate) fn poll_forwarded(&mut self, cx: &mut Context<'_>, peers: &Peers, transport: &mut Transport) {
+        if self.forwarded.is_empty() {
+            return;
+        }
         let now = cx.now;
         let is_lost = |node: IpAddr| peers.get(node).is_none_or(|peer| !peer.up);
         let late = self.forwarded.extract_if(.., |_, (_, asked, _, until)| now >= *until || is_lost(*asked));

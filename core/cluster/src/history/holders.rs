@@ -285,12 +285,20 @@ impl Moves {
 
     /// Looks again at the claims that were in doubt.
     pub(crate) fn confirm_holders(&mut self, now: Instant, overview: &Overview<'_>, transport: &Transport) {
+        if self.unconfirmed.is_empty() && self.doubted.is_empty() {
+            return;
+        }
         let addresses = core::mem::take(&mut self.unconfirmed);
         if overview.quorum.leases().lease_end().is_some() {
             addresses.into_iter().for_each(|address| self.observe_holder(now, address, overview, transport));
         } else {
             self.doubted.clear();
         }
+    }
+
+    /// Whether any move has yet to be recorded.
+    pub(crate) fn has_pending(&self) -> bool {
+        self.history.has_moves()
     }
 
     fn with_history<R>(
@@ -303,10 +311,8 @@ impl Moves {
     }
 
     /// Records the moves of a peer's shutdown at once, since an operator may ask for them as soon as it has exited.
+    #[inline(never)]
     pub(crate) fn record_handovers(&mut self, cx: &mut Context<'_>, overview: &Overview<'_>) {
-        if !self.history.has_moves() {
-            return;
-        }
         let now = cx.now;
         for (_, peer) in overview
             .peers
@@ -322,6 +328,7 @@ impl Moves {
     }
 
     /// Logs and stores the moves that have completed; with `hurry` also those that have only just arrived.
+    #[inline(never)]
     pub(crate) fn record_moves(&mut self, cx: &mut Context<'_>, hurry: bool, overview: &Overview<'_>) {
         if !self.history.has_moves() {
             return;

@@ -42,6 +42,9 @@ impl Drains {
 
     /// Ends the states whose time is over. Returns whether there was one.
     pub(crate) fn poll(&mut self, now: Instant) -> bool {
+        if self.ends.is_empty() {
+            return false;
+        }
         let before = self.ends.len();
         self.ends.retain(|state, end| {
             if now >= *end {

@@ -186,6 +186,20 @@ impl MaintenanceState {
         transport: &mut Transport,
         quorum: &mut Quorum,
     ) -> Changed {
+        if self.pausing.unconfirmed.is_empty() && self.pausing.pause.ends().is_none() {
+            return Changed::NOTHING;
+        }
+        self.advance_pause(cx, peers, transport, quorum)
+    }
+
+    #[inline(never)]
+    fn advance_pause(
+        &mut self,
+        cx: &mut Context<'_>,
+        peers: &Peers,
+        transport: &mut Transport,
+        quorum: &mut Quorum,
+    ) -> Changed {
         let mut changed = Changed::NOTHING;
         if self.pausing.pause.ends().is_some_and(|ends| cx.now >= ends) {
             changed = self.adopt_pause(cx, self.pausing.pause.ended(), quorum);

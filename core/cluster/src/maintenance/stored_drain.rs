@@ -108,6 +108,9 @@ impl MaintenanceState {
 
     /// Answers the requests that have waited for the disk too long.
     pub(crate) fn poll_stored_drain(&mut self, cx: &mut Context<'_>, transport: &mut Transport) {
+        if self.stored_drain.waiting.is_empty() {
+            return;
+        }
         let late: Vec<_> = self.stored_drain.waiting.extract_if(.., |(.., until)| cx.now >= *until).collect();
         for (requester, persists, _) in late {
             let why = format!("no answer from the disk within {WRITE_TIMEOUT}");

@@ -122,24 +122,25 @@ pub(crate) struct Node {
 
 impl Node {
     pub(crate) fn next_deadline(&self) -> Option<Deadline> {
-        let timers = [
-            (Some(self.quorum.leases().next_deadline()), "leases"),
-            (self.has_news().then_some(Instant::START), "offers"),
-            (Some(self.clock.peer_timeout), "peers"),
-            (Some(self.transport.streams().next_deadline()), "streams"),
-            (self.addresses.local().next_deadline(), "addresses"),
-            (Some(self.beacons.next_deadline()), "beacons"),
-            (Some(self.clients.resets().next_deadline()), "resets"),
-            (self.health.checks().next_deadline(), "checks"),
-            (self.addresses.routes().next_deadline(), "routes"),
-            (self.addresses.claims().next_deadline(), "claims"),
-            (self.maintenance.drains().next_deadline(), "drain"),
-            (self.maintenance.pause_ends(), "pause"),
-            (self.shutdown.next_deadline(), "shutdown"),
-            (self.addresses.services().next_deadline(), "services"),
-        ];
-        let (at, why) =
-            timers.into_iter().filter_map(|(at, why)| Some((at?, why))).min_by_key(|(at, _)| *at)?;
+        let (mut at, mut why) = (self.quorum.leases().next_deadline(), "leases");
+        let mut timer = |due: Option<Instant>, name| {
+            if let Some(due) = due.filter(|due| *due < at) {
+                (at, why) = (due, name);
+            }
+        };
+        timer(self.has_news().then_some(Instant::START), "offers");
+        timer(Some(self.clock.peer_timeout), "peers");
+        timer(Some(self.transport.streams().next_deadline()), "streams");
+        timer(self.addresses.local().next_deadline(), "addresses");
+        timer(Some(self.beacons.next_deadline()), "beacons");
+        timer(Some(self.clients.resets().next_deadline()), "resets");
+        timer(self.health.checks().next_deadline(), "checks");
+        timer(self.addresses.routes().next_deadline(), "routes");
+        timer(self.addresses.claims().next_deadline(), "claims");
+        timer(self.maintenance.drains().next_deadline(), "drain");
+        timer(self.maintenance.pause_ends(), "pause");
+        timer(self.shutdown.next_deadline(), "shutdown");
+        timer(self.addresses.services().next_deadline(), "services");
         let at = if at > self.clock.last_input { at } else { self.clock.last_input + TICK };
         (!self.shutdown.has_exited()).then_some(Deadline { at, why })
     }

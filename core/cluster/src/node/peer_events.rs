@@ -19,9 +19,13 @@ use crate::transport::peers::is_served;
 impl Node {
     /// Follows the list of nodes, if the membership uses another than before.
     pub(super) fn follow_node_list(&mut self, cx: &mut Context<'_>) {
-        if !self.quorum.take_list_changed() {
-            return;
+        if self.quorum.take_list_changed() {
+            self.node_list_changed(cx);
         }
+    }
+
+    #[inline(never)]
+    fn node_list_changed(&mut self, cx: &mut Context<'_>) {
         let (own, membership) = (self.settings.endpoint.ip(), self.quorum.membership());
         let list = Some(membership.list()).filter(|_| !membership.is_removed());
         let (added, removed) = self.peers.follow(cx.now, own, list);

@@ -4,7 +4,6 @@ use core::net::{IpAddr, SocketAddr};
 
 use standin_base::machine::Datagram;
 use standin_base::time::Duration;
-use standin_leases::Input;
 use standin_leases::membership::Advertisement;
 use standin_leases::message::{Envelope, Message, Report, VERSION};
 
@@ -95,7 +94,8 @@ impl Node {
     }
 
     pub(crate) fn lease_by_udp(&mut self, cx: &mut Context<'_>, Datagram { peer, bytes }: &Datagram) {
-        let Some((said, counter, fields)) = datagram::open(bytes) else { return };
+        let Some((message, counter, fields)) = datagram::split(bytes) else { return };
+        let Ok(said) = &Message::decode(message) else { return };
         let (remote, from) = (peer.ip(), self.transport.paths().node_at(peer.ip()));
         self.changes.record(self.peers.heard_by_udp(cx.now, from));
         self.changes.record(self.transport.path_delivered(cx, from, remote, &self.peers));
@@ -113,7 +113,7 @@ impl Node {
         bytes: &[u8],
     ) {
         let from = self.transport.paths().node_at(remote);
-        let (Some((said, counter, fields)), Some(peer)) = (datagram::open(bytes), self.peers.get(from))
+        let (Some((ref said, counter, fields)), Some(peer)) = (datagram::open(bytes), self.peers.get(from))
         else {
             return;
         };
@@ -132,7 +132,7 @@ impl Node {
         &mut self,
         cx: &mut Context<'_>,
         from: IpAddr,
-        said: Envelope,
+        said: &Envelope,
         counter: Option<Counter>,
         fields: &[u8],
     ) {
@@ -140,7 +140,7 @@ impl Node {
         self.addresses.counter_received(cx.now, counter.filter(|_| is_known));
         let trailer = Trailer::of(fields);
         if said.version != VERSION {
-            return self.obsolete_message(cx, from, &said);
+            return self.obsolete_message(cx, from, said);
         }
         let says = if let Message::Heartbeat { report, .. } = &said.message {
             self.transport.set_release(
@@ -152,7 +152,7 @@ impl Node {
         } else {
             Advertisement::default()
         };
-        let is_complete = self.quorum.membership_message(cx.now, from, &said, says);
+        let is_complete = self.quorum.membership_message(cx.now, from, said, says);
         // The message may have made this node use another list.
         self.apply_lease_effects(cx);
         let peer = self.peers.current_version_heard(cx.now, from);
@@ -160,10 +160,10 @@ impl Node {
             return;
         }
         if peer != Some(said.from) || said.voters != self.quorum.list_name() {
-            return self.other_list_message(cx, from, &said, fields);
+            return self.other_list_message(cx, from, said, fields);
         }
         if let Some((of, incarnation)) = said.message.as_death_notice() {
-            self.quorum.input(cx.now, Input::Heard(said.from, said.message));
+            self.quorum.receive(cx.now, said);
             if self.peers.peer_died(cx, of, incarnation, self.quorum.leases()) {
                 self.beacons.peer_died(incarnation);
                 self.poll_peers(cx);
@@ -180,11 +180,7 @@ impl Node {
         {
             return;
         }
-        let heartbeat = if let Message::Heartbeat { number, asks, report, .. } = &said.message {
-            Some((*number, *asks, report.clone()))
-        } else {
-            None
-        };
+
         if let Message::Answer { number, life, .. } = said.message
             && life == self.quorum.leases().incarnation()
         {
@@ -192,12 +188,12 @@ impl Node {
             self.addresses.heartbeat_answered(said.from, number, counter, self.quorum.leases());
         }
         self.peers.stop_field_received(&said.message, fields);
-        let revoked = if let Message::Gone { of, life, .. } = said.message { Some((of, life)) } else { None };
-        self.quorum.input(cx.now, Input::Heard(said.from, said.message));
-        if let Some((of, incarnation)) = revoked {
+
+        self.quorum.receive(cx.now, said);
+        if let Message::Gone { of, life: incarnation, .. } = said.message {
             self.revocation_seen(cx, of, incarnation);
         }
-        if let Some((number, requested, mut report)) = heartbeat {
+        if let Message::Heartbeat { number, asks: requested, ref report, .. } = said.message {
             let changed = self.maintenance.pause_heard(
                 cx,
                 from,
@@ -210,7 +206,7 @@ impl Node {
             // The leases may have the sender's lists from another message.
             let known =
                 self.quorum.leases().report_of(said.from).filter(|known| known.digest == report.digest);
-            report.lists = report.lists.or_else(|| known?.lists.clone());
+            let report = Report { lists: report.lists.clone().or_else(|| known?.lists.clone()), ..*report };
             self.heartbeat_received(cx, from, number, &report, trailer);
             if self.peers.get(from).is_some_and(|peer| peer.up && peer.is_newest((report.life, number))) {
                 self.newest_heartbeat(cx, from, requested, (number, &report, Trailer::tagged(fields)));
@@ -241,6 +237,7 @@ impl Node {
     }
 
     /// Handles a message from a node that uses another list, and may not be a peer.
+    #[inline(never)]
     fn other_list_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope, fields: &[u8]) {
         self.changes.record(self.peers.other_list_heard(cx.now, from, &said.message));
         let member = self.peers.get(from).map(|peer| peer.member);
@@ -254,6 +251,7 @@ impl Node {
     }
 
     /// Handles a message of release 0.2.0. This node grants such a peer nothing, and stands back while it serves.
+    #[inline(never)]
     fn obsolete_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope) {
         let is_heartbeat = matches!(said.message, Message::Heartbeat { .. });
         let is_probe = is_heartbeat && said.voters == PROBE;

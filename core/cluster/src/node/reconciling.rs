@@ -17,6 +17,7 @@ use crate::transport::wire::Message;
 
 impl Node {
     /// Takes the next step for each address whose assignment or kernel state has changed.
+    #[inline(never)]
     pub(super) fn reconcile(&mut self, cx: &mut Context<'_>) {
         while let Some(address) = self.addresses.next_marked().or_else(|| {
             let is_defended = |address| self.beacons.defends(cx.now, address);
@@ -82,6 +83,13 @@ impl Node {
             &mut self.quorum,
             &self.pace,
         ));
+        if self.addresses.claims().has_work(cx.now) {
+            self.poll_claims(cx);
+        }
+    }
+
+    #[inline(never)]
+    fn poll_claims(&mut self, cx: &mut Context<'_>) {
         let Some((addresses, changed)) =
             self.addresses.poll_claims(cx, &self.peers, &self.quorum, &self.pace)
         else {

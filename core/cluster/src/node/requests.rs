@@ -23,6 +23,7 @@ use crate::transport::replies::{Requester, respond};
 use crate::transport::wire::Command;
 
 impl Node {
+    #[inline(never)]
     pub(super) fn request(&mut self, cx: &mut Context<'_>, id: RequestId, request: Request) {
         if let Err(reason) = check_request(cx.now, &request, &overview!(self), &self.transport) {
             return self.transport.reply(cx, Requester::Client(id), Err(reason));

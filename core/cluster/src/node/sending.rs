@@ -21,37 +21,43 @@ const UNFRAGMENTED_MAX: usize = 460;
 
 impl Node {
     /// Carries out what the leases and the membership have asked for, and follows a new list of nodes.
+    #[inline]
     pub(super) fn apply_lease_effects(&mut self, cx: &mut Context<'_>) {
-        if !self.quorum.has_effects() {
-            return self.follow_node_list(cx);
+        if self.quorum.has_effects() {
+            self.drain_lease_effects(cx);
         }
+        self.follow_node_list(cx);
+    }
+
+    #[inline(never)]
+    fn drain_lease_effects(&mut self, cx: &mut Context<'_>) {
         let mut effects = self.quorum.take_effects();
-        for effect in effects.drain(..) {
-            match effect {
-                Effect::Send(to, message) => self.send_lease(cx, &message, |_, peer| peer.member == to),
-                Effect::SendAll(message) => {
-                    self.send_lease(cx, &message, |_, _| true);
-                    if let Message::Gone { of, life, .. } = message
+        for effect in &effects {
+            match *effect {
+                Effect::Send(to, ref message) => self.send_lease(cx, message, |_, peer| peer.member == to),
+                Effect::SendAll(ref message) => {
+                    self.send_lease(cx, message, |_, _| true);
+                    if let Message::Gone { of, life, .. } = *message
                         && message.as_death_notice().is_none()
                     {
                         self.revocation_seen(cx, of, life);
-                    } else if let Message::Heartbeat { number, .. } = message {
+                    } else if let Message::Heartbeat { number, .. } = *message {
                         self.addresses.heartbeat_sent(number);
                     }
                 }
-                Effect::Tell(to, message) => self.send_lease_to(cx, to, &message),
+                Effect::Tell(to, ref message) => self.send_lease_to(cx, to, message),
                 Effect::PutOn(address) => self.addresses.assigned(address),
                 Effect::TakeOff(address) => {
                     self.own.unpin(address);
                     self.addresses.unassigned(address);
                 }
-                Effect::Keep(list) => self.quorum.store_list(cx, &list),
+                Effect::Keep(ref list) => self.quorum.store_list(cx, list),
                 // The driver reads the end of the lease after each input.
                 Effect::HoldUntil(_) => {}
             }
         }
+        effects.clear();
         self.quorum.recycle_effects(effects);
-        self.follow_node_list(cx);
     }
 
     /// Sends a lease message to the peers that `to` selects.
@@ -65,12 +71,12 @@ impl Node {
             && matches!(message, Message::Heartbeat { .. });
         for (address, peer) in self.peers.iter().filter(|(address, peer)| to(*address, peer)) {
             let datagram = match &short {
-                None if self.quorum.leases().voters().contains(&peer.member) => self.encode(cx.now, message),
-                None => self.encode(cx.now, &self.with_lists(message)),
+                None if self.quorum.leases().voters().contains(&peer.member) => self.encode(cx, message),
+                None => self.encode(cx, &self.with_lists(message)),
                 Some((digest, short)) if self.quorum.leases().knows_lists(cx.now, peer.member, *digest) => {
-                    self.encode(cx.now, short)
+                    self.encode(cx, short)
                 }
-                Some(_) => whole.get_or_insert_with(|| self.encode(cx.now, message)).clone(),
+                Some(_) => whole.get_or_insert_with(|| self.encode(cx, message)).clone(),
             };
             let is_long =
                 datagram.len() > UNFRAGMENTED_MAX && !self.settings.plants.has(Plant::LongMessagesByUdpOnly);
@@ -99,21 +105,23 @@ impl Node {
         if self.peers.get(to).is_some() {
             self.send_lease(cx, message, |address, _| address == to);
         } else {
-            self.transport.send_datagram(cx, to, self.encode(cx.now, message), &self.settings);
+            let datagram = self.encode(cx, message);
+            self.transport.send_datagram(cx, to, datagram, &self.settings);
         }
     }
 
-    fn encode(&self, now: Instant, message: &Message) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(320);
+    fn encode(&self, cx: &mut Context<'_>, message: &Message) -> Vec<u8> {
+        let (now, mut bytes) = (cx.now, cx.out.buffer());
+        bytes.reserve(320);
         message.encode(self.quorum.me(), self.quorum.list_name(), &mut bytes);
         datagram::put_counter(&mut bytes, self.addresses.serials().counter());
         if matches!(message, Message::Heartbeat { .. }) {
-            let mut trailer = Vec::with_capacity(u8::MAX.into());
-            trailer.extend(self.own.state().trailer(now, self.quorum.advertisement(now)));
-            self.maintenance.advertise_pause(now, &mut trailer);
-            self.pace.advertised_limit().put(&mut trailer);
-            self.beacons.put_fields(&mut trailer);
-            datagram::finish(&mut bytes, &trailer);
+            let start = bytes.len();
+            bytes.extend_from_slice(&self.own.state().trailer(now, self.quorum.advertisement(now)));
+            self.maintenance.advertise_pause(now, &mut bytes);
+            self.pace.advertised_limit().put(&mut bytes);
+            self.beacons.put_fields(&mut bytes);
+            datagram::finish_from(&mut bytes, start);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {
             datagram::finish(&mut bytes, &self.quorum.served_field(&self.settings.config));
         } else if let Some(field) = self.peers.stop_field(message) {
@@ -126,6 +134,7 @@ impl Node {
 
     /// In a pair, release 0.2.0 serves without leases and sends no heartbeats. But it replies to one of its own version
     /// that it serves, and releases what the sender holds.
+    #[inline(never)]
     fn probe(&self, cx: &mut Context<'_>, to: IpAddr, message: &Message) {
         if let &Message::Heartbeat { number, asks, term, ref report, shuns } = message {
             let report = Report { lists: Some(self.quorum.leases().lists()), ..report.clone() };

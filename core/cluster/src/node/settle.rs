@@ -1,8 +1,12 @@
 //! What follows every input: timers, this node's report, and the steps of a shutdown.
+//!
+//! Most inputs are heartbeats, grants and beacons that change nothing, and they find the processor's caches cold. So each
+//! step first tests whether it has work, and keeps that work in a function that is not inlined.
 
 use alloc::vec::Vec;
 
 use standin_base::time::Duration;
+use standin_leases::Member;
 
 use super::Node;
 use crate::api::notice::Notice;
@@ -20,39 +24,20 @@ impl Node {
     pub(super) fn settle(&mut self, cx: &mut Context<'_>) {
         self.health.poll(cx);
         self.addresses.poll_retries(cx.now);
-        self.changes.record(self.addresses.poll_withheld_routes(cx.now, &self.peers));
+        if self.addresses.routes().next_deadline().is_some() {
+            self.changes.record(self.addresses.poll_withheld_routes(cx.now, &self.peers));
+        }
         self.changes.record(self.maintenance.poll_drains(cx.now));
         let changed = self.maintenance.poll_pause(cx, &self.peers, &mut self.transport, &mut self.quorum);
         self.follow_pause(changed);
         self.transport.poll_listeners(cx);
-        let mut events = Vec::new();
-        self.transport.poll_streams(cx, &mut events);
-        events.into_iter().for_each(|event| self.stream_event(cx, event));
+        if cx.now >= self.transport.streams().next_deadline() {
+            self.poll_streams(cx);
+        }
         if cx.now.since(self.clock.last_housekeeping) >= HOUSEKEEPING_EVERY
             || cx.now >= self.clock.peer_timeout
         {
-            self.clock.last_housekeeping = cx.now;
-            self.poll_peers(cx);
-            self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
-            self.poll_commands(cx);
-            self.poll_hooks(cx);
-            self.changes.record(self.transport.poll_blocked(cx, &self.settings, &self.peers));
-            if !self.shutdown.has_begun() {
-                self.changes.record(self.health.poll_roles(cx, &self.settings, &self.peers));
-            }
-            self.alerts.poll_check_alarms(cx, &overview!(self));
-            self.alerts.poll_deferred_warnings(
-                cx,
-                &self.settings,
-                &self.peers,
-                &self.transport,
-                &mut self.quorum,
-                &self.own,
-            );
-            self.quorum.poll_list_write(cx);
-            self.own.poll_ready(cx.now, &self.quorum);
-            self.moves.confirm_holders(cx.now, &overview!(self), &self.transport);
-            self.moves.record_moves(cx, false, &overview!(self));
+            self.housekeeping(cx);
         }
         if let Some(cut_off) = self.beacons.poll_ports(cx, &beacon_parts!(self), &self.quorum) {
             self.changes.record(self.addresses.set_cut_off(cx, cut_off));
@@ -80,7 +65,9 @@ impl Node {
             );
             self.apply_lease_effects(cx);
             self.lease_changes(cx);
-            self.reconcile(cx);
+            if self.addresses.needs_reconciling() {
+                self.reconcile(cx);
+            }
             self.poll_serials_and_claims(cx);
             self.changes.record(self.addresses.poll_services(
                 cx,
@@ -88,7 +75,9 @@ impl Node {
                 &self.shutdown,
                 |address| self.hooks.has_any_for(address),
             ));
-            self.poll_shutdown(cx);
+            if !matches!(self.shutdown, Shutdown::Running) {
+                self.poll_shutdown(cx);
+            }
             let is_due = self.has_news() || cx.now >= self.quorum.leases().next_deadline();
             if !is_due && self.progress() == before && !self.shutdown.has_begun() {
                 break;
@@ -97,22 +86,68 @@ impl Node {
         // A heartbeat may have reported other lists since, and its beacon must agree with it.
         self.poll_pair(cx);
         self.beacons.send(cx, &beacon_parts!(self), &self.quorum);
-        self.moves.record_handovers(cx, &overview!(self));
+        if self.moves.has_pending() {
+            self.moves.record_handovers(cx, &overview!(self));
+        }
         self.addresses.poll_announcements(cx, &self.host, &self.quorum);
-        self.clients.poll_resets(
-            cx,
-            &self.settings,
-            &self.peers,
-            &mut self.transport,
-            &self.quorum,
-            &self.addresses,
-        );
+        if cx.now >= self.clients.resets().next_deadline() {
+            self.clients.poll_resets(
+                cx,
+                &self.settings,
+                &self.peers,
+                &mut self.transport,
+                &self.quorum,
+                &self.addresses,
+            );
+        }
         self.addresses.poll_routes(cx);
     }
 
+    #[inline(never)]
+    fn poll_streams(&mut self, cx: &mut Context<'_>) {
+        let mut events = Vec::new();
+        self.transport.poll_streams(cx, &mut events);
+        events.into_iter().for_each(|event| self.stream_event(cx, event));
+    }
+
+    #[inline(never)]
+    fn housekeeping(&mut self, cx: &mut Context<'_>) {
+        self.clock.last_housekeeping = cx.now;
+        self.poll_peers(cx);
+        self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
+        self.poll_commands(cx);
+        self.poll_hooks(cx);
+        self.changes.record(self.transport.poll_blocked(cx, &self.settings, &self.peers));
+        if !self.shutdown.has_begun() {
+            self.changes.record(self.health.poll_roles(cx, &self.settings, &self.peers));
+        }
+        self.alerts.poll_check_alarms(cx, &overview!(self));
+        self.alerts.poll_deferred_warnings(
+            cx,
+            &self.settings,
+            &self.peers,
+            &self.transport,
+            &mut self.quorum,
+            &self.own,
+        );
+        self.quorum.poll_list_write(cx);
+        self.own.poll_ready(cx.now, &self.quorum);
+        self.moves.confirm_holders(cx.now, &overview!(self), &self.transport);
+        if self.moves.has_pending() {
+            self.moves.record_moves(cx, false, &overview!(self));
+        }
+    }
+
     /// In a pair, acquires and releases what the partner's heartbeats and beacons call for.
+    #[inline]
     fn poll_pair(&mut self, cx: &mut Context<'_>) {
-        let Some(partner) = self.quorum.leases().partner() else { return };
+        if let Some(partner) = self.quorum.leases().partner() {
+            self.follow_partner(cx, partner);
+        }
+    }
+
+    #[inline(never)]
+    fn follow_partner(&mut self, cx: &mut Context<'_>, partner: Member) {
         self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
         let Some(steps) = self.beacons.poll_pair(cx, &beacon_parts!(self), &mut self.quorum) else { return };
         self.apply_lease_effects(cx);
@@ -187,6 +222,7 @@ impl Node {
         }
     }
 
+    #[inline(never)]
     fn update_state(&mut self, cx: &mut Context<'_>) {
         let state = overview!(self).own_state(self.assignment.cluster_started(), self.shutdown.has_begun());
         if state.flags.is_empty() && !self.own.state().flags.is_empty() {
@@ -207,6 +243,7 @@ impl Node {
         }
     }
 
+    #[inline(never)]
     fn send_details(&mut self, cx: &mut Context<'_>) {
         self.own.details_were_sent(cx.now);
         self.transport.broadcast(cx, &self.details_message(cx.now));
@@ -225,6 +262,7 @@ impl Node {
     }
 
     /// Takes the next step of a shutdown, if what it waits for has happened.
+    #[inline(never)]
     fn poll_shutdown(&mut self, cx: &mut Context<'_>) {
         match self.shutdown {
             Shutdown::Running | Shutdown::Exited => {}

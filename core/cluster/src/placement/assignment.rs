@@ -92,7 +92,7 @@ impl Assignment {
         beacons: &Beacons,
         quorum: &mut Quorum,
     ) {
-        let (leases, membership, effects) = quorum.for_placement();
+        let leases = quorum.leases();
         if !self.failback.has_started() && leases.lease_end().is_some() {
             self.failback.poll_startup(now, leases.all_report(now, has_arrived));
         }
@@ -105,6 +105,19 @@ impl Assignment {
         if !leases.all_use_leases(now) || self.placed.replace(inputs) == Some(inputs) {
             return;
         }
+        self.place(now, config, criteria, beacons, quorum);
+    }
+
+    #[inline(never)]
+    fn place(
+        &mut self,
+        now: Instant,
+        config: &Config,
+        criteria: &Criteria,
+        beacons: &Beacons,
+        quorum: &mut Quorum,
+    ) {
+        let (leases, membership, effects) = quorum.for_placement();
         let (mut reports, list) = (leases.reports(now), membership.list());
         claim_kept_addresses(&mut reports, leases);
         for (member, report) in &mut reports {

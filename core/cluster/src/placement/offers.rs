@@ -218,6 +218,7 @@ impl OwnReport {
         core::mem::take(&mut self.offers_dirty) | (core::mem::replace(&mut self.offered, inputs) != inputs)
     }
 
+    #[inline(never)]
     pub(crate) fn report_offers(
         &mut self,
         now: Instant,

@@ -108,6 +108,10 @@ impl Quorum {
         self.leases.handle(now, input, &mut self.effects);
     }
 
+    pub(crate) fn receive(&mut self, now: Instant, envelope: &Envelope) {
+        self.leases.handle_message(now, envelope.from, &envelope.message, &mut self.effects);
+    }
+
     /// Runs the leases' timers, the end of the lease first.
     pub(crate) fn poll(&mut self, now: Instant) {
         if now >= self.leases.next_deadline() {
@@ -199,8 +203,8 @@ impl Quorum {
     pub(crate) fn log_changes(&mut self, cx: &mut Context<'_>) -> Changes {
         let (leases, list, logged) = (&self.leases, self.membership.list(), &mut self.logged);
         let address_of = |member| list.get(member).map(|entry| entry.address);
-        let (before, end) =
-            (core::mem::replace(&mut logged.lease_end, leases.lease_end()), leases.lease_end());
+        let end = leases.lease_end();
+        let before = core::mem::replace(&mut logged.lease_end, end);
         // One node of a pair gets its next lease in the same input in which the last one ends.
         let lost = before.is_some_and(|before| end.is_none() || end != Some(before) && before <= cx.now);
         let acquired = end.is_some() && (before.is_none() || lost);
@@ -213,7 +217,7 @@ impl Quorum {
         if !core::mem::replace(&mut logged.leads, leases.leads()) && logged.leads {
             cx.notice(Notice::Elected);
         }
-        let from = core::mem::replace(&mut logged.leader, leader(leases));
+        let from = core::mem::replace(&mut logged.leader, end.and(leases.leader()));
         if from != logged.leader {
             let [from_number, to] = [from, logged.leader].map(|member| member.map(|member| member.0));
             cx.notice(Notice::LeaderChanged {
@@ -360,10 +364,6 @@ impl Quorum {
     pub(crate) const fn list_name(&self) -> u64 {
         self.list_name
     }
-}
-
-fn leader(leases: &Leases) -> Option<Member> {
-    leases.leader().filter(|_| leases.lease_end().is_some())
 }
 
 impl Changes {

@@ -26,28 +26,46 @@ fn counter_after(message: &[u8]) -> Option<Counter> {
 
 /// Ends a datagram with these fields, of at most 255 bytes.
 pub(crate) fn finish(datagram: &mut Vec<u8>, fields: &[u8]) {
+    let start = datagram.len();
     datagram.extend(fields);
-    datagram.push(fields.len() as u8);
+    finish_from(datagram, start);
+}
+
+/// Ends a datagram whose fields have been appended from `start` on.
+pub(crate) fn finish_from(datagram: &mut Vec<u8>, start: usize) {
+    datagram.push((datagram.len() - start) as u8);
     datagram.extend(checksum(datagram));
     datagram.extend(MAGIC);
 }
 
 /// The message of a datagram and what follows it; none if it is damaged. An earlier release sends only the message.
+#[inline]
 pub(crate) fn open(datagram: &[u8]) -> Option<(Envelope, Option<Counter>, &[u8])> {
+    let (message, counter, fields) = split(datagram)?;
+    Some((Message::decode(message).ok()?, counter, fields))
+}
+
+/// The same, with the message still encoded.
+pub(crate) fn split(datagram: &[u8]) -> Option<(&[u8], Option<Counter>, &[u8])> {
     let checked = datagram.strip_suffix(&MAGIC).and_then(<[u8]>::split_last_chunk);
     if let Some((covered, _)) = checked.filter(|(covered, sum)| checksum(covered) == **sum) {
         let (length, rest) = covered.split_last()?;
         let (message, fields) = rest.split_at(rest.len().checked_sub(usize::from(*length))?);
-        return Some((Message::decode(message).ok()?, counter_after(message), fields));
+        return Some((message, counter_after(message), fields));
     }
-    let envelope = Message::decode(datagram).ok()?;
-    if envelope.version == VERSION {
-        // Bytes after the message are what is left of a damaged end.
-        let mut exact = Vec::with_capacity(datagram.len());
-        envelope.message.encode(envelope.from, envelope.voters, &mut exact);
-        return (exact == datagram).then_some((envelope, None, &[]));
-    }
-    Some((envelope, None, &[]))
+    is_bare_message(datagram).then_some((datagram, None, &[]))
+}
+
+#[cold]
+fn is_bare_message(datagram: &[u8]) -> bool {
+    Message::decode(datagram).is_ok_and(|envelope| {
+        envelope.version != VERSION || {
+            // Bytes after the message are what is left of a damaged end.
+            let mut exact = Vec::with_capacity(datagram.len());
+            envelope.message.encode(envelope.from, envelope.voters, &mut exact);
+            exact == datagram
+        }
+    })
 }
 
 /// Appends a tagged field, of at most 255 bytes.
@@ -68,16 +86,22 @@ pub(crate) fn field(mut fields: &[u8], tag: u8) -> Option<&[u8]> {
     }
 }
 
-/// Eight bytes at a time: every datagram passes through this twice.
 fn checksum(bytes: &[u8]) -> [u8; 4] {
+    let sum = digest(bytes);
+    ((sum >> 32 ^ sum) as u32).to_le_bytes()
+}
+
+/// Eight bytes at a time: every datagram passes through this.
+pub(super) fn digest(bytes: &[u8]) -> u64 {
     let add = |sum: u64, word: &[u8; 8]| {
         (sum ^ u64::from_le_bytes(*word)).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29)
     };
     let (words, rest) = bytes.as_chunks();
-    let mut last = [0; 8];
-    last[..rest.len()].copy_from_slice(rest);
-    let sum = add(words.iter().fold(bytes.len() as u64, add), &last);
-    ((sum >> 32 ^ sum) as u32).to_le_bytes()
+    let last = match bytes.last_chunk() {
+        Some(tail) => u64::from_le_bytes(*tail).checked_shr(64 - 8 * rest.len() as u32).unwrap_or(0),
+        None => rest.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte)),
+    };
+    add(words.iter().fold(bytes.len() as u64, add), &last.to_le_bytes())
 }
 
 /// What a lease datagram says about the serial counter.

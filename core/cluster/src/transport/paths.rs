@@ -22,8 +22,8 @@ use core::net::IpAddr;
 use standin_base::machine::DatagramPath;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
-use standin_leases::lists::digest;
 
+use super::datagram::digest;
 use crate::api::config::{Config, PATHS_MAX};
 
 /// A path is down when it has been silent for this long while another has delivered.
@@ -116,6 +116,7 @@ impl Paths {
     }
 
     /// The node that has this address.
+    #[inline]
     pub(crate) fn node_at(&self, remote: IpAddr) -> IpAddr {
         let found = self.additional.binary_search_by_key(&remote, |path| path.remote);
         found.map_or(remote, |at| self.additional[at].peer)
@@ -141,6 +142,9 @@ impl Paths {
     /// Whether a message from `remote` has arrived before by another path or transport. One that arrives twice the same
     /// way is a retransmission, and no copy.
     pub(crate) fn is_copy(&mut self, remote: IpAddr, by_stream: bool, message: &[u8]) -> bool {
+        if self.peers.is_empty() {
+            return false;
+        }
         let Some(peer) = self.peers.get_mut(&self.node_at(remote)) else { return false };
         let index = peer.paths.iter().position(|path| path.remote == remote).unwrap_or_default();
         let (digest, way) = (digest(message), 1 << (2 * index + usize::from(by_stream)));

@@ -9,7 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
-use standin_base::bytes::layout::{Form, layouts, numbers, variants};
+use standin_base::bytes::layout::{By, Form, layouts, numbers, variants};
 use standin_base::bytes::{DecodeError, Framing, Reader, Writer};
 
 use crate::api::config::Fence;
@@ -287,7 +287,7 @@ layouts! {
 variants! {
     impl OnStream for Message by "variant" as u8, fields OnStream;
     1 => Details { details };
-    2 => Lease { misses_udp, datagram };
+    2 => Lease { misses_udp, datagram: BYTES };
     3 => Command { id, command };
     4 => CommandResult { id, error };
     5 => Connections { open, connections };
@@ -420,6 +420,15 @@ where
         (0..from.u32_le()?).map(|_| Form::<T>::take(self, from)).collect()
     }
 }
+
+/// Like any list, also in its error, but copied at once.
+const BYTES: By<Vec<u8>> = By(
+    |out, bytes| out.counted_le(bytes),
+    |from| {
+        let count = from.u32_le()? as usize;
+        from.bytes(count).map(<[u8]>::to_vec).or(Err(DecodeError::Short { wanted: 1, left: 0 }))
+    },
+);
 
 impl Form<BTreeMap<String, String>> for OnStream {
     fn put(&self, out: &mut Writer<'_>, map: &BTreeMap<String, String>) {

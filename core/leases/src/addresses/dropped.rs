@@ -86,6 +86,7 @@ impl DroppedAnnouncements {
     }
 
     /// When [`poll`](Self::poll) has work.
+    #[inline]
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         self.repeats.first().map(|(at, _)| *at).into_iter().chain(self.withheld_due).min()
     }

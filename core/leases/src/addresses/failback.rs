@@ -60,12 +60,15 @@ impl Failback {
     }
 
     /// This node does not lead, and so does not follow which nodes are eligible.
+    #[inline]
     pub fn forget_nodes(&mut self) {
         // A follower gets here with every input.
         if !self.eligible_since.is_empty() {
             self.eligible_since.clear();
         }
-        self.sets.values_mut().for_each(|set| set.eligible_since.clear());
+        if !self.sets.is_empty() {
+            self.sets.values_mut().for_each(|set| set.eligible_since.clear());
+        }
     }
 
     /// Follows eligibility for each of these named sets of addresses by itself. A new set inherits the nodes' times.

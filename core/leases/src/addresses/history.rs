@@ -278,7 +278,8 @@ impl History {
             let parked = core::mem::take(&mut self.parked).into_iter();
             self.pending.extend(parked.map(|(address, one)| (address, Pending { changed: now, ..one })));
         }
-        for (address, mut one) in core::mem::take(&mut self.pending) {
+        let mut pending = core::mem::take(&mut self.pending);
+        pending.retain(|&address, one| {
             let holder = self.holder(address);
             if one.obstacle.is_none() && !one.unhindered && now.since(one.began) >= evidence.report_delay() {
                 one.obstacle = one.from.and_then(|from| evidence.obstacle(from, address));
@@ -296,13 +297,15 @@ impl History {
                     let provisional = Pending { stage: MoveStage::Provisional, ..one.clone() };
                     self.finish(now, address, provisional, None, evidence);
                 }
-                self.parked.insert(address, Pending { stage: MoveStage::Resolved, ..one });
+                self.parked.insert(address, Pending { stage: MoveStage::Resolved, ..one.clone() });
             } else if is_settled || hurry && holder.is_some() {
-                self.finish(now, address, one, holder, evidence);
+                self.finish(now, address, one.clone(), holder, evidence);
             } else {
-                self.pending.insert(address, one);
+                return true;
             }
-        }
+            false
+        });
+        self.pending = pending;
         core::mem::take(&mut self.complete)
     }
 

@@ -137,13 +137,20 @@ impl Kernel {
     /// Every interface that an address is on, in the order of the reports, each once: with the first
     /// reported prefix, if it is there with several.
     pub fn places_of(&self, address: IpAddr) -> Vec<Placed> {
-        let mut places: Vec<Placed> = Vec::new();
-        for On { interface, prefix } in self.addresses.get(&address).into_iter().flatten() {
-            if places.iter().all(|placed| placed.interface != *interface) {
-                places.push(Placed { interface: interface.clone(), address, prefix: *prefix });
-            }
-        }
-        places
+        self.interfaces_of(address)
+            .map(|(name, prefix)| Placed { interface: name.clone(), address, prefix })
+            .collect()
+    }
+
+    /// The interface and the prefix length of each of those places.
+    #[doc(hidden, alias = "internal")]
+    pub fn interfaces_of(&self, address: IpAddr) -> impl Iterator<Item = (&String, u8)> {
+        let all = self.addresses.get(&address).into_iter().flatten();
+        let firsts = all
+            .clone()
+            .enumerate()
+            .filter(move |(at, one)| all.clone().take(*at).all(|other| other.interface != one.interface));
+        firsts.map(|(_, one)| (&one.interface, one.prefix))
     }
 
     /// All addresses of the host.

@@ -112,13 +112,24 @@ impl Reconciler {
     }
 
     /// When [`poll`](Self::poll) or [`DroppedAnnouncements::poll`] has work.
+    #[inline]
     pub fn next_deadline(&self) -> Option<Instant> {
+        if self.stuck.is_empty() && self.refusal_due.is_none() {
+            return self.dropped.next_deadline();
+        }
         let retries = self.refusal_due.into_iter().chain(self.stuck.values().copied());
         retries.chain(self.dropped.next_deadline()).min()
     }
 
     /// Schedules the retries that are due, and offers again what has been withheld long enough.
+    #[inline]
     pub fn poll(&mut self, now: Instant) {
+        if !self.stuck.is_empty() || self.refusal_due.is_some() {
+            self.poll_retries(now);
+        }
+    }
+
+    fn poll_retries(&mut self, now: Instant) {
         self.dirty.extend(self.stuck.extract_if(.., |_, at| now >= *at).map(|(address, _)| address));
         if self.refusal_due.is_none_or(|due| now < due) {
             return;

@@ -80,16 +80,21 @@ fn fails_on_demand(world: &World<impl Simulated>, host: HostId) -> bool {
         || crate::compat::leases_only::refuses_addresses(&there.scripts).is_some()
 }
 
-fn is_reached(world: &World<impl Simulated>, address: IpAddr) -> bool {
-    world.client_served_by(address).is_some_and(|host| {
-        let mut units = host::active_config(world, host)
-            .addresses
-            .iter()
-            .filter(|one| !one.units.is_empty() && one.address == address)
-            .flat_map(|one| &one.units);
-        !host::faults(world, host).lacks_uplink
-            && units.all(|unit| host::systemd::is_active(world, host, unit))
-    })
+/// Tells whether the client reaches the service behind an address.
+fn reachability(world: &World<impl Simulated>) -> impl Fn(IpAddr) -> bool {
+    let mut inactive = Vec::new();
+    for host in world.members() {
+        for one in &host::active_config(world, host).addresses {
+            if !one.units.iter().all(|unit| host::systemd::is_active(world, host, unit)) {
+                inactive.push((host, one.address));
+            }
+        }
+    }
+    move |address| {
+        world.client_served_by(address).is_some_and(|host| {
+            !host::faults(world, host).lacks_uplink && !inactive.contains(&(host, address))
+        })
+    }
 }
 
 /// The first of `addresses` that the client does not reach within `limit` after a host has lost power.
@@ -107,7 +112,8 @@ fn lost_with(
     while !addresses.is_empty() && copy.now() < world.now() + limit {
         pass(&mut copy, TICK);
 
-        addresses.retain(|address| !is_reached(&copy, *address));
+        let is_reached = reachability(&copy);
+        addresses.retain(|address| !is_reached(*address));
     }
     // A link that flaps is a second fault.
     addresses.first().copied().filter(|_| copy.network().revision() == world.network().revision())
@@ -117,9 +123,10 @@ impl GreenLight {
     fn follow_client(&mut self, seen: &Observer, world: &World<impl Simulated>) {
         let now = world.now();
         self.outages.resize(world.watched().len(), Since::default());
+        let is_reached = reachability(world);
         for (address, outage) in world.watched().iter().zip(&mut self.outages) {
             let is_hidden = |host| self.misled.applies(now) || fails_unseen(seen, world, host, *address);
-            outage.set(now, !is_reached(world, *address) && !world.public_holders(*address).any(is_hidden));
+            outage.set(now, !is_reached(*address) && !world.public_holders(*address).any(is_hidden));
         }
     }
 
@@ -174,6 +181,7 @@ impl GreenLight {
         let nodes = it.nodes.value & seen.hosts.everyone();
         let servers = nodes.filter(|host| !it.file.witnesses.contains(&seen.layout.address(host)));
         let limit = seen.hosts.reaction() + NOTICED + provider::recovery_time(&it.file);
+        let is_reached = reachability(world);
         for victim in nodes.iter().take(VICTIMS_MAX) {
             let is_promised = |address: &IpAddr| {
                 let rest = servers
@@ -181,7 +189,7 @@ impl GreenLight {
                     .filter(|host| permits(&it.file, *address, seen.layout.address(host)));
                 let is_hidden =
                     |host| fails_on_demand(world, host) || fails_unseen(seen, world, host, *address);
-                is_reached(world, *address)
+                is_reached(*address)
                     && !rest.is_empty()
                     && !rest.iter().any(is_hidden)
                     && !self.may_follow_role(seen, at, *address)

@@ -11,7 +11,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
-use super::super::options::{is_for_addresses, limits_nodes, members_of_group, permits};
+use super::super::options::{barred_addresses, is_for_addresses, limits_nodes, members_of_group};
 use super::super::{host, provider};
 use super::address_checks::{Demands, check_alarms, check_holder};
 use super::host_set::HostSet;
@@ -65,11 +65,12 @@ fn check_limits(seen: &Observer, world: &World<impl Simulated>, from: Moment) ->
         if it.loaded > from || !limits_nodes(&it.file) {
             continue;
         }
+        let barred = barred_addresses(&it.file, seen.layout.address(host));
         for (address, holders) in seen.addresses(world) {
             if holders.value == Holders::One(host)
                 && holders.since > it.started
+                && barred.contains(&address)
                 && !world.is_added_by_hand(host, address)
-                && !permits(&it.file, address, seen.layout.address(host))
             {
                 let what = format!("{host} serves {address}, although it is not one of its nodes");
                 return Err(Violation::safety("address-on-its-nodes", what));

@@ -33,12 +33,12 @@ fn host_or(rng: &mut Rng, setup: &Setup, word: &str) -> String {
 }
 
 fn address(rng: &mut Rng, setup: &Setup) -> Option<IpAddr> {
-    let all = Layout::new(setup).ok()?.vips();
+    let all = Layout::draft(setup).ok()?.vips();
     Some(all[rng.index(all.len())?])
 }
 
 fn check(rng: &mut Rng, setup: &Setup) -> Option<String> {
-    let layout = Layout::new(setup).ok()?;
+    let layout = Layout::draft(setup).ok()?;
     let all = &layout.files[0].checks;
     Some(all[rng.index(all.len())?].name.clone())
 }
@@ -94,7 +94,7 @@ pub(crate) const FAMILIES: &[Family<Action>] = &[
         command_fault(rng, setup, "hook", name)
     }),
     Family::new("reconfigure", A_WHILE, |rng, setup| {
-        let layout = Layout::new(setup).ok()?;
+        let layout = Layout::draft(setup).ok()?;
         let edit = draw_edit(rng, &layout, &first_nodes(&layout));
         said(setup, &format!("reconfigure {} {edit}", host_or(rng, setup, "all")))
     }),
@@ -127,12 +127,12 @@ pub(crate) const FAMILIES: &[Family<Action>] = &[
         said(setup, &format!("{verb} {} {}", address(rng, setup)?, rng.between(1, 3)))
     }),
     Family::new("provider", A_WHILE, |rng, setup| {
-        claims::address(rng, &Layout::new(setup).ok()?.files[0])?;
+        claims::address(rng, &Layout::draft(setup).ok()?.files[0])?;
         let who = host_or(rng, setup, "all");
         said(setup, &claims::fault(rng, &who))
     }),
     Family::new("provider-point", AT_ONCE, |rng, setup| {
-        let address = claims::address(rng, &Layout::new(setup).ok()?.files[0])?;
+        let address = claims::address(rng, &Layout::draft(setup).ok()?.files[0])?;
         said(setup, &format!("provider-point {address} {}", host(rng, setup)))
     }),
     Family::new("beacons", A_WHILE, |rng, setup| {

@@ -138,7 +138,7 @@ pub(crate) fn draw_settings(rng: &mut Rng, setup: &Setup) -> Vec<(String, String
     }
     let (mut whole, seed) = (setup.clone(), rng.bits());
     for (stage, rows) in (0..).zip(STAGES) {
-        let Ok(layout) = Layout::new(&whole) else { break };
+        let Ok(layout) = Layout::draft(&whole) else { break };
         let cluster = Cluster { layout: &layout, nodes: &first_nodes(&layout) };
         for (stream, (name, percent, draw)) in (stage * 100..).zip(rows) {
             let mut rng = Rng::new(seed, stream);

@@ -65,7 +65,8 @@ impl<M: Machine> World<M> {
 
     /// Sends what the host's daemon has asked for, each by the way there is now.
     pub(super) fn send_datagrams(&mut self, host: HostId) {
-        for Datagram { peer: to, mut bytes } in self.outbox.take_datagrams() {
+        let mut datagrams = self.outbox.take_datagrams();
+        for Datagram { peer: to, mut bytes } in datagrams.drain(..) {
             let mut remark = "";
             match self.hosts[host.index()].datagram_fault {
                 Some(DatagramFault::Twice) => {
@@ -84,6 +85,7 @@ impl<M: Machine> World<M> {
             }
             self.send_datagram(host, to, bytes, remark, Duration::ZERO);
         }
+        self.outbox.restore_datagrams(datagrams);
     }
 
     #[inline]

@@ -96,7 +96,8 @@ impl<M: Machine> World<M> {
             let awake = there.awake();
             let Some(process) = there.process.as_mut().filter(|process| process.life == life) else { return };
             let due = process.inbox.front().is_some_and(|&(ready, _)| ready <= now);
-            if !due || process.pace == Pace::Stopped || !awake {
+            process.busy_until.take_if(|until| *until <= now);
+            if !due || process.pace == Pace::Stopped || !awake || process.busy_until.is_some() {
                 return;
             }
             let Some((_, input)) = process.inbox.pop_front() else { return };
@@ -124,7 +125,27 @@ impl<M: Machine> World<M> {
     }
 
     #[inline]
+    /// Sets the CPU time that a host's daemon needs for each datagram or TCP segment that it receives.
+    #[doc(hidden, alias = "internal")]
+    pub fn set_message_cost(&mut self, host: HostId, cost: Duration) {
+        if std::mem::replace(&mut self.hosts[host.index()].message_cost, cost) != cost {
+            self.changed();
+        }
+    }
+
+    /// Keeps a daemon busy with the message that it takes now.
+    fn charge_message(&mut self, host: HostId) {
+        let there = &mut self.hosts[host.index()];
+        if there.message_cost > Duration::ZERO
+            && let Some(process) = &mut there.process
+        {
+            let until = *process.busy_until.insert(self.now + there.message_cost);
+            self.schedule.push(until, Event::Inbox { host, life: process.life });
+        }
+    }
+
     fn dispatch_bytes(&mut self, host: HostId, link: LinkId, bytes: Vec<u8>) {
+        self.charge_message(host);
         self.counts.segments += 1;
         self.counts.bytes += bytes.len() as u64;
         if self.now >= self.log_from {
@@ -148,11 +169,15 @@ impl<M: Machine> World<M> {
                 return self.dispatch(host, true, |machine, now, out| machine.handle(now, Input::Wake, out));
             }
             QueuedInput::Datagram(flight) => {
+                self.charge_message(host);
                 let datagram = flight.datagram;
                 if self.now >= self.log_from {
                     self.log_datagram(host, &datagram, None);
                 }
-                return self.dispatch(host, false, |machine, now, out| machine.datagram(now, &datagram, out));
+                return self.dispatch(host, false, |machine, now, out| {
+                    machine.datagram(now, &datagram, out);
+                    out.recycle_datagram(datagram.bytes);
+                });
             }
             QueuedInput::Port(port, answer) => Some(Input::Port(port, answer)),
             QueuedInput::Opened { link, local } => Some(Input::Link(link, LinkInput::Opened { local })),
@@ -166,7 +191,7 @@ impl<M: Machine> World<M> {
             QueuedInput::Job(job, done) => Some(Input::Job(job, self.translator.done(*done))),
             QueuedInput::Fact(fact) => self.translator.fact(*fact).map(Input::Fact),
             QueuedInput::OwnJob(job, done) => Some(Input::Job(job, done.get::<M::Done>().clone())),
-            QueuedInput::OwnFact(fact) => Some(Input::Fact(fact.get::<M::Fact>().clone())),
+            QueuedInput::OwnFact(fact) => Some(Input::Fact(fact.take())),
             QueuedInput::Order(order) => Some(Input::Order(*order)),
         };
         if self.now >= self.log_from

@@ -29,7 +29,7 @@ impl<M: Machine> World<M> {
         if self.network.open(Net::Public, from, to)
             && let Some(delay) = self.network.datagram(Net::Public, from, to, &mut self.frames)
         {
-            let frame = Frame { to, mac, fact: Attachment::of(fact) };
+            let frame = Frame { to, mac, fact: Attachment::once(fact) };
             self.schedule.push(self.now + delay, Event::Frame(Box::new(frame)));
         }
     }

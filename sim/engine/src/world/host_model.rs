@@ -72,6 +72,21 @@ impl Attachment {
         Self(Some(Arc::new(value)))
     }
 
+    /// A value for [`take`](Self::take).
+    pub(super) fn once<T: Any + Send + Sync>(value: T) -> Self {
+        Self::of(Some(value))
+    }
+
+    /// The value, which is cloned only if a copy of the world shares it.
+    pub(super) fn take<T: Any + Clone>(mut self) -> T {
+        let unshared =
+            self.0.as_mut().and_then(Arc::get_mut).and_then(|value| value.downcast_mut::<Option<T>>());
+        unshared
+            .and_then(Option::take)
+            .or_else(|| self.get::<Option<T>>().clone())
+            .expect("a value is taken once")
+    }
+
     pub fn set<T: Any + Send + Sync>(&mut self, value: T) {
         *self = Self::of(value);
     }
@@ -165,7 +180,7 @@ impl<M: Machine> World<M> {
     where
         M::Fact: Send + Sync,
     {
-        self.deliver_soon(host, QueuedInput::OwnFact(Attachment::of(fact)));
+        self.deliver_soon(host, QueuedInput::OwnFact(Attachment::once(fact)));
     }
 
     /// Reports a fact to a host's daemon, if it runs.
@@ -174,7 +189,7 @@ impl<M: Machine> World<M> {
     where
         M::Fact: Send + Sync,
     {
-        self.deliver(host, QueuedInput::OwnFact(Attachment::of(fact)));
+        self.deliver(host, QueuedInput::OwnFact(Attachment::once(fact)));
     }
 
     /// The client gets no answers from a host although it has the address, because its service has stopped.

@@ -23,6 +23,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use rustc_hash::FxHashMap;
 use standin_base::rng::Rng;
 use standin_base::time::Duration;
 
@@ -44,7 +45,7 @@ const PROBES: u8 = 3;
 #[derive(Clone, Debug, Default)]
 pub struct Lan {
     /// No empty sets.
-    holders: BTreeMap<IpAddr, BTreeSet<HostId>>,
+    holders: FxHashMap<IpAddr, BTreeSet<HostId>>,
 }
 
 impl Lan {
@@ -70,8 +71,8 @@ impl Lan {
 
     /// A host holds nothing any more: power off, cable out. Returns what it held, in order.
     pub fn drop_host(&mut self, host: HostId) -> Vec<IpAddr> {
-        let held = self.holders.iter().filter(|(_, hosts)| hosts.contains(&host));
-        let held: Vec<IpAddr> = held.map(|(&address, _)| address).collect();
+        let held = self.held().filter(|(_, hosts)| hosts.contains(&host));
+        let held: Vec<IpAddr> = held.map(|(address, _)| address).collect();
         for &address in &held {
             self.set_held(address, host, false);
         }
@@ -85,7 +86,7 @@ impl Lan {
 
     /// The addresses that have holders, with these.
     pub fn held(&self) -> impl Iterator<Item = (IpAddr, &BTreeSet<HostId>)> {
-        self.holders.iter().map(|(&address, hosts)| (address, hosts))
+        self.holders.iter().map(|(&address, hosts)| (address, hosts)).collect::<BTreeMap<_, _>>().into_iter()
     }
 
     /// The addresses that two or more hosts hold, whether or not a client can tell.

@@ -10,6 +10,7 @@ use core::net::IpAddr;
 
 use standin_base::address_options::is_link_local;
 use standin_base::host::{Fact, Placed};
+use standin_base::sorted::difference;
 use standin_leases::addresses::reconcile::Then;
 
 use super::LocalAddresses;
@@ -215,8 +216,8 @@ impl LocalAddresses {
     }
 
     /// The interface that has one of the host's own addresses.
-    pub(crate) fn interface_of(&self, address: IpAddr) -> Option<String> {
-        self.kernel.places_of(address).pop().map(|place| place.interface)
+    pub(crate) fn interface_of(&self, address: IpAddr) -> Option<&str> {
+        self.kernel.interfaces_of(address).last().map(|(name, _)| name.as_str())
     }
 
     pub(crate) fn has_interface(&self, name: &str) -> bool {
@@ -224,27 +225,24 @@ impl LocalAddresses {
     }
 
     /// For each interface with addresses to compare: whether one of the host's own there shares a network with a floating one.
-    pub(crate) fn shares_networks(&self) -> BTreeMap<String, bool> {
-        let is_own = |address: &IpAddr| {
-            !self.configured.contains_key(address)
-                && !self.retired.contains(address)
-                && !is_link_local(*address)
-        };
+    pub(crate) fn shares_networks(&self) -> BTreeMap<&String, bool> {
+        let own = difference(self.kernel.addresses(), self.configured.keys().copied())
+            .filter(|address| !self.retired.contains(address) && !is_link_local(*address));
         let mut shares = BTreeMap::new();
         let places =
-            self.kernel.addresses().filter(is_own).flat_map(|address| self.kernel.places_of(address));
-        for own in places.filter(|own| self.interfaces.contains_key(&own.interface)) {
+            own.flat_map(|address| self.kernel.interfaces_of(address).map(move |place| (address, place)));
+        for (address, (interface, prefix)) in
+            places.filter(|(_, (name, _))| self.interfaces.contains_key(*name))
+        {
             // A provider routes a claimed address to any network.
             let floating = self.configured.values().filter(|one| {
-                one.claim.is_none() && !is_link_local(one.address) && one.interfaces.contains(&own.interface)
+                one.claim.is_none() && !is_link_local(one.address) && one.interfaces.contains(interface)
             });
             let mut results = floating
-                .filter_map(|one| {
-                    Some(common_bits(own.address, one.address)? >= own.prefix.min(one.prefix).into())
-                })
+                .filter_map(|one| Some(common_bits(address, one.address)? >= prefix.min(one.prefix).into()))
                 .peekable();
             if results.peek().is_some() {
-                *shares.entry(own.interface.clone()).or_default() |= results.any(|same| same);
+                *shares.entry(interface).or_default() |= results.any(|same| same);
             }
         }
         shares

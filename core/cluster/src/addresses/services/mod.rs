@@ -144,11 +144,21 @@ impl Services {
         is_exiting: bool,
         has_hooks: impl Fn(IpAddr) -> bool,
     ) -> (Vec<IpAddr>, Changed) {
-        let now = cx.now;
         self.units.is_paused = is_paused;
-        if self.due.is_none_or(|due| now < due) {
+        if self.due.is_none_or(|due| cx.now < due) {
             return (Vec::new(), Changed::NOTHING);
         }
+        self.update(cx, is_exiting, has_hooks)
+    }
+
+    #[inline(never)]
+    fn update(
+        &mut self,
+        cx: &mut Context<'_>,
+        is_exiting: bool,
+        has_hooks: impl Fn(IpAddr) -> bool,
+    ) -> (Vec<IpAddr>, Changed) {
+        let now = cx.now;
         let (mut demand, mut checks) = (Demand { is_exiting, ..Demand::default() }, BTreeSet::new());
         let mut due = Instant::NEVER;
         for group in &self.groups {

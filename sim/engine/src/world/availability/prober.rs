@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use rustc_hash::FxHashSet;
 use standin_base::machine::Machine;
+use standin_base::sorted::difference;
 
 use super::{Client, Path, Summary};
 use crate::world::ids::{HostId, Net};
@@ -18,6 +20,7 @@ use crate::world::{Event, World};
 pub(in crate::world) struct Prober {
     /// Each once, in the order of [`World::watch`].
     watched: Vec<IpAddr>,
+    is_watched: FxHashSet<IpAddr>,
     lan: Lan,
     pub(super) client: Client,
     /// What the client was last told of each member.
@@ -43,15 +46,22 @@ impl KnownHost {
 impl Prober {
     pub(in crate::world) fn new(seed: u64) -> Self {
         let (lan, client) = (Lan::new(), Client::new(seed));
-        Self { watched: Vec::new(), lan, client, told: Vec::new(), due: None }
+        Self {
+            watched: Vec::new(),
+            is_watched: FxHashSet::default(),
+            lan,
+            client,
+            told: Vec::new(),
+            due: None,
+        }
     }
 }
 
 impl<M: Machine> World<M> {
     /// Has the client ask `address` from now on.
     pub fn watch(&mut self, address: IpAddr) {
-        let Prober { watched, lan, client, told, .. } = &mut self.prober;
-        if watched.contains(&address) {
+        let Prober { watched, is_watched, lan, client, told, .. } = &mut self.prober;
+        if !is_watched.insert(address) {
             return;
         }
         watched.push(address);
@@ -128,7 +138,7 @@ impl<M: Machine> World<M> {
         }
         let now = self.now;
         let stands = self.stranger;
-        let Prober { lan, client, told, .. } = &mut self.prober;
+        let Prober { is_watched, lan, client, told, .. } = &mut self.prober;
         told.resize(self.members as usize, KnownHost::NOTHING);
         for ((number, there), told) in self.hosts.iter().enumerate().zip(told) {
             let host = HostId(number as u32);
@@ -145,14 +155,13 @@ impl<M: Machine> World<M> {
                 continue;
             }
             told.kernel = kernel;
-            let answers = there.kernel.answers_on(Net::Public).filter(|address| client.watches(*address));
+            let answers = there.kernel.answers_on(Net::Public).filter(|address| is_watched.contains(address));
             let answers = answers.filter(|address| !there.drops_packets_of(*address));
             let mut held: Vec<IpAddr> = if there.awake() { answers.collect() } else { Vec::new() };
             held.sort_unstable();
             held.dedup();
             let before = std::mem::replace(&mut told.held, held);
-            let gone = before.iter().filter(|address| told.held.binary_search(address).is_err());
-            let new = told.held.iter().filter(|address| before.binary_search(address).is_err());
+            let (gone, new) = (difference(&before, &told.held), difference(&told.held, &before));
             for (&address, held) in gone.map(|address| (address, false)).chain(new.map(|it| (it, true))) {
                 lan.set_held(address, host, held);
                 client.holders_changed(now, address, lan);

@@ -90,10 +90,9 @@ impl Kernel {
     /// How a daemon has the kernel keep one of the `public` addresses beside the host's own ones.
     #[must_use]
     pub fn public_options(&self, placed: &Placed, expires: bool, public: &[IpAddr]) -> AddressOptions {
-        let own = self
-            .addresses()
-            .filter(|other| other.interface == placed.interface && !public.contains(&other.address));
-        let own = own.map(|other| (other.address, other.prefix));
+        let own =
+            self.held().filter(|(on, other)| on.name == placed.interface && !public.contains(&other.address));
+        let own = own.map(|(_, other)| (other.address, other.prefix));
         AddressOptions::public(placed.address, placed.prefix, expires, own)
     }
 
