@@ -86,6 +86,7 @@ impl Leases {
         let mut node = self.clone();
         node.election.shift(&shift, self.heartbeats.sent_at());
         node.heartbeats.shift(&shift);
+        node.backoff.shift(&shift);
         node.quarantine.shift(&shift);
         node.voters.shift(&shift);
         node.lease.shift(&shift);

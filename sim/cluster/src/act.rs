@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use standin_base::time::Duration;
 use standin_cluster::{Cluster, Fact, Maintenance, Order, Request, RequestId};
 use standin_sim_engine::kit_helpers::{able, hosts};
 use standin_sim_engine::world::fault::{Fault, Target};
@@ -77,6 +78,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::Announcements(who, _)
         | Verb::Uplink(who, _)
         | Verb::Firewall(who, _)
+        | Verb::MessageCost(who, _)
         | Verb::Udp(who, _) => hosts(world, *who),
     }
 }
@@ -178,6 +180,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::Port(behind, works) => beacons::set_port(layout, world, behind, *works),
         Verb::Beacons(_, dropped) => host::faults_mut(world, host).dropped_beacons = *dropped,
         Verb::Firewall(_, rule) => world.set_firewall(host, *rule),
+        Verb::MessageCost(_, cost) => world.set_message_cost(host, *cost),
         Verb::Udp(_, passes) => world.drop_datagrams(Target::One(host), !passes),
     }
 }
@@ -284,6 +287,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         }
         world.set_guard_killed(host, false);
         world.set_firewall(host, None);
+        world.set_message_cost(host, Duration::ZERO);
         act_on(layout, world, host, &Verb::Fence(Target::One(host), true));
         // It may be on its way out.
         world.restart_after_exit(host, true);

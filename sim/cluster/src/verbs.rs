@@ -86,6 +86,7 @@ pub(super) const VERBS: &[&str] = &[
     "log-stall",
     "log-resume",
     "unit",
+    "message-cost",
 ];
 
 const STATES: [(Maintenance, &str); 3] =
@@ -185,6 +186,8 @@ pub(crate) enum Verb {
     /// Whether the log is read.
     Log(Target, bool),
     Unit(Target, String, UnitEvent),
+    /// The CPU time for each message that a daemon receives.
+    MessageCost(Target, Duration),
 }
 
 /// The nodes that a request is about.
@@ -327,6 +330,9 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
             )
         }
         "beacons-pass" => Verb::Beacons(words.who()?, Dropped::None),
+        "message-cost" => {
+            Verb::MessageCost(words.who()?, if words.take_if("off") { Duration::ZERO } else { words.span()? })
+        }
         "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
         "firewall" => Verb::Firewall(words.who()?, firewall::read(words)?),
         _ => return Err(not_a_verb(first)),
@@ -461,6 +467,7 @@ impl Verb {
             Self::Port(hosts, false) => Self::Port(hosts, true),
             Self::Beacons(who, dropped) if dropped != Dropped::None => Self::Beacons(who, Dropped::None),
             Self::Udp(who, false) => Self::Udp(who, true),
+            Self::MessageCost(who, Duration(1..)) => Self::MessageCost(who, Duration::ZERO),
             Self::Firewall(who, Some(_)) => Self::Firewall(who, None),
             _ => return None,
         })

@@ -126,7 +126,7 @@ impl Peers {
     /// A peer has granted the heartbeat with this number.
     pub(crate) fn measure_round_trip(&mut self, now: Instant, from: IpAddr, number: u64, leases: &Leases) {
         if let Some((peer, sent)) = self.get_mut(from).zip(leases.heartbeat_sent_at(number)) {
-            peer.round_trip.record(now.since(sent));
+            peer.answered(now, sent, leases.tolerated_round_trip());
         }
     }
 

@@ -73,6 +73,9 @@ pub(crate) struct Peer {
     pub(crate) excluded: bool,
     pub(crate) path: Path,
     clock: ClockRate,
+    /// Until then an answer shows that its messages wait in no long queue. A growing one would look like a slow clock.
+    #[cfg_attr(feature = "serde", serde(default))]
+    prompt_until: Instant,
     pub(crate) loss: Loss,
     /// The serials of its addresses, as last reported.
     pub(crate) serials: BTreeMap<IpAddr, u64>,
@@ -189,8 +192,16 @@ impl Peer {
             state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, trailer)),
             lists_before,
             lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,
-            clock_apart: trailer.and_then(|trailer| self.clock.heard(now, trailer.clock)),
+            clock_apart: trailer
+                .filter(|_| now < self.prompt_until)
+                .and_then(|trailer| self.clock.heard(now, trailer.clock)),
         })
+    }
+
+    /// It has answered the heartbeat that was sent at `sent`. `tolerated` is the longest regular round trip.
+    pub(super) fn answered(&mut self, now: Instant, sent: Instant, tolerated: Duration) {
+        self.round_trip.record(now.since(sent));
+        self.prompt_until = self.prompt_until.max(sent + tolerated + LATE);
     }
 
     /// Whether an incarnation belongs to the daemon that sent the newest heartbeat.
@@ -311,6 +322,9 @@ pub(crate) struct Path {
     last_udp: Instant,
     /// When the peer last said that it receives no datagrams from us.
     missed: Option<Instant>,
+    /// When it began to say so.
+    #[cfg_attr(feature = "serde", serde(default))]
+    missed_since: Instant,
     /// Since when lease messages arrive by TCP only.
     stream_only_since: Option<Instant>,
     last_stream: Instant,
@@ -327,6 +341,9 @@ impl Path {
 
     /// A lease message has arrived by TCP. Returns whether UDP counts as blocked from now on.
     pub(crate) fn by_stream(&mut self, now: Instant, misses_udp: bool) -> bool {
+        if !is_recent(now, self.missed) {
+            self.missed_since = now;
+        }
         self.missed = misses_udp.then_some(now);
         // After a stall of either node nothing has arrived at all, which says nothing about UDP.
         if !is_recent(now, Some(core::mem::replace(&mut self.last_stream, now))) {
@@ -340,7 +357,9 @@ impl Path {
     /// begins before a `lease` ends for want of them.
     pub(crate) fn stream_needed(&self, now: Instant, lease: Duration) -> Option<bool> {
         let misses = now.since(self.last_udp).times(2) >= lease;
-        (misses || is_recent(now, self.missed)).then_some(misses)
+        // A peer that has only stalled says so once, and duplicates would add to its backlog.
+        let lasts = |last: Instant| (Duration(lease.0 / 3) + last.since(self.missed_since)).min(RECENT);
+        (misses || self.missed.is_some_and(|last| now.since(last) < lasts(last))).then_some(misses)
     }
 }
 

@@ -28,6 +28,7 @@ mod maintenance;
 mod membership;
 mod observer;
 mod one_holder;
+mod overload;
 mod paths;
 mod pauses;
 mod placement;
@@ -60,6 +61,7 @@ pub(super) use self::assumptions::ASSUMPTIONS;
 use self::assumptions::Assumption;
 pub(super) use self::clocks::COMPARISON;
 use self::observer::Observer;
+pub(super) use self::overload::tolerated_message_cost;
 use super::settings::Layout;
 use crate::daemon::Simulated;
 
@@ -81,6 +83,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("address-stays", "stability", "docs/reference/configuration.md, All options"),
     ("stall-removes-nothing", "lapses", "docs/reference/leases.md, Guarantees"),
     ("fenced-address-goes", "lapses", "docs/reference/leases.md, Guarantees"),
+    ("overload-ends", "overload", "docs/reference/leases.md, Guarantees"),
     ("death-ends-lease", "deaths", "docs/reference/leases.md, Guarantees"),
     ("address-on-its-nodes", "placement", "docs/guides/addresses.md, Limit an address to some nodes"),
     ("group-on-one-node", "placement", "docs/reference/configuration.md, All options"),
@@ -228,6 +231,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<reloads::Reloads>::boxed(&observer, false),
         RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
         RuleChecker::<units::Units>::boxed(&observer, false),
+        RuleChecker::<overload::Overload>::boxed(&observer, false),
     ]
 }
 

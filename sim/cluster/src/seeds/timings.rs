@@ -18,7 +18,7 @@ pub(super) fn short_stalls(it: &mut Script<'_>) {
     }
 }
 
-fn stall(it: &mut Script<'_>, lease: Duration, most: u64) {
+pub(super) fn stall(it: &mut Script<'_>, lease: Duration, most: u64) {
     let length = match it.chance(50) {
         true => Duration(it.rng.between(lease.0 * 3 / 4, lease.0 * 5 / 4)),
         false => lease + Duration::from_millis(it.rng.below(most)),

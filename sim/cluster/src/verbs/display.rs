@@ -119,6 +119,8 @@ impl fmt::Display for Verb {
             Self::Beacons(who, Dropped::Outgoing) => write!(f, "beacons-drop {who} out"),
             Self::Beacons(who, Dropped::All) => write!(f, "beacons-drop {who}"),
             Self::Firewall(who, rule) => write!(f, "firewall {who} {}", firewall::written(*rule)),
+            Self::MessageCost(who, cost) if cost.0 == 0 => write!(f, "message-cost {who} off"),
+            Self::MessageCost(who, cost) => write!(f, "message-cost {who} {cost}"),
             Self::Udp(who, passes) => write!(f, "udp {who} {}", word_of(&SWITCH, passes)),
         }
     }

@@ -75,6 +75,8 @@ pub struct Host<M: Machine> {
     pub(super) flows: SortedMap<HostId, Moment>,
     /// What happens to the datagrams that it sends.
     pub(super) datagram_fault: Option<super::datagrams::DatagramFault>,
+    /// The CPU time that its daemon needs for each datagram or TCP segment that it receives.
+    pub(super) message_cost: Duration,
     /// Whether a daemon has ever asked for a file, and for a lock.
     pub(super) uses_disk: bool,
     pub(super) uses_locks: bool,
@@ -109,6 +111,7 @@ impl<M: Machine> Host<M> {
             firewall: None,
             flows: SortedMap::default(),
             datagram_fault: None,
+            message_cost: Duration::ZERO,
             uses_disk: false,
             uses_locks: false,
         }
@@ -179,13 +182,27 @@ impl<M: Machine> Host<M> {
     /// Whether its daemon runs and reacts without delay.
     #[must_use]
     pub fn brisk(&self) -> bool {
+        self.is_scheduled() && self.message_cost == Duration::ZERO
+    }
+
+    /// The CPU time that its daemon needs for each message.
+    #[doc(hidden, alias = "internal")]
+    pub const fn message_cost(&self) -> Duration {
+        self.message_cost
+    }
+
+    /// Whether its daemon runs, and nothing but its own work delays it.
+    #[doc(hidden, alias = "internal")]
+    pub fn is_scheduled(&self) -> bool {
         self.awake() && self.process.as_ref().is_some_and(|process| process.pace == Pace::Running)
     }
 
     /// Whether its daemon takes an input at once: it runs at full speed and none waits.
     #[inline]
     pub(super) fn takes_at_once(&self) -> bool {
-        let idle = |process: &Process<M>| process.pace == Pace::Running && process.inbox.is_empty();
+        let idle = |process: &Process<M>| {
+            process.pace == Pace::Running && process.inbox.is_empty() && process.busy_until.is_none()
+        };
         self.suspended.is_none() && self.process.as_ref().is_some_and(idle)
     }
 
@@ -248,6 +265,8 @@ pub struct Process<M: Machine> {
     /// How the jobs that the kit has started will end: each is an `M::Done`.
     pub(super) results: SortedMap<JobId, Attachment>,
     pub(super) disk_jobs: VecDeque<(JobId, super::disk::DiskJob)>,
+    /// Until then it works on a message, and takes no other input.
+    pub(super) busy_until: Option<Moment>,
     /// Inputs not yet taken, each with the time it is taken at the earliest.
     pub(super) inbox: VecDeque<(Moment, QueuedInput<M>)>,
 }
@@ -296,6 +315,7 @@ impl<M: Machine> Process<M> {
             jobs: SortedMap::new(),
             results: SortedMap::new(),
             disk_jobs: VecDeque::new(),
+            busy_until: None,
             inbox: VecDeque::new(),
         }
     }
