@@ -9,6 +9,8 @@
 //! 3. Loss rarely hits a majority of many peers. So the interval is multiplied by *s*² / *n*, where *s* of *n* live peers
 //!    are not needed for the quorum: by 2 with 9 nodes, and by 6 with 25. Changes then wait for the majority's grants or
 //!    for that retry. The last three retries of a lease are quick, so stalls are tolerated as in a small cluster.
+//! 4. Campaigns back off too, if answers are that late, or if such a large cluster has had no leader for a second. The
+//!    first live voter retries as usual, and each further one waits two validities of a vote longer.
 
 use standin_base::time::{Duration, Instant};
 
@@ -83,6 +85,15 @@ impl Leases {
         if !self.lease.is_held() && !self.backoff.is_congested {
             let soon = now.max(self.heartbeats.sent_at() + self.timing.retry);
             self.heartbeats.send_at(self.heartbeats.due().min(soon));
+        }
+    }
+
+    /// For how many validities of a vote this node postpones its next campaign.
+    pub(super) fn campaigns_to_skip(&self, now: Instant, long_leaderless: bool) -> u64 {
+        if self.backoff.is_congested || long_leaderless && self.retry_interval(now) > self.timing.retry {
+            2 * self.others().filter(|other| *other < self.me && self.is_live(now, *other)).count() as u64
+        } else {
+            0
         }
     }
 

@@ -302,7 +302,9 @@ impl Leases {
         let retry = if round == Round::PreVote && just_lost {
             self.timing.shortened(PRE_VOTE_RETRY)
         } else {
-            validity + stagger
+            let lasts =
+                self.election.leaderless_since.is_some_and(|since| now.since(since) >= PREFER_CONNECTED);
+            validity + stagger + validity.times(self.campaigns_to_skip(now, lasts))
         };
         self.election.retry_at = now + retry;
         self.election.role =
