@@ -14,6 +14,11 @@ use crate::shutdown::Shutdown;
 use crate::transport::peers::Peers;
 
 impl Addresses {
+    /// Whether an address is marked, or a release waits for units.
+    pub(crate) fn needs_reconciling(&self) -> bool {
+        self.local.has_marked() || self.services.is_waiting()
+    }
+
     /// Whether an address that is no longer wanted stays until its units have stopped.
     pub(crate) fn delays_release(
         &mut self,
@@ -35,6 +40,7 @@ impl Addresses {
         peers: &Peers,
         quorum: &Quorum,
         pace: &Pace,
+        is_defended: impl Fn(IpAddr) -> bool,
     ) -> Option<IpAddr> {
         let leases = quorum.leases();
         let is_safe = |address, incarnation| {
@@ -42,7 +48,8 @@ impl Addresses {
             incarnation == leases.incarnation()
                 && leases.lease_end().is_some_and(|end| cx.now < end)
                 && !(quorum.membership().is_pair()
-                    && (is_held_elsewhere() || !leases.serves(address) && pace.is_apart(cx, quorum)))
+                    && (is_held_elsewhere()
+                        || !leases.serves(address) && pace.is_apart(cx, quorum) && !is_defended(address)))
         };
         self.services.abort_waits(is_safe).into_iter().for_each(|address| self.local.mark(address));
         self.local.next_marked()

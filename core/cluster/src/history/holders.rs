@@ -205,10 +205,12 @@ impl Moves {
         let is_local = overview.addresses.local().holds(address) && !is_claiming;
         let is_credulous = overview.settings.plants.has(Plant::OutdatedReportIsAMove);
         let last = self.arrivals.get(&address).copied().filter(|_| !is_credulous);
+        let leases = overview.quorum.leases();
+        let is_revoked = |peer: &Peer| leases.is_revoked(peer.member, peer.incarnation());
         // What a peer has reported is outdated once its lease has ended, or another node has acquired the address.
         let serves = |peer: &&Peer| {
             peer.serves(address)
-                && (is_credulous || !overview.quorum.leases().is_revoked(peer.member, peer.incarnation()))
+                && (is_credulous || !is_revoked(peer))
                 && last.is_none_or(|(holder, at)| holder == peer.member || peer.heard >= Some(at.min(now)))
         };
         let claims = overview.peers.iter().map(|(_, peer)| peer).filter(serves);
@@ -217,6 +219,21 @@ impl Moves {
         let unheard = overview.beacons.unheard_holder(now, address, overview.peers);
         let peer = || claims.max_by_key(rank).map(|peer| peer.member).or(unheard);
         let holder = is_local.then_some(overview.quorum.me()).or_else(peer).filter(|_| !is_claiming);
+        // A pair withdraws its revocations when it reunites. The same report then counts again, and no change shows that.
+        let partner = leases.partner().and_then(|partner| overview.peers.by_member(partner));
+        if holder.is_none() && partner.is_some_and(|(_, peer)| peer.serves(address) && is_revoked(peer)) {
+            self.unconfirmed.insert(address);
+            // That takes heartbeats in both directions. Until then, beacons show that the partner still serves.
+            let beacon = overview.beacons.partner_last_held(address);
+            let is_kept = partner.zip(beacon).is_some_and(|((_, peer), at)| {
+                self.history.holder(address) == Some(peer.member)
+                    && !peer.is_dead()
+                    && now.since(at) < peer.requested
+            });
+            if is_kept && !is_claiming {
+                return;
+            }
+        }
         let doubted = self.doubted.remove(&address).filter(|(peer, _)| Some(*peer) == holder);
         let arrived = doubted.map_or(now, |(_, since)| since);
         if let Some(holder) = holder.filter(|holder| {
@@ -268,12 +285,20 @@ impl Moves {
 
     /// Looks again at the claims that were in doubt.
     pub(crate) fn confirm_holders(&mut self, now: Instant, overview: &Overview<'_>, transport: &Transport) {
+        if self.unconfirmed.is_empty() && self.doubted.is_empty() {
+            return;
+        }
         let addresses = core::mem::take(&mut self.unconfirmed);
         if overview.quorum.leases().lease_end().is_some() {
             addresses.into_iter().for_each(|address| self.observe_holder(now, address, overview, transport));
         } else {
             self.doubted.clear();
         }
+    }
+
+    /// Whether any move has yet to be recorded.
+    pub(crate) fn has_pending(&self) -> bool {
+        self.history.has_moves()
     }
 
     fn with_history<R>(
@@ -286,10 +311,8 @@ impl Moves {
     }
 
     /// Records the moves of a peer's shutdown at once, since an operator may ask for them as soon as it has exited.
+    #[inline(never)]
     pub(crate) fn record_handovers(&mut self, cx: &mut Context<'_>, overview: &Overview<'_>) {
-        if !self.history.has_moves() {
-            return;
-        }
         let now = cx.now;
         for (_, peer) in overview
             .peers
@@ -305,6 +328,7 @@ impl Moves {
     }
 
     /// Logs and stores the moves that have completed; with `hurry` also those that have only just arrived.
+    #[inline(never)]
     pub(crate) fn record_moves(&mut self, cx: &mut Context<'_>, hurry: bool, overview: &Overview<'_>) {
         if !self.history.has_moves() {
             return;
