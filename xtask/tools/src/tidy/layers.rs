@@ -66,6 +66,7 @@ const HOST: &[&str] = &[
     "node::os",
     "node::net",
     "node::runtime",
+    "node::reference_pages",
     "node::compat",
 ];
 const MODES: &[&str] = &["node::cluster", "node::ctdb", "node::gossip"];
@@ -237,11 +238,16 @@ const TABLE: &[Row] = &[
     Row { module: "gossip::*", may: &[WORDS] },
     Row { module: "node::clock", may: &[] },
     Row { module: "node::config", may: &[] },
+    // Only in tests.
+    Row { module: "node::reference_pages", may: &[] },
     Row { module: "node::os", may: &[&["node::VERSION", "node::clock", "node::compat"]] },
     Row { module: "node::net", may: &[&["node::clock", "node::os", "node::compat"]] },
     Row {
         module: "node::runtime",
-        may: &[&["node::VERSION", "node::clock", "node::config", "node::os", "node::net", "node::compat"]],
+        may: &[
+            &["node::VERSION", "node::clock", "node::config", "node::os", "node::net", "node::compat"],
+            &["node::reference_pages"],
+        ],
     },
     Row { module: "node::cluster", may: &[HOST] },
     Row { module: "node::ctdb", may: &[HOST] },
