@@ -1,15 +1,22 @@
 //! Hooks as programs for the launcher, and the launcher's deadlines.
 
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::net::IpAddr;
+use std::os::unix::fs::OpenOptionsExt as _;
 
-use standin_core::cluster::{Cluster, HookConfig};
+use standin_core::cluster::{Cluster, CommandEnd, HookConfig};
 use standin_core::time::Duration;
 
 use crate::clock::Clock;
-use crate::os::launcher::{Kind, Launcher, Program};
+use crate::os::instance;
+use crate::os::launcher::{Ended, Kind, Launcher, Program};
 
 /// A daemon that has handled an input within this time is not frozen, and runs its hooks by itself.
 const FROZEN_AFTER: Duration = Duration::from_secs(1);
+
+/// In the run directory: the down hooks that a failed launcher has not run, as lines of JSON.
+const DEFERRED: &str = "deferred-hooks";
 
 /// The machine orders its hooks. Their queue also puts them behind a killed hook, a cleanup, and an earlier daemon's hooks.
 pub(super) fn hook(
@@ -25,6 +32,50 @@ pub(super) fn hook(
     program.kind = Kind::Hook { replaces_cleanup: name == HookConfig::OWN_DOWN };
     program.environment.extend(environment);
     program
+}
+
+/// Runs a hook. If the launcher has failed, a down hook is left to the next daemon, so that its service does not run on for good.
+pub(super) fn run_hook(
+    launcher: &Launcher,
+    name: &str,
+    hook: Program,
+) -> impl Future<Output = Ended> + use<> {
+    let owed = matches!(name, "address-down" | HookConfig::OWN_DOWN).then(|| hook.clone());
+    let (run, launcher) = (launcher.run(hook), launcher.clone());
+    async move {
+        let ended = run.await;
+        if let Some(hook) = owed
+            && matches!(ended.end, CommandEnd::NotStarted(_))
+            && launcher.has_failed()
+            && let Err(error) = defer(&hook)
+        {
+            tracing::warn!("cannot leave a down hook to the next start: {error}");
+        }
+        ended
+    }
+}
+
+fn defer(hook: &Program) -> io::Result<()> {
+    let path = instance::run_directory().join(DEFERRED);
+    let mut file = File::options().create(true).append(true).mode(0o600).open(path)?;
+    file.write_all((serde_json::to_string(hook)? + "\n").as_bytes())
+}
+
+/// Queues the down hooks that the last daemon has left, before any new hook. The launcher checks them like all others.
+pub(super) fn run_deferred(launcher: &Launcher) {
+    let path = instance::run_directory().join(DEFERRED);
+    let Ok(text) = fs::read_to_string(&path) else { return };
+    let _ = fs::remove_file(path);
+    for mut hook in text.lines().filter_map(|line| serde_json::from_str::<Program>(line).ok()) {
+        hook.at_once = Some(HookConfig::default().at_once);
+        let run = launcher.run(hook);
+        tokio::task::spawn_local(async move {
+            let Ended { end, line, .. } = run.await;
+            if end != CommandEnd::Exited(0) {
+                tracing::warn!("a down hook that the last daemon has left failed ({end}) {line}");
+            }
+        });
+    }
 }
 
 /// Sets or cancels the hook that runs for an address if the daemon cannot run it.

@@ -291,7 +291,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::Hook { name, command, mut environment, timeout } => {
                 self.active.file.add_node_variables(self.address, &mut environment);
-                let run = self.launcher.run(commands::hook(&name, command, environment, timeout));
+                let hook = commands::hook(&name, command, environment, timeout);
+                let run = commands::run_hook(&self.launcher, &name, hook);
                 self.spawn(job, run.map(|ended| Done::Command(ended.end, ended.line)));
             }
             Job::SetCleanup { address, command, mut environment, timeout } => {

@@ -56,8 +56,8 @@ impl LaunchPolicy {
 
     /// Whether the daemon may give a variable this value. Any other variable must be part of the permitted command.
     fn may_choose(&self, name: &str, value: &str) -> bool {
-        let is_word =
-            !value.starts_with('-') && value.chars().all(|it| it.is_alphanumeric() || "._-+:@".contains(it));
+        let is_word = !value.starts_with('-')
+            && value.chars().all(|it| it.is_alphanumeric() || "._-+:@#=,%".contains(it));
         let is_address = |text: &str| text.parse::<IpAddr>().is_ok();
         match name.strip_prefix("STANDIN_").unwrap_or_default() {
             "ADDRESS" | "NODE" | "LOST_NODE" => is_address(value),

@@ -194,6 +194,7 @@ async fn drive<E: Extension>(
     for refusal in privileges::confine_daemon(may_fence && PacketFence::preload()) {
         tracing::warn!("{refusal}");
     }
+    super::commands::run_deferred(&launcher);
     launcher.on_cleanup(move |key| {
         if key == super::units::CLEANUP {
             let _ = cleanups.send(Fact::GuardedUnitsStopped);
@@ -251,11 +252,7 @@ async fn drive<E: Extension>(
     };
     // Not as a task: heartbeats would queue behind the jobs of thousands of addresses until the lease expired.
     let status = Driver::new(machine, host, clock, observed, events).run().await;
-    Ok(if status == 0 && launcher.has_failed() {
-        Status::System as u8
-    } else {
-        late_network::exit_status(status)
-    })
+    Ok(if launcher.has_failed() { Status::System as u8 } else { late_network::exit_status(status) })
 }
 
 /// SIGTERM and SIGINT stop the daemon, SIGHUP reloads its file, and SIGUSR1 is ignored.

@@ -97,17 +97,20 @@ fn all_threads_are_confined_and_hooks_are_not() {
 
 #[test]
 fn a_daemon_without_its_launcher_releases_its_address_and_fails() {
-    let Some(bed) = start("no-launcher", "address-up = 'echo up >>/run/events'\n") else { return };
+    let hooks = "address-up = 'echo up >>/run/events'\naddress-down = 'echo down >>/run/events'\n";
+    let Some(bed) = start("no-launcher", hooks) else { return };
     expect_events(&bed, "up");
     // Started again by a shell that reports its status.
     let command = shell(&bed, 0, "xargs -0 </proc/$(cat /run/standin/standind.pid)/cmdline");
     bed.stop(0).unwrap();
     shell(&bed, 0, &format!("setsid -f sh -c '{}; echo $? >>/run/events' >/run/output 2>&1", command.trim()));
-    expect_events(&bed, "up up");
+    expect_events(&bed, "up down up");
     let addresses = || shell(&bed, 0, "ip -o -4 address").lines().count();
     let before = addresses();
     shell(&bed, 0, "kill -KILL $(pgrep -x standind-launch -P $(cat /run/standin/standind.pid))");
-    expect_events(&bed, "up up 71");
+    expect_events(&bed, "up down up 71");
     assert_eq!(addresses(), before - 1);
     assert!(shell(&bed, 0, "cat /run/output").contains("the launcher process has failed"));
+    bed.start(0).unwrap();
+    expect_events(&bed, "up down up 71 down up");
 }
