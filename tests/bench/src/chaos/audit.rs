@@ -171,7 +171,17 @@ pub(super) fn hooks(cluster: &Cluster, node: usize, expected: &[&str]) -> Result
         return Ok(());
     }
     let (text, mut up) = (cluster.read(node, "hooks"), BTreeMap::new());
+    // The down hooks that the run before has lost come first.
+    let mut owed = BTreeSet::new();
+    if cluster.read_run(node, "log", true).contains(LOST_HOOK) {
+        owed.extend(ADDRESSES.iter().map(|(address, _)| *address));
+    }
     for line in text.lines() {
+        if line.split(' ').nth(1).is_some_and(|address| owed.remove(address))
+            && line.starts_with("address-down")
+        {
+            continue;
+        }
         let in_turn = match line.split(' ').collect::<Vec<_>>()[..] {
             // It is repeated for an address that was restored, or assigned again during its release.
             ["address-up", address, serial, ref reason @ ..] => {

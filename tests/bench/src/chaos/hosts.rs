@@ -329,7 +329,13 @@ impl<'a> Cluster<'a> {
 
     /// The `log` or the `hooks` of the latest run of a daemon.
     pub(super) fn read(&self, node: usize, extension: &str) -> String {
-        let name = format!("log/{}.{extension}", lock(&self.hosts[node].service).runs);
+        self.read_run(node, extension, false)
+    }
+
+    /// The same, or of the run before.
+    pub(super) fn read_run(&self, node: usize, extension: &str, previous: bool) -> String {
+        let run = lock(&self.hosts[node].service).runs.saturating_sub(previous.into());
+        let name = format!("log/{run}.{extension}");
         fs::read_to_string(self.bed().folder(node).join(name)).unwrap_or_default()
     }
 
