@@ -9,8 +9,8 @@ use standin_core::cluster::{Cluster, CommandEnd, HookConfig};
 use standin_core::time::Duration;
 
 use crate::clock::Clock;
-use crate::os::instance;
 use crate::os::launcher::{Ended, Kind, Launcher, Program};
+use crate::os::{instance, throttle};
 
 /// A daemon that has handled an input within this time is not frozen, and runs its hooks by itself.
 const FROZEN_AFTER: Duration = Duration::from_secs(1);
@@ -95,13 +95,13 @@ pub(super) fn set_cleanup(
 pub(super) fn follow_lease(launcher: &Launcher, cluster: &Cluster, clock: Clock) {
     let lease = cluster.lease_end().map(|end| clock.boot_time(end));
     let lost = lease.map_or(0, |end| end.saturating_add(cluster.keeps_addresses_for().0));
-    launcher.set_deadlines(lease, lost.max(clock.boot_time(clock.now() + FROZEN_AFTER)));
+    let now = clock.now();
+    launcher.set_deadlines(lease, lost.max(clock.boot_time(now + FROZEN_AFTER)));
+    throttle::set_lease_left(cluster.lease_end().map_or(0, |end| end.0.saturating_sub(now.0)));
 }
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::CommandEnd;
-
     use super::*;
 
     async fn run(command: &str, timeout: Duration) -> (CommandEnd, String) {

@@ -21,5 +21,5 @@ pub(crate) mod syscalls;
 pub mod syslog;
 pub mod systemd;
 pub(crate) mod thread_pool;
-mod throttle;
+pub(crate) mod throttle;
 pub(crate) mod worker;

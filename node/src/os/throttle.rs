@@ -3,6 +3,7 @@
 //! While that thread uses more than half a core, it has ordinary scheduling for a [`PAUSE`] after each [`SLICE`]. A second
 //! thread of higher priority makes both changes: the first may be in an endless loop, or get no CPU while it pauses.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::channel;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -20,8 +21,18 @@ const CREDIT_MAX: Duration = Duration::from_millis(10);
 const SLICE: Duration = Duration::from_millis(2);
 /// Well below the stall that the shortest `timing` tolerates.
 const PAUSE: Duration = Duration::from_millis(5);
+/// The pause while much of the lease is left. A busy daemon then has its priority for about a sixth of the time.
+const PAUSE_MAX: Duration = Duration::from_millis(20);
 /// One line is logged for each such period with this many pauses. Fewer are usual at a start or a reload.
 const REPORT: (Duration, u32) = (Duration::from_secs(60), 200);
+
+/// What was left of the lease at the last input, in microseconds.
+static LEASE_LEFT: AtomicU64 = AtomicU64::new(0);
+
+/// Lets a pause take up to an eighth of so many microseconds.
+pub(crate) fn set_lease_left(micros: u64) {
+    LEASE_LEFT.store(micros, Ordering::Relaxed);
+}
 
 /// Gives the calling thread real-time scheduling within the limit.
 pub(super) fn enable() -> Result<(), Errno> {
@@ -63,7 +74,8 @@ fn limit(target: libc::pid_t, clock: ClockId) -> Result<(), Errno> {
             continue;
         }
         schedule_thread(target, SCHED_OTHER, 0)?;
-        thread::sleep(PAUSE);
+        let pause = Duration::from_micros(LEASE_LEFT.load(Ordering::Relaxed) / 8).clamp(PAUSE, PAUSE_MAX);
+        thread::sleep(pause);
         schedule_thread(target, SCHED_FIFO, PRIORITY)?;
         if period.elapsed() > REPORT.0 {
             (period, pauses) = (Instant::now(), 0);
@@ -71,7 +83,7 @@ fn limit(target: libc::pid_t, clock: ClockId) -> Result<(), Errno> {
         pauses += 1;
         if pauses == REPORT.1 {
             tracing::warn!(
-                "real-time scheduling is throttled: the heartbeat thread uses more than half a core, and gives way to other programs for {PAUSE:?} at a time"
+                "real-time scheduling is throttled: the heartbeat thread uses more than half a core, and gives way to other programs for {pause:?} at a time"
             );
         }
     }
