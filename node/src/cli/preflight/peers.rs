@@ -48,7 +48,8 @@ pub(super) fn examine(
             [Reply::Open, Reply::Open] => continue,
             // Another daemon of this host, which may use CTDB's protocol: that has no UDP.
             [Reply::Open, Reply::Closed] if remote.is_loopback() => continue,
-            [Reply::Closed, Reply::Closed] => {
+            // A local daemon's heartbeats use up the ICMP errors that the other host sends, so their absence shows nothing.
+            [Reply::Closed, udp] if udp == Reply::Closed || running.is_some() && udp != Reply::Open => {
                 expected_up.retain(|node| *node != remote);
                 peers.not_started.push(format!("node {node} is reachable, but no daemon runs on it yet"));
                 continue;
@@ -57,7 +58,9 @@ pub(super) fn examine(
                 "does not answer at port {port}, by TCP or UDP ({why}): check that it is up, and that its address is correct"
             ),
             [Reply::Failed(why), _] => format!("does not answer at TCP port {port} ({why})"),
-            [Reply::Closed, Reply::Open] => format!("refuses TCP port {port}, although its daemon runs"),
+            [Reply::Closed, Reply::Open | Reply::Closed] => {
+                format!("refuses TCP port {port}, although its daemon runs")
+            }
             [Reply::Closed, Reply::Failed(why)] => format!("does not answer at UDP port {port} ({why})"),
             [Reply::Open, Reply::Closed] => {
                 format!("refuses UDP port {port}, which is normal only while it runs ctdbd")
