@@ -178,6 +178,7 @@ impl Leases {
         }
         if self.voters.one_suffices() && !self.is_overtaken(now, from, (report.life, number)) {
             self.pair.partner_requests = requested;
+            self.note_early_claims(from, &report);
             self.resolve_pair_conflict(now, (number, &report), from_leading_partner && !hears_me, out);
         }
         if self.is_quarantined(now) {

@@ -25,6 +25,8 @@ pub(super) struct Pair {
     resumed_at: Option<Instant>,
     /// While both nodes hold some addresses: those that the partner has held since before they lost each other.
     senior: Addresses,
+    /// Until a heartbeat of the partner is granted: its incarnation, and what it has reported before this node had it.
+    early_claims: (u64, Addresses),
     /// The grant length in the partner's last heartbeat.
     pub(super) partner_requests: Duration,
     /// See [`admission`](super::admission). The next two fields stay unset without it.
@@ -54,12 +56,27 @@ impl Leases {
         if was_live && self.pair.senior.is_empty() {
             return;
         }
+        let (incarnation, early) = core::mem::take(&mut self.pair.early_claims);
         match self.report_of(partner).filter(|last| last.life == report.life && is_contested()) {
+            None if incarnation == report.life && is_contested() => self.pair.senior = early,
             None => self.pair.senior.clear(),
             Some(last) if !was_live && self.pair.senior.is_empty() => {
                 self.pair.senior = last.lists().holds.clone();
             }
             Some(_) => {}
+        }
+    }
+
+    /// Remembers the claims of a partner that has had no grant yet, for example during the start-up silence. Only granted
+    /// reports are stored, but these too show who has served first.
+    pub(super) fn note_early_claims(&mut self, partner: Member, report: &Report) {
+        if self.pair.requires_admission && self.report_of(partner).is_none() {
+            let (incarnation, known) = &self.pair.early_claims;
+            let is_earlier = |address: &IpAddr| {
+                !self.is_admitted(*address) || *incarnation == report.life && known.contains(address)
+            };
+            let claims = report.lists().holds.iter().copied().filter(is_earlier).collect();
+            self.pair.early_claims = (report.life, claims);
         }
     }
 
