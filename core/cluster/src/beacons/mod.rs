@@ -421,6 +421,11 @@ impl Beacons {
         self.partner.as_ref().is_none_or(|partner| partner.rule.may_hold(address))
     }
 
+    /// Whether a pair's other node says that it hears this one, but has yet to show that by an echo.
+    pub(crate) fn doubts_partner(&self, now: Instant) -> bool {
+        self.partner.as_ref().and_then(|partner| partner.doubted_until).is_some_and(|until| now < until)
+    }
+
     /// When the fence has to close, given the end of the lease.
     pub(crate) fn fence_end(&self, lease_end: Instant) -> Instant {
         self.partner.as_ref().and_then(|it| it.rule.fence_end()).map_or(lease_end, |end| end.min(lease_end))

@@ -37,6 +37,9 @@ pub(super) struct Partner {
     answered: Instant,
     /// That it serves without heartbeats has been logged.
     is_logged: bool,
+    /// While it has a grant but echoes no recent heartbeat: until when it may only have read old ones from a queue.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) doubted_until: Option<Instant>,
 }
 
 impl Partner {
@@ -49,6 +52,7 @@ impl Partner {
             asked: Instant::START,
             answered: Instant::START,
             is_logged: false,
+            doubted_until: None,
         }
     }
 
@@ -107,6 +111,9 @@ impl Partner {
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, times: Times, quorum: &mut Quorum) -> Steps {
         let (now, was_waiting) = (cx.now, self.rule.is_waiting());
         let it = situation(now, times, quorum.leases());
+        let is_live = quorum.leases().partner().is_some_and(|partner| quorum.leases().is_live(now, partner));
+        let until = self.doubted_until.unwrap_or(now + self.grant_or(times.grant).max(times.grant).times(3));
+        self.doubted_until = (is_live && !self.rule.is_echoed(now, &times)).then_some(until);
         let steps = self.rule.poll(now, &it);
         if steps.flush {
             cx.start(Purpose::FlushBeacons, Job::FlushBeacons);

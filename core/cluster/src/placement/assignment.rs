@@ -33,6 +33,9 @@ pub(crate) struct Assignment {
     paused: Option<PausedPlacement>,
     #[cfg_attr(feature = "serde", serde(default))]
     rollout: Rollout,
+    /// The last placement was not carried out, because a pair's other node may not hear this one.
+    #[cfg_attr(feature = "serde", serde(default))]
+    awaits_echo: bool,
 }
 
 impl Assignment {
@@ -101,6 +104,9 @@ impl Assignment {
             self.paused.iter_mut().for_each(PausedPlacement::forget);
             return self.invalidate();
         }
+        if self.awaits_echo && !beacons.doubts_partner(now) {
+            self.invalidate();
+        }
         let inputs = (leases.offers_changed(), self.failback.stable_nodes(now, config.return_home_after));
         if !leases.all_use_leases(now) || self.placed.replace(inputs) == Some(inputs) {
             return;
@@ -119,6 +125,8 @@ impl Assignment {
     ) {
         let (leases, membership, effects) = quorum.for_placement();
         let (mut reports, list) = (leases.reports(now), membership.list());
+        // The end of a split brain must not wait.
+        let may_wait = beacons.doubts_partner(now) && !is_split(&reports);
         claim_kept_addresses(&mut reports, leases);
         for (member, report) in &mut reports {
             if list.get(*member).is_some_and(|entry| !entry.stays) {
@@ -163,6 +171,10 @@ impl Assignment {
         if leases.partner().is_some_and(|partner| !leases.is_live(now, partner)) {
             goal.retain(|address, _| beacons.may_hold_alone(*address));
         }
+        self.awaits_echo = may_wait && hands_over_by_choice(&goal, &offered);
+        if self.awaits_echo {
+            return;
+        }
         self.paused.iter_mut().for_each(|paused| paused.placed(&goal, &offered));
         leases.assign(now, goal, effects);
     }
@@ -174,6 +186,19 @@ fn has_arrived(report: &Report) -> bool {
     let (state, lists) = (NodeState::decode(report.word, None), report.lists());
     let is_standby = state.flags.is_empty() && !lists.checks.is_empty();
     report.leased && (state.witness || is_standby || !lists.offers.is_empty())
+}
+
+/// Whether both nodes of a pair hold some address.
+fn is_split(reports: &[(Member, Report)]) -> bool {
+    let [(_, partner), (_, own)] = reports else { return false };
+    partner.lists().holds.iter().any(|address| own.lists().holds.contains(address))
+}
+
+/// Whether a pair's leader, whose report is the last, would give up an address that it can still serve.
+fn hands_over_by_choice(goal: &BTreeMap<IpAddr, Member>, reports: &[(Member, Report)]) -> bool {
+    let [(partner, _), (_, own)] = reports else { return false };
+    let own = own.lists();
+    own.holds.iter().any(|address| own.offers.contains(address) && goal.get(address) == Some(partner))
 }
 
 /// A node that has kept addresses during a lapse counts as their holder, unless another has got them since.
