@@ -5,7 +5,8 @@
 //!    half, unless it still keeps addresses. A new incarnation and the end of its start-up silence begin that again. It
 //!    also retries when a peer returns, gets a lease or campaigns.
 //! 2. Grants for an earlier heartbeat end the retries too. If they took longer than the tolerated round trip, there are
-//!    no retries until a majority has answered in time.
+//!    no retries until a majority has answered in time, except three in all just before the lease would end: the delay
+//!    may have been a single stall.
 //! 3. Loss rarely hits a majority of many peers. So the interval is multiplied by *s*² / *n*, where *s* of *n* live peers
 //!    are not needed for the quorum: by 2 with 9 nodes, and by 6 with 25. Changes then wait for the majority's grants or
 //!    for that retry. The last three retries of a lease are quick, so stalls are tolerated as in a small cluster.
@@ -17,11 +18,17 @@ use standin_base::time::{Duration, Instant};
 use super::Leases;
 use super::relative::Shift;
 
+/// The quick retries that one period of congestion allows.
+const FINAL_RETRIES: u8 = 3;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Backoff {
     /// Whether the last renewal took longer than the tolerated round trip.
     is_congested: bool,
+    /// How many heartbeats have been sent just before the end of a lease since the congestion began.
+    #[cfg_attr(feature = "serde", serde(default))]
+    final_retries: u8,
     /// No heartbeat leaves before then, unless a majority grants the last.
     pub(super) not_before: Instant,
 }
@@ -37,11 +44,18 @@ impl Leases {
     pub(super) fn schedule_retry(&mut self, now: Instant) {
         let (sent_at, retry, interval) =
             (self.heartbeats.sent_at(), self.timing.retry, self.retry_interval(now));
-        let due = match self.lease_end() {
-            _ if self.backoff.is_congested => sent_at + self.timing.heartbeat,
-            Some(end) => {
-                Instant(end.0.saturating_sub(retry.0 * 5 / 2)).clamp(sent_at + retry, sent_at + interval)
+        let final_from = self.lease_end().map(|end| Instant(end.0.saturating_sub(retry.0 * 5 / 2)));
+        if self.backoff.is_congested && sent_at == now && final_from.is_some_and(|from| now >= from) {
+            self.backoff.final_retries = FINAL_RETRIES.min(self.backoff.final_retries + 1);
+        }
+        let regular = sent_at + self.timing.heartbeat;
+        let due = match final_from {
+            Some(from) if !self.backoff.is_congested => from.clamp(sent_at + retry, sent_at + interval),
+            Some(from) if self.backoff.final_retries < FINAL_RETRIES => {
+                from.max(sent_at + retry).min(regular)
             }
+            Some(_) => regular,
+            None if self.backoff.is_congested => regular,
             None => self.retry_without_lease(now).max(sent_at + interval),
         };
         self.heartbeats.send_at(due);
@@ -104,6 +118,9 @@ impl Leases {
             return;
         }
         self.backoff.is_congested = round_trip > self.timing.tolerated_round_trip();
+        if !self.backoff.is_congested {
+            self.backoff.final_retries = 0;
+        }
         let is_retrying = sent < self.heartbeats.sent_at() && now < self.heartbeats.due();
         if is_retrying && round_trip > self.timing.retry {
             self.schedule_retry(now);
@@ -157,6 +174,12 @@ mod tests {
         for (nodes, round_trip, until) in [(3, 1, 0), (25, 1, 0), (3, 150, 3_000), (25, 60, 3_000)] {
             assert_eq!(heartbeats(nodes, round_trip, until).len(), 10, "{nodes} nodes, {round_trip} ms");
         }
+    }
+
+    #[test]
+    fn a_congested_holder_retries_just_before_its_lease_ends() {
+        let sent = heartbeats(3, 150, 2_100);
+        assert_eq!(sent.iter().filter(|at| (340..380).contains(&(**at - sent[0]))).count(), 3, "{sent:?}");
     }
 
     #[test]
