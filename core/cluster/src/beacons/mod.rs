@@ -327,7 +327,8 @@ impl Beacons {
         self.partner.iter_mut().for_each(|partner| partner.died(incarnation));
     }
 
-    /// Whether beacons keep a pair's other node from taking an address.
+    /// Whether beacons keep a pair's other node from taking an address, or would if there were any. Without beacons a
+    /// partner that runs takes it in any case, and an early release would only break the stop order if the partner is down.
     pub(crate) fn defends(&self, now: Instant, address: IpAddr) -> bool {
         self.partner.as_ref().is_some_and(|partner| partner.rule.defends(now, address))
     }
