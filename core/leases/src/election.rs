@@ -154,6 +154,12 @@ impl Leases {
         self.election.retry_at = self.campaigns_at(until);
     }
 
+    /// A leader is at work, so the back-off of its election must not delay the next one.
+    pub(super) fn end_campaign_backoff(&mut self, now: Instant) {
+        let usual = now + self.timing.lengthened(VOTE_VALIDITY).times(2);
+        self.election.retry_at = self.election.retry_at.min(usual);
+    }
+
     /// This node's turn to campaign, if it is still ahead.
     pub(super) fn campaign_deadline(&self) -> Option<Instant> {
         let at = self.campaigns_at(self.election.leaderless_since.filter(|_| self.lease.is_held())?);

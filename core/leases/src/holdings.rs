@@ -91,6 +91,7 @@ impl Leases {
         }
         self.observe_term(term);
         self.election.leader_is_active();
+        self.end_campaign_backoff(now);
         // Without a lease an assignment is neither accepted nor kept for later.
         if self.external.is_active()
             || self.defers_to_foreign_list(now)
