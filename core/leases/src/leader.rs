@@ -456,8 +456,10 @@ impl Leader {
             }
         }
         // Many nodes that fall silent together are more often overloaded than lost.
-        let mut resend = view.timing.shortened(QUERY_RESEND).times(self.queries.len().div_ceil(3) as u64);
+        let (usual, factor) = (view.timing.shortened(QUERY_RESEND), self.queries.len().div_ceil(3) as u64);
         let Some(query) = self.queries.get_mut(&of) else { return };
+        // Each query is still repeated in time for an answer.
+        let mut resend = usual.times(factor).min(Duration(query.validity.0 * 3 / 5)).max(usual);
         // A query that overtakes a death notice gets no answer, and nothing else delays this failover.
         if view.grants.is_dead(of)
             && query.validity == first
