@@ -62,7 +62,11 @@ impl Alerts {
         quorum: &Quorum,
     ) -> bool {
         match notice {
-            Notice::LeaseEnded { at, .. } => peers.get(*at).is_some_and(Peer::has_stopped),
+            Notice::LeaseEnded { at, .. } => peers.get(*at).is_some_and(|peer| {
+                // After a quick restart the next daemon has been heard already.
+                let stopped = peer.loss.stopped;
+                peer.has_stopped() || stopped > 0 && quorum.leases().is_revoked(peer.member, stopped)
+            }),
             Notice::NodeUnreachable { at, .. } => self.deferred.unreachable.contains_key(&at.ip()),
             Notice::ServedElsewhere { .. } => quorum.has_begun_to_wait(),
             Notice::NodesWait { .. } => self.deferred.nodes_wait.is_some(),
