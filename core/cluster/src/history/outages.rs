@@ -175,6 +175,8 @@ impl Moves {
         if *reason == Reason::Unobserved && !entry.is_move {
             entry.why = "the daemon on this node was not running".into();
             entry.is_outage = to.is_none();
+        } else if *reason == Reason::Unobserved && to == Some(overview.quorum.me()) {
+            entry.why = "it had no holder when the daemon on this node started".into();
         }
         name_rejection(now, &mut entry, reason, overview);
         if let Some(passed) = last_passed(&entry, reason, overview) {

@@ -117,6 +117,28 @@ impl Pending {
             stage,
         }
     }
+
+    /// What keeps `from` from serving the address now, if that may be why it left.
+    fn later_obstacle(&self, address: IpAddr, evidence: &dyn Evidence) -> Option<Obstacle> {
+        // A shutdown is reported no later than the releases that it causes.
+        let is_manual = self.obstacle.is_none() && self.manual.is_some() && self.manual != self.from;
+        let obstacle = evidence.obstacle(self.from.filter(|_| !self.unhindered)?, address)?;
+        (!is_manual || obstacle != Obstacle::ShuttingDown).then_some(obstacle)
+    }
+
+    /// Takes the name of a failed check as soon as it is reported: it may pass again before the move is complete.
+    fn name_check(&mut self, address: IpAddr, evidence: &dyn Evidence) {
+        if matches!(self.obstacle, Some(Obstacle::Unhealthy { check: None }))
+            && let named @ Some(Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. }) =
+                self.later_obstacle(address, evidence)
+        {
+            self.obstacle = named;
+        } else if self.obstacle == Some(Obstacle::KernelRefused)
+            && let named @ Some(Obstacle::CheckDown { .. }) = self.later_obstacle(address, evidence)
+        {
+            self.obstacle = named;
+        }
+    }
 }
 
 /// The holders of all addresses, and the moves in progress.
@@ -281,12 +303,13 @@ impl History {
         let mut pending = core::mem::take(&mut self.pending);
         pending.retain(|&address, one| {
             let holder = self.holder(address);
-            if one.obstacle.is_none() && !one.unhindered && now.since(one.began) >= evidence.report_delay() {
-                one.obstacle = one.from.and_then(|from| evidence.obstacle(from, address));
-                one.unhindered = one.obstacle.is_none();
-            }
             // The operator's command may be reported later than the move.
             one.manual = self.account_for_manual_move(address, holder, evidence).or(one.manual);
+            if one.obstacle.is_none() && !one.unhindered && now.since(one.began) >= evidence.report_delay() {
+                one.obstacle = one.later_obstacle(address, evidence);
+                one.unhindered = one.obstacle.is_none();
+            }
+            one.name_check(address, evidence);
             let at_rest = now.since(one.changed);
             let is_awaited =
                 || holder.is_none() && at_rest < CLAIMED_WITHIN && evidence.may_be_claimed(address);
@@ -402,9 +425,8 @@ impl History {
         to: Option<Member>,
         evidence: &dyn Evidence,
     ) -> Reason {
-        let current = || evidence.obstacle(one.from.filter(|_| !one.unhindered)?, address);
         // The holder may have said why only afterwards, or have handed its addresses over and then exited.
-        let obstacle = match (&one.obstacle, current()) {
+        let obstacle = match (&one.obstacle, one.later_obstacle(address, evidence)) {
             (Some(Obstacle::Unknown), Some(Obstacle::Lost { .. })) => Some(Obstacle::ShuttingDown),
             (Some(Obstacle::Unknown) | None, later @ Some(_)) => later,
             (
