@@ -80,6 +80,11 @@ pub(super) fn find(status: &Status, socket: &Path) -> BTreeMap<IpAddr, ShownMove
 pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) {
     let mut groups: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
     for (address, one) in moves {
+        // A move is recorded two seconds after it. Until then the one before would contradict the table.
+        let holder = status.address(*address).and_then(|it| status.node(it.node?)).map(|node| node.address);
+        if status.knows_holders() && holder != one.to_address {
+            continue;
+        }
         groups.entry((table::moment(&one.time), one.describe(status))).or_default().push(*address);
     }
     for ((time, what), addresses) in &groups {
