@@ -13,14 +13,14 @@ use crate::clock::Clock;
 use crate::net::Net;
 use crate::os::daemon::PidFile;
 use crate::os::mutex::lock;
-use crate::os::run_files;
+use crate::os::{instance, run_files};
 use crate::runtime::file_checks;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Restores the files in the run directory, for as long as the pid file is held. Within a runtime.
 pub(super) fn keep_files(pid_file: Weak<Mutex<PidFile>>) {
-    let repeated = file_checks::repeat(move || {
+    let repeated = file_checks::repeat(instance::run_directory(), move || {
         // The pid file comes first: it creates the directory, and shows that no other daemon has taken that over.
         let restored = pid_file.upgrade().map(|file| lock(&file).restore());
         if matches!(restored, Some(Ok(()))) {

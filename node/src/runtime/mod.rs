@@ -8,7 +8,7 @@
 //! | `streams` | the kernel's sockets, optionally with TLS or the cluster key, or madsim's |
 //! | `cluster_key` | authenticates traffic between nodes |
 //! | `jobs` | files, scripts and the cluster lock |
-//! | `file_checks` | the thread that restores the daemon's files and sockets |
+//! | `file_checks` | the threads that restore the daemon's files and sockets |
 //! | `private_files` | text that only root and `status-group` may read |
 //! | `metrics` | the Prometheus server |
 

@@ -51,8 +51,9 @@ impl SocketFile {
     pub fn open(path: &Path) -> io::Result<Self> {
         let (mut known, listener) = bind(path)?;
         lock(&REMOVED_AT_EXIT).remove(path);
+        let directory = path.parent().unwrap_or(path);
         let (path, (replace, reopened)) = (path.to_owned(), unbounded_channel());
-        file_checks::repeat(move || {
+        file_checks::repeat(directory, move || {
             if replace.is_closed() {
                 return false;
             }
