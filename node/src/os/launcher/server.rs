@@ -26,7 +26,7 @@ use super::program::{Buffers, Ended, Kind, Program, Reply, Request};
 use super::running::{Running, TICK};
 use super::user::Lookups;
 use crate::clock::steady_now;
-use crate::os::{log, privileges};
+use crate::os::{log, privileges, realtime};
 
 /// The name of the process.
 pub(super) const NAME: &str = "standind-launch";
@@ -48,6 +48,8 @@ pub(crate) fn run_if_asked_for<P: Policy + 'static>(policy: fn(Files) -> Result<
         nix::sys::prctl::set_pdeathsig(Signal::SIGCONT)?;
         // This also closes its memory to a daemon that has the same capabilities.
         privileges::forbid_core_dumps();
+        // A launcher that waits for swap would stop the node. The daemon reports a refusal, and locks the shared code.
+        let _ = realtime::lock_memory();
         let first = control::next_request().and_then(|(_, attached)| <[OwnedFd; 2]>::try_from(attached).ok());
         let [daemon, files] = first.ok_or_else(|| io::Error::other("it was not started by a daemon"))?;
         let files = serde_json::from_reader(io::BufReader::new(File::from(files)))?;
