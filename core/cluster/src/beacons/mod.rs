@@ -327,7 +327,8 @@ impl Beacons {
         self.partner.iter_mut().for_each(|partner| partner.died(incarnation));
     }
 
-    /// Whether beacons keep a pair's other node from taking an address.
+    /// Whether beacons keep a pair's other node from taking an address, or would if there were any. Without beacons a
+    /// partner that runs takes it in any case, and an early release would only break the stop order if the partner is down.
     pub(crate) fn defends(&self, now: Instant, address: IpAddr) -> bool {
         self.partner.as_ref().is_some_and(|partner| partner.rule.defends(now, address))
     }
@@ -419,6 +420,11 @@ impl Beacons {
     /// Whether this node may assign an address to itself without a report of its partner.
     pub(crate) fn may_hold_alone(&self, address: IpAddr) -> bool {
         self.partner.as_ref().is_none_or(|partner| partner.rule.may_hold(address))
+    }
+
+    /// Whether a pair's other node says that it hears this one, but has yet to show that by an echo.
+    pub(crate) fn doubts_partner(&self, now: Instant) -> bool {
+        self.partner.as_ref().and_then(|partner| partner.doubted_until).is_some_and(|until| now < until)
     }
 
     /// When the fence has to close, given the end of the lease.
