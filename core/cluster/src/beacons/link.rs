@@ -38,7 +38,7 @@ pub(super) struct Contact {
     /// When the last reply arrived that no stall of either node had delayed.
     #[cfg_attr(feature = "serde", serde(default))]
     confirmed: Option<Instant>,
-    /// The grant in its last beacon.
+    /// Within how long of its last beacon the next is due.
     grant: Duration,
     replies: u8,
     /// How often a heartbeat path to it was found working on this link.
@@ -195,7 +195,9 @@ impl Link {
         own.flags = Flags::REPLY;
         own.flags.set(Flags::LATE, is_late);
         let contact = self.contacts.entry(from.sender.address).or_default();
-        (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), from.grant);
+        // Only a node that may serve alone sends a beacon with each heartbeat.
+        let grant = if from.sender.is_paired { from.grant } else { from.grant + BROADCAST_EVERY };
+        (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), grant);
         if from.flags.contains(Flags::REPLY) {
             contact.has_returned |= contact.misses > 0;
             (contact.replied, contact.misses) = (Some(cx.now), 0);
