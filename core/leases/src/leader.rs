@@ -238,6 +238,10 @@ impl Leader {
         self.nodes.get(&member).is_some_and(|node| node.incarnation.is_none())
     }
 
+    fn only_keeps(&self, member: Member) -> bool {
+        self.nodes.get(&member).is_some_and(NodeRecord::only_keeps)
+    }
+
     /// Whether a node neither holds nor is assigned any address.
     pub(super) fn is_drained(&self, member: Member) -> bool {
         let empty = |node: &NodeRecord| node.may_hold.is_empty() && node.releasing.is_empty();
@@ -290,6 +294,10 @@ impl Leader {
             self.nodes.retain(|member, _| voters.contains(member));
             self.blocked.retain(|member, _| voters.contains(member));
         }
+        if self.unreachable.iter().any(|voter| view.reaches(*voter) && self.only_keeps(*voter)) {
+            // The placement was made without that node.
+            self.goal_outdated |= self.goal.take().is_some();
+        }
         self.unreachable.clear();
         self.due = Instant::NEVER;
         for &voter in voters.iter().filter(|voter| **voter != me) {
@@ -330,7 +338,8 @@ impl Leader {
             let mut wanted = self.plan(all_reported);
             self.check_plan(&wanted);
             for &member in view.voters {
-                if all_reported || !self.nodes.get(&member).is_some_and(NodeRecord::only_keeps) {
+                // The placement omits an unreachable node, which would release what it has kept when it returns.
+                if all_reported && view.reaches(member) || !self.only_keeps(member) {
                     self.record_assignment(view, member, wanted.remove(&member).unwrap_or_default());
                 }
             }
