@@ -13,7 +13,7 @@
 //!    The fence then opens for other addresses, but not for these.
 //! 3. The leader counts a node that has a lease, no assignment yet and such addresses as their holder, unless another
 //!    node has them. It places the addresses again, and sends that node nothing until every voter has reported or is
-//!    revoked.
+//!    revoked. While its own grant to that node has expired, it prepares no assignment for it.
 //! 4. The node removes the kept addresses that its first assignment lacks. When those are gone it unblocks and
 //!    announces the others.
 //! 5. A node waits two retry intervals after a lapse before it campaigns, so that after a stall of the whole network
@@ -81,6 +81,10 @@ impl Leases {
     pub(super) fn lapse(&mut self, now: Instant, out: &mut Vec<Effect>) {
         let until = self.lease_end().unwrap_or(now).min(now) + self.keeps_for();
         let keeps = now < until;
+        if self.voters.one_suffices() {
+            // Only a stall ends such a lease, and the next one begins before any queued message is read.
+            self.quarantine.stalled(self.heartbeats.sent_at(), now, &self.timing);
+        }
         self.lease.lose();
         if keeps {
             self.holdings.keep(until, out);

@@ -196,6 +196,7 @@ impl Membership {
     fn constrain(&self, now: Instant, leases: &mut Leases) {
         // A reload takes no address from a cluster that is just being founded.
         leases.voters.set_abstaining(self.is_blank() && !self.trusts_file(leases) && !leases.is_active(now));
+        leases.quarantine.set_blank(self.is_blank());
         leases.voters.set_pair(self.is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair));
         leases.skip_to_term(self.list.made.max(self.promised).term);
     }

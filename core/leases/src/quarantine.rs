@@ -15,7 +15,7 @@ use super::timing::{Timing, with_drift};
 pub(super) struct Quarantine {
     /// When this node started, or started over with another voter list.
     started_at: Instant,
-    /// When the silence counts from: `started_at`, or the last news of a foreign list during the silence.
+    /// When the silence counts from: `started_at`, or the last stall or news of a foreign list during the silence.
     counts_from: Instant,
     /// Until when a node without a lease is silent because of a foreign list.
     defer_until: Instant,
@@ -25,6 +25,9 @@ pub(super) struct Quarantine {
     extension: Duration,
     /// The same for the next silence.
     next_extension: Duration,
+    /// Whether this node has no committed list, so that the silence is also its time to hear of an existing cluster.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_blank: bool,
 }
 
 impl Quarantine {
@@ -36,6 +39,18 @@ impl Quarantine {
             foreign_seen_at: None,
             extension: Duration::ZERO,
             next_extension: Duration::ZERO,
+            is_blank: false,
+        }
+    }
+
+    pub(super) const fn set_blank(&mut self, is_blank: bool) {
+        self.is_blank = is_blank;
+    }
+
+    /// This node has read no messages from `since` until now. If it is blank and was still silent, it begins again.
+    pub(super) fn stalled(&mut self, since: Instant, now: Instant, timing: &Timing) {
+        if self.is_blank && self.is_starting(since, timing) {
+            self.counts_from = now;
         }
     }
 
