@@ -71,6 +71,8 @@ pub(super) struct Host {
     served_under: Option<usize>,
     /// When it was last active, and under which list.
     active: Option<(Moment, usize)>,
+    /// The same for the cluster in which it was active before that one.
+    formerly_active: Option<(Moment, usize)>,
     /// When it lost or abandoned its list, unless it has caught up since.
     forgot: Option<Moment>,
 }
@@ -151,6 +153,10 @@ impl Lists {
                 self.any_lost = true;
             }
             self.branches[branch].file = Some(file.clone());
+        }
+        if it.active.is_some_and(|(_, before)| before != at && !self.known[before].continues(&self.known[at]))
+        {
+            it.formerly_active = it.active;
         }
         it.active.replace((now, at)).is_none_or(|(_, before)| before != at)
     }
@@ -281,6 +287,14 @@ impl Lists {
         let all = (0..).map(HostId).zip(&self.hosts);
         all.filter_map(move |(host, it)| {
             Some((host, &self.known[it.active.filter(|(at, _)| *at >= from)?.1]))
+        })
+    }
+
+    /// The same for the clusters that hosts have left since `from`, and then become active in another.
+    pub(super) fn formerly_active(&self, from: Moment) -> impl Iterator<Item = (HostId, &Known)> {
+        let all = (0..).map(HostId).zip(&self.hosts);
+        all.filter_map(move |(host, it)| {
+            Some((host, &self.known[it.formerly_active.filter(|(at, _)| *at >= from)?.1]))
         })
     }
 

@@ -100,7 +100,7 @@ fn quorum_by_list(seen: &Observer, server: HostId, steady: HostSet, from: Moment
 fn waiting(seen: &Observer, steady: HostSet, from: Moment) -> HostSet {
     steady.filter(|host| {
         let (it, Some(own)) = (seen.hosts.get(host), seen.lists.of(host)) else { return false };
-        seen.lists.active(from).any(|(other, its)| {
+        seen.lists.active(from).chain(seen.lists.formerly_active(from)).any(|(other, its)| {
             !its.continues(own)
                 && (own.nodes.contains(other) || its.nodes.contains(host))
                 && !seen.hosts.link(host, other).was(Link::Severed, from)
