@@ -22,6 +22,9 @@ use crate::api::notice::Notice;
 use crate::api::status::InterfaceStatus;
 use crate::context::{Context, Purpose};
 
+/// The problem of an interface whose switch port is dead. Peers recognise it by this text.
+pub(crate) const CUT_OFF: &str = "has a carrier, but is cut off from its network";
+
 /// An address that this node has acquired and not released.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -200,10 +203,7 @@ impl LocalAddresses {
     }
 
     fn update_problems(&mut self, cx: &mut Context<'_>) {
-        let cut_off = self
-            .cut_off
-            .iter()
-            .map(|name| (name.clone(), "has a carrier, but is cut off from its network".into()));
+        let cut_off = self.cut_off.iter().map(|name| (name.clone(), CUT_OFF.into()));
         let problems = cut_off.chain(self.reported_problems.clone()).collect();
         let before = core::mem::replace(&mut self.problems, problems);
         if before == self.problems {

@@ -26,6 +26,17 @@ impl Beacons {
         Some(self.partner.as_ref()?.rule.partner_held(address)?.0)
     }
 
+    /// When a reply last crossed a dead port: that of a `peer`, or else this node's own. `None` if this node has missed none.
+    pub(crate) fn last_crossed(&self, interface: &str, peer: Option<IpAddr>) -> Option<Instant> {
+        // Hosts may have different names for one link.
+        let is_known = self.links.contains_key(interface);
+        let links = self.links.values().filter(|link| !is_known || link.name == interface);
+        let contacts = links.flat_map(|link| link.contacts.iter());
+        let silent =
+            contacts.filter(|(at, contact)| contact.misses > 0 && peer.is_none_or(|peer| peer == **at));
+        silent.filter_map(|(_, contact)| contact.replied).max()
+    }
+
     pub(crate) fn add_to_status(
         &self,
         now: Instant,

@@ -16,6 +16,7 @@ use standin_leases::addresses::reason::{Obstacle, Reason};
 use super::Moves;
 use super::records::{Downtime, Entry, Event};
 use crate::addresses::Addresses;
+use crate::addresses::local::CUT_OFF;
 use crate::quorum::{Changes, Quorum};
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -183,6 +184,7 @@ impl Moves {
             (entry.down_since, entry.downtime) =
                 (passed.max(earliest).min(began), Downtime::SinceCheckPassed);
         }
+        date_dead_port(&mut entry, reason, earliest, overview);
         let sight = self.sight(&entry, earliest, is_found, overview.peers);
         apply_sight(&mut entry, reason, sight, overview.settings, overview.peers, overview.quorum);
         if from.is_some() {
@@ -274,6 +276,20 @@ fn last_passed(entry: &Entry, reason: &Reason, overview: &Overview<'_>) -> Optio
         time(*passed).filter(|_| is_cause && down <= entry.began + REPORTED_WITHIN)
     };
     details.failed_checks.iter().filter_map(passed).min()
+}
+
+/// A dead switch port takes seconds to detect. It failed after a beacon last crossed it.
+fn date_dead_port(entry: &mut Entry, reason: &Reason, earliest: Instant, overview: &Overview<'_>) {
+    if let Reason::Ineligible(_, Obstacle::Unreachable { interface, problem }) = reason
+        && let Some((_, at)) = entry.from
+        && problem == CUT_OFF
+    {
+        let peer = Some(at).filter(|at| *at != overview.settings.endpoint.ip());
+        (entry.down_since, entry.downtime) = match overview.beacons.last_crossed(interface, peer) {
+            Some(crossed) => (crossed.max(earliest).min(entry.began), Downtime::AtMost),
+            None => (entry.down_since, Downtime::Unknown),
+        };
+    }
 }
 
 /// Whether this node's clock has missed some time around a `lapse`, which was then longer than it seems.

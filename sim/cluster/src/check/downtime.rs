@@ -1,6 +1,7 @@
 //! The downtime that a daemon reports is what the clients had, including the time until the failure was detected.
 //!
-//! Compared are the failovers after one failure in a calm cluster: the holder's daemon has ended, or a check of its host fails.
+//! Compared are the failovers after one failure in a calm cluster: the holder's daemon has ended, a check of its host fails,
+//! or its switch port is dead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -22,6 +23,8 @@ use crate::daemon::Simulated;
 const SHORTFALL: Duration = Duration::from_millis(200);
 /// By how much it may be too long, besides the interval of a check: a few lost heartbeats at either end.
 const EXCESS: Duration = Duration::from_secs(1);
+const DEAD_PORT: &str = "is cut off from its network";
+const BEACON_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One step of a run that found the cluster calm, and was the last so far.
 #[derive(Debug)]
@@ -31,6 +34,8 @@ struct Incident {
     addresses: BTreeMap<IpAddr, Failover>,
     /// The hosts that have reported a move of an address since.
     reported: BTreeSet<(HostId, IpAddr)>,
+    /// The hosts between which beacons passed before.
+    linked: Vec<(HostId, HostId)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +53,7 @@ struct Failover {
 pub(super) struct Downtime {
     /// Since when the cluster was calm at the last tick, and the holder of each address.
     calm: Option<(Moment, Vec<(IpAddr, HostId)>)>,
+    linked: Vec<(HostId, HostId)>,
     /// The steps of the run that have been seen.
     steps: u64,
     incident: Option<Incident>,
@@ -66,7 +72,8 @@ impl Downtime {
                 let failover =
                     |(address, from)| (address, Failover { from, left: None, arrived: None, claimed: None });
                 let addresses = holders.into_iter().map(failover).collect();
-                Incident { at: seen.stepped, calm_since, addresses, reported: BTreeSet::new() }
+                let linked = std::mem::take(&mut self.linked);
+                Incident { at: seen.stepped, calm_since, addresses, reported: BTreeSet::new(), linked }
             });
         }
     }
@@ -108,6 +115,11 @@ impl Incident {
         if why.contains("was lost") && holder.daemon.was(Daemon::Down, self.at) {
             return Some([arrived.since(failover.left?), whole + EXCESS]);
         }
+        if why.contains(DEAD_PORT) {
+            let has_failed =
+                self.linked.contains(&(from, to)) && seen.client_link.passage(from, to).since == self.at;
+            return has_failed.then_some([whole, whole + BEACON_INTERVAL + EXCESS]);
+        }
         let interval = holder.file.checks.iter().map(|check| check.every.max(check.timeout)).max()?;
         let has_failed = why.contains("was unhealthy: check") && holder.eligibility.began_to_fail(self.at);
         has_failed.then_some([whole, whole + interval + EXCESS])
@@ -146,6 +158,9 @@ impl Rule for Downtime {
                     (!self.unverified.contains(&address)).then_some((address, host))
                 });
                 self.calm = Some((from, holders.collect()));
+                let pairs = world.members().flat_map(|one| world.members().map(move |other| (one, other)));
+                self.linked =
+                    pairs.filter(|(one, other)| seen.client_link.connects(*one, *other, from)).collect();
             }
         }
         Ok(())
@@ -202,6 +217,10 @@ impl Rule for Downtime {
         let is_first = addresses.iter().filter(|address| incident.reported.insert((host, **address))).count()
             == addresses.len();
         if !(is_first && is_witnessed(host) && is_witnessed(to) && (is_dead || is_witnessed(from))) {
+            return Ok(());
+        }
+        // A node that has missed no beacon cannot date a dead port, and reports no downtime.
+        if why.contains(DEAD_PORT) && host != from && host != to && !text.contains("down for") {
             return Ok(());
         }
         let bounds = addresses.iter().map(|address| incident.bounds(seen, *address, (from, to), why));
