@@ -27,9 +27,10 @@ const LONG: &str = r#"The problem:
        "known": [["10.0.0.1", 0], ["10.0.0.2", -1]]}
     ]
   }
-A node can host what it knows if it is RUNNING and without flags; can_host may be left
-out, as may tunables and force_rebalance. "known" is that node's own list, each address
-with the owner it sees, -1 for none. "name", "source" and "expected" are ignored.
+A node can host what it knows if it is RUNNING and without flags; can_host may
+be left out, as may tunables and force_rebalance. "known" is that node's own
+list, each address with the owner it sees, -1 for none. "name", "source" and
+"expected" are ignored.
 
 The answer: {"assignments":[["ADDRESS",PNN],...]} in CTDB's order, -1 for none.
 

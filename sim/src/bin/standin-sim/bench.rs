@@ -84,16 +84,18 @@ pub(crate) struct Bench {
 }
 
 const LONG: &str = "\
-An event is one input handled by one machine. CPU time is that of the one thread that
-runs; checks and the trace hash are on. Peak memory is a process's of its own for each
-row. Allocations are counted in a second run, whose hash must be the first one's.
-The bare loop is the upper bound: the same traffic through a binary
-heap, without protocol, codec, TCP, faults, checks and hash, measured in the same process.
-The packets are counted between nodes in which nothing happens, over 5 minutes, after 2.
+An event is one input handled by one machine. CPU time is that of the one
+thread that runs; checks and the trace hash are on. Peak memory is a process's
+of its own for each row. Allocations are counted in a second run, whose hash
+must be the first one's. The bare loop is the upper bound: the same traffic
+through a binary heap, without protocol, codec, TCP, faults, checks and hash,
+measured in the same process. The packets are counted between nodes in which
+nothing happens, over 5 minutes, after 2.
 `sim bench` measures how soon planted bugs are found.
 
-Exit status: 0 if every run passed and repeated; otherwise as for `sim`, and 1 if a run did not repeat.
-With --figures: 0 whatever the results, or 2 if a situation could not be arranged.";
+Exit status: 0 if every run passed and repeated; otherwise as for `sim`, and 1
+if a run did not repeat. With --figures: 0 whatever the results, or 2 if a
+situation could not be arranged.";
 
 /// Everything about a row.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -8,8 +8,14 @@ use clap::{CommandFactory as _, Parser};
 use clap_complete::Shell;
 use standin_sim::cli::{self, Program, Protocol};
 
+use self::examples::WithExamples as _;
+
 mod allocate;
 mod bench;
+mod examples;
+#[cfg(test)]
+#[path = "../../../../tests/help_examples.rs"]
+mod help_examples;
 mod rehearse;
 #[cfg(test)]
 #[path = "../../../engine/src/test_protocol.rs"]
@@ -18,6 +24,7 @@ mod test_protocol;
 /// Standin's deterministic simulator: runs clusters under faults and checks their invariants.
 #[derive(Debug, Parser)]
 #[command(name = "standin-sim", version = env!("STANDIN_VERSION"), after_help = cli::EXIT_STATUS)]
+#[command(with_examples())]
 enum Cli {
     Sim(Box<cli::Sim>),
     Scenario(cli::Scenario),
@@ -109,6 +116,13 @@ mod tests {
         }
         let help = parse("--help").unwrap_err().to_string();
         assert!(help.contains("Usage: cargo xtask <COMMAND>"), "{help}");
+    }
+
+    #[test]
+    fn every_command_has_valid_examples() {
+        help_examples::check(Cli::command());
+        let help = parse("sim --help").unwrap_err().to_string();
+        assert!(help.contains("\n  cargo xtask sim --protocol cluster"), "{help}");
     }
 
     #[test]
