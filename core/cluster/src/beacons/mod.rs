@@ -90,6 +90,8 @@ pub(crate) struct Beacons {
     reports: LinkReports,
     followed: Followed,
     frames_outdated: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    holders_outdated: bool,
     due: Instant,
 }
 
@@ -145,7 +147,9 @@ impl Beacons {
             self.rivals.invalidate();
             self.frames_outdated = true;
         }
-        if differs(&mut self.followed.offers, leases.offers_changed()) {
+        if differs(&mut self.followed.offers, leases.offers_changed())
+            | core::mem::take(&mut self.holders_outdated)
+        {
             self.rivals.invalidate();
         }
         let is_rival = |it: &Sender| is_rival(&own, it, partner, parts.peers);
@@ -320,6 +324,11 @@ impl Beacons {
             self.ports.put_field(fields);
         }
         self.partner.iter().for_each(|partner| partner.put_echo(fields));
+    }
+
+    /// A peer's addresses have changed, or this node has got the lease that it needs to trust them.
+    pub(crate) const fn holders_changed(&mut self) {
+        self.holders_outdated = true;
     }
 
     /// The leases have accepted the death notice of a voter.

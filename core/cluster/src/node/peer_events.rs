@@ -158,6 +158,7 @@ impl Node {
     /// Follows a change of what a peer holds and asks for.
     fn peer_lists_changed(&mut self, cx: &mut Context<'_>, peer: Member, before: &Lists, after: &Lists) {
         self.moves.peer_reported(cx.now, peer, before, after);
+        self.beacons.holders_changed();
         for address in difference(&before.holds, &after.holds) {
             self.addresses.watch_claim(cx.now, *address);
         }

@@ -180,6 +180,7 @@ impl Node {
         self.moves.follow_quorum_gap(cx.now, changes, &self.peers, &self.addresses);
         if changes.acquired {
             self.addresses.block_leftovers(&self.quorum);
+            self.beacons.holders_changed();
             self.moves.observe_all_holders(cx.now, &overview!(self), &self.transport);
         }
         self.follow_fitness(cx);
