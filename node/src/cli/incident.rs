@@ -1,6 +1,6 @@
 //! `standin incident list` and `save`: the recordings of all reachable nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
 use std::net::IpAddr;
@@ -16,6 +16,7 @@ use standin_recording::{printable, utc};
 
 use super::failure::{Failure, Outcome, WELL};
 use super::incident_sources::{Source, ask_all, sources};
+use super::incident_words::{Cause, Names, describe};
 use super::table::{print, print_json, say};
 use crate::cluster::recorder::relay::unix_now;
 use crate::cluster::recorder::{AFTER, BEFORE};
@@ -30,8 +31,10 @@ const LENGTH_MAX: i64 = 300 * SECOND;
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Incidents {
     /// Show the incidents that the reachable nodes have recorded
+    #[command(after_help = super::examples::INCIDENT_LIST)]
     List,
     /// Collect an incident from all reachable nodes into one file, for `standin replay` or a bug report
+    #[command(after_help = super::examples::INCIDENT_SAVE)]
     Save {
         /// The incident, as `standin incident list` names it [default: the latest]
         #[arg(value_name = "ID")]
@@ -55,8 +58,9 @@ fn micros(text: &str) -> Result<i64, String> {
 struct Incident {
     first: i64,
     last: i64,
-    /// Each cause in the order of time, with the nodes that have seen it.
-    causes: Vec<(String, BTreeSet<String>)>,
+    /// In the order of time.
+    causes: Vec<Cause>,
+    description: String,
 }
 
 /// What the nodes have answered to the request for their catalogues.
@@ -93,7 +97,8 @@ impl Survey {
                 (event.at.saturating_sub(*ahead).max(0), printable(&event.cause), source.name.clone())
             }));
         }
-        Ok(Self { sources, answers, incidents: group(events) })
+        let names = sources.iter().filter_map(|it| Some((it.node?.to_string(), it.name.clone()))).collect();
+        Ok(Self { sources, answers, incidents: group(events, &names) })
     }
 
     fn list(&self, as_json: bool) {
@@ -114,7 +119,7 @@ impl Survey {
         if self.incidents.is_empty() {
             say("No incident has been recorded.");
         } else {
-            let row = |one: &Incident| [one.id(), utc(one.first)[..19].to_owned(), one.describe()];
+            let row = |one: &Incident| [one.id(), utc(one.first)[..19].to_owned(), one.description.clone()];
             print(["ID", "TIME (UTC)", "WHAT HAPPENED"], self.incidents.iter().map(row));
         }
         notes.iter().for_each(|(source, why)| say(format_args!("Note on {}: {why}.", source.name)));
@@ -169,7 +174,7 @@ impl Survey {
         }
         let what = incident.map_or_else(
             || "the most recent time".to_owned(),
-            |one| format!("incident {} ({})", one.id(), one.describe()),
+            |one| format!("incident {} ({})", one.id(), one.description),
         );
         say(format_args!("Saved {what} to {}, {} KiB.", output.display(), size.div_ceil(1024)));
         say(format_args!(
@@ -202,24 +207,17 @@ impl Incident {
         format!("{}Z", utc(self.first)[..19].replace(['-', ':'], "").replace(' ', "T"))
     }
 
-    fn describe(&self) -> String {
-        const SHOWN: usize = 8;
-        let in_words = |(cause, nodes): &(String, BTreeSet<String>)| match cause.as_str() {
-            "lease lapsed" | "daemon crashed" if nodes.len() > 3 => {
-                format!("{cause} on {} nodes", nodes.len())
-            }
-            "lease lapsed" | "daemon crashed" => format!("{cause} on {}", joined(nodes, ", ")),
-            _ => cause.clone(),
-        };
-        let more = (self.causes.len() > SHOWN).then(|| format!("{} more", self.causes.len() - SHOWN));
-        joined(self.causes.iter().take(SHOWN).map(in_words).chain(more), "; ")
-    }
-
     fn to_json(&self) -> Value {
         let time = |micros| format!("{}Z", utc(micros).replace(' ', "T"));
-        let causes: Vec<_> =
-            self.causes.iter().map(|(cause, nodes)| json!({ "cause": cause, "seen_by": nodes })).collect();
-        json!({ "id": self.id(), "time": time(self.first), "until": time(self.last), "causes": causes })
+        let causes: Vec<_> = self
+            .causes
+            .iter()
+            .map(|(cause, nodes)| json!({ "cause": cause, "seen_by": Vec::from_iter(nodes.keys()) }))
+            .collect();
+        json!({
+            "id": self.id(), "time": time(self.first), "until": time(self.last), "causes": causes,
+            "description": self.description,
+        })
     }
 }
 
@@ -230,23 +228,30 @@ fn time_of(id: &str) -> Option<i64> {
     Some(humantime::parse_rfc3339(&text).ok()?.duration_since(std::time::UNIX_EPOCH).ok()?.as_micros() as i64)
 }
 
-/// Makes incidents of events, each of which is a time, a cause and a node.
-fn group(mut events: Vec<(i64, String, String)>) -> Vec<Incident> {
+/// Makes incidents of events, each of which is a time, a mark and a node.
+fn group(mut events: Vec<(i64, String, String)>, names: &Names) -> Vec<Incident> {
     events.sort();
     let (mut incidents, mut places) = (Vec::<Incident>::new(), BTreeMap::new());
-    for (at, cause, node) in events {
+    for (at, mark, node) in events {
+        let (cause, details) =
+            mark.strip_suffix(')').and_then(|it| it.split_once(" (")).unwrap_or((&mark, ""));
         if incidents.last().is_none_or(|open| at - open.last > GAP_MAX || at - open.first > LENGTH_MAX) {
-            incidents.push(Incident { first: at, last: at, causes: Vec::new() });
+            incidents.push(Incident { first: at, last: at, causes: Vec::new(), description: String::new() });
             places.clear();
         }
         let open = incidents.last_mut().expect("there is one by now");
-        let place = *places.entry(cause.clone()).or_insert_with(|| {
-            open.causes.push((cause, BTreeSet::new()));
+        let place = *places.entry(cause.to_owned()).or_insert_with(|| {
+            open.causes.push((cause.to_owned(), BTreeMap::new()));
             open.causes.len() - 1
         });
-        open.causes[place].1.insert(node);
+        open.causes[place]
+            .1
+            .entry(node)
+            .or_default()
+            .extend(details.split_terminator("; ").map(String::from));
         open.last = at;
     }
+    incidents.iter_mut().for_each(|one| one.description = describe(&one.causes, names));
     incidents
 }
 
@@ -266,13 +271,34 @@ mod tests {
             (105, "node c lost", "b"),
             (120, "daemon crashed", "b"),
         ];
-        let incidents =
-            group(events.map(|(at, cause, node)| (at * SECOND, cause.into(), node.into())).into());
-        let rows: Vec<_> = incidents.iter().map(|one| format!("{} {}", one.id(), one.describe())).collect();
+        let incidents = group(
+            events.map(|(at, cause, node)| (at * SECOND, cause.into(), node.into())).into(),
+            &Names::new(),
+        );
+        let rows: Vec<_> = incidents.iter().map(|one| format!("{} {}", one.id(), one.description)).collect();
         assert_eq!(
             rows,
             ["19700101T000140Z node c lost; lease lapsed on c", "19700101T000200Z daemon crashed on b"]
         );
         assert_eq!((time_of(&incidents[1].id()), time_of("1970é")), (Some(120 * SECOND), None));
+    }
+
+    #[test]
+    fn a_node_that_is_cut_off_does_not_make_the_others_lost() {
+        let marks = [
+            ("lease lapsed", "a"),
+            ("node b lost", "a"),
+            ("node c lost", "a"),
+            ("node 10.0.0.1 lost", "b"),
+            ("node 10.0.0.1 lost", "c"),
+            ("cable pulled (no link on eth0)", "a"),
+        ];
+        let described = |count| {
+            let events = marks.iter().take(count).map(|&(mark, node)| (0, mark.into(), node.into()));
+            group(events.collect(), &[("10.0.0.1".into(), "a".into())].into()).remove(0).description
+        };
+        assert_eq!(described(4), "node a cut off; node c lost");
+        assert_eq!(described(5), "node a cut off");
+        assert_eq!(described(6), "cable pulled on a (no link on eth0)");
     }
 }

@@ -14,7 +14,8 @@ use standin_testbed::{Client, CommandOutput, Network, Testbed, assert_in_time};
 
 use super::common::bed::{assert_unless_stalled, log, served_by_any, shows, wait};
 use super::{
-    ALL, LIMIT, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, wait_until_healthy, write,
+    ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, reload_by_signal, section, shell,
+    wait_out_start_up, wait_until_healthy, write,
 };
 
 /// In the text and the output of commands.
@@ -104,7 +105,10 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     shows(|| log(&bed, 0), "incident-saved");
     let list = standin(&bed, 0, "incident list");
     assert!(list.contains("node 10.77.0.3 lost"), "{list}");
-    assert!(list.contains("lease lapsed on") && list.contains("10.77.0.3: it is not reachable"), "{list}");
+    assert!(
+        list.contains("node 10.77.0.2 cut off") && list.contains("10.77.0.3: it is not reachable"),
+        "{list}"
+    );
     let (bytes, file) = (save(&bed, 0), bed.folder(0).join("log/incident"));
     assert_eq!(
         shell(&bed, 0, "cd /var/lib/standin; stat -c %a /run/standin/recording incidents incidents/*"),
@@ -198,6 +202,132 @@ fn bad_files_are_replayed_as_far_as_valid(bytes: &[u8], path: &Path) {
     }
 }
 
+/// Saves what node 2 can collect, and returns the account and the data of the page.
+fn account_and_page(bed: &Testbed, which: &str) -> (Value, Value) {
+    shell(bed, 2, &format!("{STANDIN} incident save {which} --output {SHARED}/incident"));
+    let file = bed.folder(2).join("log/incident");
+    let replayed = replay(&file, &["--json", "--html", "page.html"]);
+    assert!(replayed.ok(), "{replayed:?}");
+    let page = fs::read_to_string(file.with_file_name("page.html")).unwrap();
+    let (data, _) = page.split_once("id=\"data\">").unwrap().1.split_once("</script>").unwrap();
+    (serde_json::from_str(&replayed.out).unwrap(), serde_json::from_str(data).unwrap())
+}
+
+fn named_nodes() -> String {
+    let [a, b, c] = ALL.map(|node| Network::Private.address(node));
+    format!("nodes = {{ web1 = '{a}', web2 = '{b}', web3 = '{c}' }}\n{LONG_LEASES}")
+}
+
+/// Makes an address fail over from web1 to web2, and compares every report of its downtime with a client's.
+fn compare_downtimes(name: &str, fault: fn(&mut Testbed), repair: fn(&Testbed), [title, listed]: [&str; 2]) {
+    /// The daemons count from the last heartbeat or passed check, which precedes the fault by up to an interval.
+    const EARLY: f64 = 0.7;
+    const LATE: f64 = 0.3;
+
+    let Some(mut bed) = hosts(name, NODES) else { return };
+    let address = bed.addresses()[0];
+    let rest = "prefer = ['web1', 'web2']\n[placement]\nreturn-home-after = '10m'\n[[check]]\nname = 'web'\n\
+                command = '[ ! -e /run/hangs ] || sleep 60'\nevery = '300ms'\ntimeout = '1500ms'\n";
+    write(&bed, &(named_nodes() + &section(&address) + rest));
+    let client = Client::asking(&bed, &[address]).unwrap();
+    bed.start_all().unwrap();
+    wait_out_start_up(&bed, &ALL);
+    served_by_any(&client, &[0], LIMIT);
+
+    let began = Instant::now();
+    fault(&mut bed);
+    let injection = began.elapsed().as_secs_f64();
+    served_by_any(&client, &[1], LIMIT);
+    let measured = client.longest_gap(address, began, Instant::now()).length().as_secs_f64();
+    let last_move = || {
+        let why: Value = serde_json::from_str(&standin(&bed, 1, &format!("why {address} --json"))).unwrap();
+        why["moves"].as_array().unwrap().last().cloned().unwrap_or_default()
+    };
+    wait(LIMIT, || last_move()["to"] == 1, || last_move().to_string());
+    let why = last_move()["down_seconds"].as_f64().unwrap();
+    repair(&bed);
+    shows(|| standin(&bed, 2, "incident list"), &format!("{listed}; {address} moved to web2"));
+
+    let (account, page) = account_and_page(&bed, "");
+    let outages = account["addresses"][0]["outages"].as_array().unwrap();
+    let outage = outages.iter().rfind(|it| it["after"] == 1).unwrap();
+    let seconds = |from: &Value, to: &Value| (to.as_f64().unwrap() - from.as_f64().unwrap()) / 1e6;
+    let replayed = seconds(&outage["from_us"], &outage["to_us"]);
+    let figures = format!("client {measured:.3} s, why {why} s, replay {replayed} s: {outage}");
+    println!("{figures}");
+    let is_drawn = |it: &Value| it["from"] == outage["from_us"] && it["to"] == outage["to_us"];
+    assert!(page["stretches"].as_array().unwrap().iter().any(is_drawn), "{figures}: {}", page["stretches"]);
+    assert!(replayed > why - 0.002, "{figures}");
+    // A replay counts from the last heartbeat that was sent, and web2 from when it read that.
+    assert_in_time!(replayed < why + 0.05, "{figures}");
+    assert_in_time!((-LATE - injection..EARLY + injection).contains(&(why - measured)), "{figures}");
+    assert_in_time!(page["title"].as_str().unwrap().starts_with(title), "{}", page["title"]);
+    let is_cause = |it: &&Value| it["text"].as_str().unwrap().eq_ignore_ascii_case(title);
+    let cause = page["faults"].as_array().unwrap().iter().rfind(is_cause).unwrap();
+    assert_in_time!(seconds(&outage["from_us"], &cause["at"]).abs() < 2.0, "{figures}: {cause}");
+}
+
+#[test]
+fn downtime_of_a_hung_service_is_the_clients() {
+    let hang = |bed: &mut Testbed| {
+        // Neither the client nor the check gets an answer.
+        shell(bed, 0, "ip rule add to 10.78.0.0/16 blackhole && : >/run/hangs");
+    };
+    compare_downtimes(
+        "toml-hung",
+        hang,
+        |_| (),
+        ["Service of check web hangs: web1", "check web failed on web1"],
+    );
+}
+
+#[test]
+fn downtime_of_a_pulled_cable_is_the_clients() {
+    fn plug(bed: &Testbed, is_in: bool) {
+        [Network::Private, Network::Public].into_iter().for_each(|net| bed.cable(0, net, is_in).unwrap());
+    }
+    let words = ["Cable pulled: web1", "cable pulled on web1 (no link on eth1)"];
+    compare_downtimes(
+        "toml-pulled",
+        |bed| plug(bed, false),
+        |bed| {
+            plug(bed, true);
+            wait_until_healthy(bed, &ALL);
+        },
+        words,
+    );
+}
+
+#[test]
+fn downtime_of_a_power_loss_is_the_clients() {
+    let words = ["Power lost or cut off: web1", "node web1 lost"];
+    compare_downtimes("toml-dark", |bed| bed.power_off(0).unwrap(), |_| (), words);
+}
+
+#[test]
+fn a_removed_address_is_not_down_and_a_removed_check_does_not_fail() {
+    let Some(bed) = hosts("toml-removed", NODES) else { return };
+    let [kept, restored, removed] = [0, 1, 2].map(|place| section(&bed.addresses()[place]));
+    let check = "[[check]]\nname = 'web'\ncommand = '[ ! -e /run/sick ]'\nevery = '200ms'\n";
+    write(&bed, &(named_nodes() + &kept + &restored + &removed + check));
+    bed.start_all().unwrap();
+    wait_until_healthy(&bed, &ALL);
+    shell(&bed, 0, "touch /run/sick");
+    shows(|| log(&bed, 0), "check-down");
+    for text in [named_nodes() + &kept, named_nodes() + &kept + &restored] {
+        write(&bed, &text);
+        ALL.into_iter().for_each(|node| reload_by_signal(&bed, node));
+        wait_until_healthy(&bed, &ALL);
+        sleep(Duration::from_secs(2));
+    }
+    let (account, page) = account_and_page(&bed, "--last 5m");
+    assert!(account["events"].to_string().contains("check web removed: web1"), "{account}");
+    let is_brief = |it: &Value| it["to"].as_u64().unwrap() - it["from"].as_u64().unwrap() < 1_900_000;
+    assert_in_time!(page["stretches"].as_array().unwrap().iter().all(is_brief), "{}", page["stretches"]);
+    let mut addresses = account["addresses"].as_array().unwrap().iter();
+    assert_in_time!(addresses.all(|it| it["downtime_us"].as_u64().unwrap() < 1_900_000), "{account}");
+}
+
 #[test]
 fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_recording() {
     let Some(bed) = hosts("toml-crash", 1) else { return };
@@ -228,7 +358,7 @@ fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_record
     shows(|| log(&bed, 0), "-crash.rec");
     assert!(parts(&save(&bed, 0)).any(|part| part.crashed && part.first > 0), "the ring has not wrapped");
     let replayed = replay(&file, &[]);
-    assert!(replayed.ok() && replayed.out.contains("the daemon of n0 crashes"), "{replayed:?}");
+    assert!(replayed.ok() && replayed.out.contains("daemon killed or crashed: 10.77.0.1"), "{replayed:?}");
 
     crash();
     shell(&bed, 0, "mount -t tmpfs -o size=4k full /var/lib/standin/incidents");
@@ -261,7 +391,10 @@ fn the_state_directory_of_0_3_0_opens_and_its_incident_is_listed_saved_and_told(
         assert!(list.contains("node 10.89.0.3 lost; failover from a lost node"), "{list}");
         shell(&bed, 0, &format!("{STANDIN} incident save 20261229T040026Z --output {SHARED}/incident"));
         let told = replay(&bed.folder(0).join("log/incident"), &["--other-build"]);
-        assert!(told.out.contains("10.89.1.12: 1.020 s at 5.105, moved from n2 to n0"), "{told:?}");
+        assert!(
+            told.out.contains("10.89.1.12: 1.020 s at 5.105, moved from 10.89.0.3 to 10.89.0.1"),
+            "{told:?}"
+        );
         assert!(standin(&bed, 0, "why 10.89.1.12").contains("node 10.89.0.3 was lost"));
     };
     check();

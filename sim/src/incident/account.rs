@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use standin_recording::events::{Event, Logged};
 use standin_recording::{printable, utc};
 
-use super::faults::seconds;
+use super::downtime::Outage;
+use super::faults::{Fault, seconds};
 use super::load::other_build;
 use super::observe::Source;
-use super::timeline::Outage;
 use super::{DaemonRun, Incident};
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
@@ -20,6 +20,8 @@ const EVENTS_MAX: usize = 50;
 const OUTAGES_MAX: usize = 20;
 /// Like events of one host that are this close in time share a line.
 const TOGETHER: u64 = 250_000;
+/// A shorter time until a holder releases its address is not mentioned.
+const DETECTION_MIN: u64 = 100_000;
 
 /// A line of the account.
 struct Entry {
@@ -50,7 +52,7 @@ impl Incident<'_> {
             utc(self.began),
             seconds(self.end.0)
         );
-        let width = self.hosts.iter().map(|host| host.name.len()).max().unwrap_or(0);
+        let width = self.hosts.iter().map(|host| host.name.len()).fold(2, usize::max);
         for (id, host) in self.all_hosts().zip(&self.hosts) {
             let mut rows: Vec<_> = self.runs_of(id).map(|run| self.describe_run(run)).collect();
             if rows.is_empty() {
@@ -70,10 +72,10 @@ impl Incident<'_> {
             .min(entries.len().saturating_sub(EVENTS_MAX));
         out += if entries.is_empty() { "\nNothing happened.\n" } else { "\nWhat happened:\n" };
         for entry in entries.iter().skip(first).take(EVENTS_MAX) {
-            let host = entry.host.map_or_else(|| "--".to_owned(), |host| host.to_string());
+            let host = entry.host.map_or("--", |host| self.name(host));
             let _ = writeln!(
                 out,
-                "{:>9}  {}  {host:<4}{}",
+                "{:>9}  {}  {host:<width$}  {}",
                 time(entry.at),
                 &self.utc(entry.at)[11..],
                 entry.words()
@@ -89,21 +91,10 @@ impl Incident<'_> {
 
         let outages = self.outages();
         out += if outages.is_empty() { "\nNo address was down.\n" } else { "\nDowntime:\n" };
-        for (addresses, Outage { from, to, before, during, after }) in outages.iter().take(OUTAGES_MAX) {
-            let how = match (before, after) {
-                _ if during.len() > 1 => format!("SPLIT BRAIN on {}", joined(during)),
-                (Some(before), Some(after)) if before == after => format!("and back on {after}"),
-                (Some(before), Some(after)) => format!("moved from {before} to {after}"),
-                (None, Some(after)) => format!("from before the recording until {after} has it"),
-                (_, None) => "until the recording ends".into(),
-            };
-            let _ = writeln!(
-                out,
-                "  {}: {} at {}, {how}",
-                listed(addresses),
-                seconds(to.since(*from).0),
-                time(*from)
-            );
+        for (addresses, outage) in outages.iter().take(OUTAGES_MAX) {
+            let bound = if outage.at_most { "<= " } else { "" };
+            let (length, from, how) = (seconds(outage.length()), time(outage.from), self.course(outage));
+            let _ = writeln!(out, "  {}: {bound}{length} at {from}, {how}", listed(addresses));
         }
         if outages.len() > OUTAGES_MAX {
             let _ = writeln!(out, "  ({} more: see --json)", outages.len() - OUTAGES_MAX);
@@ -113,6 +104,7 @@ impl Incident<'_> {
         }) {
             out += "  For a host without a recording, downtime counts from its last heartbeat.\n";
         }
+        out.extend(self.downtime_caveat().map(|caveat| format!("  {caveat}.\n")));
         let unseen: Vec<_> = self
             .all_hosts()
             .filter(|host| {
@@ -120,14 +112,46 @@ impl Incident<'_> {
                 known.is_none_or(|to| to.saturating_add(1_000_000) < self.end.0)
             })
             .collect();
-        if !unseen.is_empty() && outages.iter().any(|(_, it)| it.during.is_empty() && it.after.is_none()) {
+        if !unseen.is_empty() && outages.iter().any(|(_, it)| it.during.is_empty() && it.to == self.end) {
             let _ = writeln!(
                 out,
                 "  What is down at the end may be served by a host without a recording: {}.",
-                joined(&unseen)
+                self.names(&unseen)
             );
         }
         out + "\n" + &self.verdict() + "\n"
+    }
+
+    /// Where the address was before and after an outage.
+    pub(super) fn course(&self, outage: &Outage) -> String {
+        let [before, after] = [outage.before, outage.after].map(|host| host.map(|host| self.name(host)));
+        let mut words = match (before, after) {
+            _ if outage.during.len() > 1 => format!("SPLIT BRAIN on {}", self.names(&outage.during)),
+            (Some(before), Some(after)) if before == after => format!("and back on {after}"),
+            (Some(before), Some(after)) => format!("moved from {before} to {after}"),
+            (None, Some(after)) => format!("from before the recording until {after} has it"),
+            (_, None) if outage.to < self.end => "until a reload removes it".into(),
+            (_, None) => "until the recording ends".into(),
+        };
+        let held = outage.released.since(outage.from).0;
+        if let Some(before) = before.filter(|_| held >= DETECTION_MIN) {
+            let _ = write!(words, " (still on {before} for the first {})", seconds(held));
+        }
+        words
+    }
+
+    /// A warning if a host has held an address during a fault, and no move history says what that cost.
+    pub(super) fn downtime_caveat(&self) -> Option<&'static str> {
+        let mut outages = self.addresses.iter().flat_map(|one| &one.outages);
+        let is_understated = |outage: &Outage| {
+            let is_earlier = |fault: &Fault| {
+                fault.undo.is_some() && !fault.is_absence && outage.from.since(fault.at).0 >= DETECTION_MIN
+            };
+            !outage.is_in_history && outage.during.is_empty() && self.cause_of(outage).is_some_and(is_earlier)
+        };
+        outages.any(is_understated).then_some(
+            "Not every move's history was recorded, so downtime may omit the time to detect a fault: see `standin why`",
+        )
     }
 
     /// The result of the comparison.
@@ -135,7 +159,7 @@ impl Incident<'_> {
         let stopped = self.runs.iter().filter_map(|run| {
             Some(format!(
                 "The replay of {} stops at {}: {}",
-                run.host,
+                self.name(run.host),
                 time(run.clock.moment(run.played.reached)),
                 run.played.stop.as_ref()?
             ))
@@ -144,7 +168,7 @@ impl Incident<'_> {
             (stopped.collect::<Vec<_>>(), self.runs.iter().map(|run| run.played.decisions).sum::<u64>());
         let hosts = |is_meant: &dyn Fn(&DaemonRun<'_>) -> bool| {
             let all: Vec<_> = self.all_hosts().filter(|host| self.runs_of(*host).any(is_meant)).collect();
-            (!all.is_empty()).then(|| joined(&all))
+            (!all.is_empty()).then(|| self.names(&all))
         };
         let mut lines = Vec::new();
         for (source, words) in [
@@ -193,9 +217,9 @@ impl Incident<'_> {
             .into_iter()
             .map(|it| json!({ "at_us": it.at, "host": it.host, "kind": it.kind, "text": it.words() }));
         let addresses = self.addresses.iter().map(|holders| {
-            let outages: Vec<_> = holders.outages(self.end).collect();
-            let total = |is_down: bool| outages.iter().filter(|it| it.during.is_empty() == is_down).map(|it| it.to.since(it.from).0).sum::<u64>();
-            let each = outages.iter().map(|it| json!({ "from_us": it.from, "to_us": it.to, "before": it.before, "during": it.during, "after": it.after }));
+            let outages = &holders.outages;
+            let total = |is_down: bool| outages.iter().filter(|it| it.during.is_empty() == is_down).map(Outage::length).sum::<u64>();
+            let each = outages.iter().map(outage_to_json);
             json!({ "address": holders.address, "downtime_us": total(true), "split_brain_us": total(false), "outages": each.collect::<Vec<_>>() })
         });
         json!({
@@ -221,12 +245,12 @@ impl Incident<'_> {
         words + &other_build(&run.part.header).map(|other| format!("; {other}")).unwrap_or_default()
     }
 
-    /// Each with the addresses that it has hit alike, in the order of time. Its times are the worst of theirs.
-    fn outages(&self) -> Vec<(Vec<IpAddr>, Outage)> {
+    /// Each with the addresses that it has hit alike, in the order of time. Its times are those of the longest.
+    pub(super) fn outages(&self) -> Vec<(Vec<IpAddr>, Outage)> {
         let mut all: Vec<_> = self
             .addresses
             .iter()
-            .flat_map(|one| one.outages(self.end).map(|outage| (one.address, outage)))
+            .flat_map(|one| one.outages.iter().map(|outage| (one.address, outage.clone())))
             .collect();
         all.sort_by_key(|(_, outage)| outage.from);
         let mut groups: Vec<(Vec<IpAddr>, Outage)> = Vec::new();
@@ -239,35 +263,27 @@ impl Incident<'_> {
             }) {
                 Some((addresses, known)) => {
                     addresses.push(address);
-                    known.to = known.to.max(new.to);
+                    if new.length() > known.length() {
+                        *known = new;
+                    }
                 }
                 None => groups.push((vec![address], new)),
             }
         }
+        groups.iter_mut().for_each(|(addresses, _)| addresses.sort_unstable());
         groups
     }
 
     fn entries(&self) -> Vec<Entry> {
         let mut all = Vec::new();
-        for fault in &self.faults {
-            let entry = |at, step: &str, text| Entry {
-                at,
+        for step in self.reported_faults().flat_map(|fault| self.steps(fault)) {
+            all.push(Entry {
+                at: step.at,
                 host: None,
-                kind: step.split(' ').next().unwrap_or_default().into(),
+                kind: step.verb.into(),
                 addresses: Vec::new(),
-                text,
-            };
-            let is_start =
-                fault.at == Moment::START && fault.until.is_some_and(|until| until <= self.settled());
-            if !is_start {
-                all.push(entry(fault.at, &fault.step, fault.words.clone()));
-                all.extend(
-                    fault
-                        .until
-                        .zip(fault.undo.as_ref())
-                        .map(|(at, undo)| entry(at, undo, format!("that ends: `{undo}`"))),
-                );
-            }
+                text: step.text(),
+            });
         }
         let settled = self.settled().min(self.focus());
         for run in &self.runs {
@@ -302,14 +318,15 @@ impl Incident<'_> {
 
     /// A log event that matters, with `{}` for its addresses.
     fn in_words(&self, line: &Logged) -> Option<(Vec<IpAddr>, String)> {
-        let host =
-            |node: &IpAddr| self.host_of(*node).map_or_else(|| node.to_string(), |host| host.to_string());
+        let host = |node: &IpAddr| {
+            self.host_of(*node).map_or_else(|| node.to_string(), |host| self.name(host).into())
+        };
         let text = match (&line.kind[..], &line.nodes[..]) {
             ("taken", _) => "acquires {}".into(),
             ("released", _) => "releases {}".into(),
             ("claimed", _) => "has claimed {} at the provider".into(),
             ("moved", [from, to]) => {
-                let why = line.subject.split(": last heard").next().unwrap_or_default();
+                let why = self.with_names(line.subject.split(": last heard").next().unwrap_or_default());
                 format!("records that {{}} moved from {} to {}: {why}", host(from), host(to))
             }
             ("listening", _) => "starts".into(),
@@ -327,10 +344,20 @@ impl Incident<'_> {
             ("reloaded", _) => "reloads its configuration".into(),
             ("check-up" | "address-check-down", _) => line.text.clone(),
             ("holder-unknown", _) => return None,
-            _ => return line.is_warning.then(|| (Vec::new(), line.text.clone())),
+            _ => return line.is_warning.then(|| (Vec::new(), self.with_names(&line.text))),
         };
         Some((line.addresses.clone(), text))
     }
+}
+
+fn outage_to_json(outage: &Outage) -> Value {
+    let Outage { from, to, before, during, after, .. } = outage;
+    let mut object =
+        json!({ "from_us": from, "to_us": to, "before": before, "during": during, "after": after });
+    if outage.is_in_history {
+        (object["released_us"], object["at_most"]) = (json!(outage.released), json!(outage.at_most));
+    }
+    object
 }
 
 /// Seconds with milliseconds.
@@ -338,7 +365,7 @@ pub(super) fn time(at: Moment) -> String {
     format!("{}.{:03}", at.0 / 1_000_000, at.0 / 1_000 % 1_000)
 }
 
-fn listed(addresses: &[IpAddr]) -> String {
+pub(super) fn listed(addresses: &[IpAddr]) -> String {
     match addresses.split_at_checked(6) {
         Some((first, rest)) if !rest.is_empty() => format!("{} and {} more", joined(first), rest.len()),
         _ => joined(addresses),

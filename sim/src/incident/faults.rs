@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use standin_core::cluster::Request;
-use standin_recording::events::Event;
+use standin_core::text::parse_duration;
+use standin_recording::events::{Event, Outline};
 
 use super::spans::Spans;
 use super::{DaemonRun, Incident};
@@ -14,6 +15,10 @@ use crate::world::time::Moment;
 const STARTING: u64 = 1_500_000;
 /// The longest silence that a daemon keeps after its start.
 const QUARANTINE_MAX: u64 = 8_000_000;
+/// The kernel reports a lost link within this time.
+const LINK_DELAY: u64 = 1_000_000;
+/// Heartbeats pass within this time after a cable is plugged in.
+const RECONNECT_DELAY: u64 = 5_000_000;
 
 /// Pairs of a sender and a receiver.
 type Links = BTreeSet<(HostId, HostId)>;
@@ -28,15 +33,35 @@ pub(super) struct Fault {
     pub(super) step: String,
     /// The step that undoes it, if it lasts.
     pub(super) undo: Option<String>,
-    /// What was observed.
-    pub(super) words: String,
+    pub(super) cable: Cable,
+    /// It has ended because its check is no longer configured.
+    pub(super) is_check_removed: bool,
     /// No daemon runs on its host meanwhile.
     pub(super) is_absence: bool,
 }
 
+/// A fault's part in the loss of a cable that carries both heartbeats and clients. A scenario needs a step for each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cable {
+    Unrelated,
+    /// The host's only cable is pulled.
+    Only,
+    /// Heartbeats are lost for that reason.
+    Consequence,
+}
+
 impl Fault {
-    fn on(host: HostId, at: u64, step: String, words: String) -> Self {
-        Self { at: Moment(at), until: None, hosts: vec![host], step, undo: None, words, is_absence: false }
+    fn on(host: HostId, at: u64, step: String) -> Self {
+        Self {
+            at: Moment(at),
+            until: None,
+            hosts: vec![host],
+            step,
+            undo: None,
+            cable: Cable::Unrelated,
+            is_check_removed: false,
+            is_absence: false,
+        }
     }
 
     fn undone_by(self, undo: String, until: Option<u64>) -> Self {
@@ -61,15 +86,40 @@ pub(super) fn infer(incident: &Incident<'_>) -> Vec<Fault> {
             Spans::from_iter([(run.start().0, run.end().0)]).without(&run.spans(&run.seen.active)),
         );
         faults.extend(stalls.longer_than(gap_max / 2).iter().map(|(from, to)| {
-            let words = format!("the daemon of {host} stalls for {}", seconds(to - from));
-            Fault::on(host, from + run.seen.heartbeat.min(to - from) / 4, format!("pause {host}"), words)
+            Fault::on(host, from + run.seen.heartbeat.min(to - from) / 4, format!("pause {host}"))
                 .undone_by(format!("resume {host}"), Some(to))
         }));
     }
     faults.extend(cuts(incident, &faults, gap_max));
     incident.runs.iter().for_each(|run| on_host(incident, run, &mut faults));
+    attribute_to_cables(&mut faults, gap_max);
     faults.sort_by_key(|fault| fault.at);
     faults
+}
+
+/// Finds the heartbeats that were lost for as long as a host had no link.
+fn attribute_to_cables(faults: &mut [Fault], gap_max: u64) {
+    for pull in 0..faults.len() {
+        if !faults[pull].step.starts_with("cable-pull") {
+            continue;
+        }
+        let (host, at) = (faults[pull].hosts[0], faults[pull].at.0);
+        let end = faults[pull].until.unwrap_or(Moment::NEVER).0.saturating_add(RECONNECT_DELAY);
+        let (left, right) = (format!("partition private {host} |"), format!("| {host}"));
+        let mut cable = Cable::Unrelated;
+        for cut in &mut *faults {
+            let is_of_host = cut.step.starts_with("cut ") && cut.hosts.contains(&host)
+                || cut.step.starts_with(&left)
+                || cut.step.ends_with(&right);
+            if is_of_host
+                && cut.at.0.abs_diff(at) <= LINK_DELAY + gap_max
+                && cut.until.unwrap_or(Moment::NEVER).0 <= end
+            {
+                (cut.cable, cable) = (Cable::Consequence, Cable::Only);
+            }
+        }
+        faults[pull].cable = cable;
+    }
 }
 
 /// `0.412 s`
@@ -106,35 +156,25 @@ fn absences(incident: &Incident<'_>, host: HostId, gap_max: u64) -> Vec<Fault> {
         });
         let has_stopped = |event: &Event| matches!(event, Event::Logged(it) if it.kind == "node-stopped" && it.nodes == [node]);
         let has_died = |event: &Event| matches!(event, Event::Logged(it) if it.kind == "daemon-died" && it.nodes == [node]);
-        let (at, verb, undo, words) = if last.is_some_and(|run| run.part.crashed)
+        let (at, verb, undo) = if last.is_some_and(|run| run.part.crashed)
             || is_reported(from.saturating_sub(gap_max), from + gap_max, &has_died)
         {
-            (from, "crash", "start", format!("the daemon of {host} crashes or is killed"))
+            (from, "crash", "start")
         } else if listening.and(&Spans::from_iter([(from, to)])).longer_than(gap_max).iter().next().is_none()
         {
             continue;
         } else if told.is_some() || is_reported(from, to, &has_stopped) {
-            (told.unwrap_or(from), "stop", "start", format!("the daemon of {host} shuts down"))
+            (told.unwrap_or(from), "stop", "start")
         } else if from > 0
             && is_reported(from.saturating_sub(gap_max / 4), from + gap_max, &|event| {
                 matches!(event, Event::Closed)
             })
         {
-            (
-                from,
-                "crash",
-                "start",
-                format!("{host} falls silent, and its connections are closed: its daemon has died"),
-            )
+            (from, "crash", "start")
         } else {
-            (
-                from,
-                "power-off",
-                "power-on",
-                format!("{host} falls silent and has no recording: it has lost power, hangs or is cut off"),
-            )
+            (from, "power-off", "power-on")
         };
-        let fault = Fault::on(host, at, format!("{verb} {host}"), words);
+        let fault = Fault::on(host, at, format!("{verb} {host}"));
         faults.push(Fault {
             is_absence: true,
             ..fault.undone_by(format!("{undo} {host}"), (to < incident.end.0).then_some(to))
@@ -145,12 +185,7 @@ fn absences(incident: &Incident<'_>, host: HostId, gap_max: u64) -> Vec<Fault> {
             .runs_of(host)
             .filter(|run| run.part.crashed && run.seen.until == run.part.last && run.end() == incident.end)
             .map(|run| {
-                let fault = Fault::on(
-                    host,
-                    run.end().0,
-                    format!("crash {host}"),
-                    format!("the daemon of {host} crashes or is killed"),
-                );
+                let fault = Fault::on(host, run.end().0, format!("crash {host}"));
                 fault.undone_by(format!("start {host}"), None)
             }),
     );
@@ -216,8 +251,8 @@ fn contact(incident: &Incident<'_>, one: HostId, other: HostId, after: u64) -> u
 
 /// One partition if the links are all those between two groups of hosts, else a cut for each pair.
 fn cut_faults(at: u64, until: Option<u64>, links: &Links) -> Vec<Fault> {
-    let new = |hosts: Vec<HostId>, [verb, undo]: [&str; 2], ways: String, words: String| {
-        let fault = Fault::on(hosts[0], at, format!("{verb} private {ways}"), words);
+    let new = |hosts: Vec<HostId>, [verb, undo]: [&str; 2], ways: String| {
+        let fault = Fault::on(hosts[0], at, format!("{verb} private {ways}"));
         Fault { hosts, ..fault.undone_by(format!("{undo} private {ways}"), until) }
     };
     let neighbours =
@@ -229,80 +264,60 @@ fn cut_faults(at: u64, until: Option<u64>, links: &Links) -> Vec<Fault> {
     if links.len() > 2 && across.collect::<BTreeSet<_>>() == *links {
         let [one, other] =
             sides.each_ref().map(|side| side.iter().map(HostId::to_string).collect::<Vec<_>>().join(" "));
-        return vec![new(
-            sides.concat(),
-            ["partition", "rejoin"],
-            format!("{one} | {other}"),
-            format!("the network splits: {one} | {other}"),
-        )];
+        return vec![new(sides.concat(), ["partition", "rejoin"], format!("{one} | {other}"))];
     }
     let each = links.iter().filter_map(|&(from, to)| match links.contains(&(to, from)) {
-        true => (from < to).then(|| (from, to, "<->", format!("{from} and {to} stop hearing each other"))),
-        false => Some((from, to, "->", format!("{to} stops hearing {from}"))),
+        true => (from < to).then_some((from, to, "<->")),
+        false => Some((from, to, "->")),
     });
-    each.map(|(from, to, arrow, words)| {
-        new(vec![from, to], ["cut", "mend"], format!("{from} {arrow} {to}"), words)
-    })
-    .collect()
+    each.map(|(from, to, arrow)| new(vec![from, to], ["cut", "mend"], format!("{from} {arrow} {to}")))
+        .collect()
 }
 
 /// Adds what has happened to a host's checks and interfaces, and what operators have asked for there.
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about a fault")]
 fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>) {
-    let host = run.host;
+    let (host, mut configs) = (run.host, run.seen.configs.iter().peekable());
     for (local, event) in &run.seen.events {
         let at = run.clock.moment(*local).0;
-        // A check's service has changed within the interval before the first of the runs that count.
-        let before_runs = |name: &str, is_up: bool| {
-            let check = run.seen.config_at(*local).checks.iter().find(|check| check.name == name);
-            let runs = check.map_or(0, |it| {
-                it.every.saturating_mul((if is_up { it.up_after } else { it.down_after }).into())
-            });
-            at.saturating_sub(runs.saturating_sub(check.map_or(0, |it| it.every / 2)))
-        };
-        let (at, step, undo, words) = match event {
-            Event::WasDown(check) => (
-                0,
-                format!("check-fail {host} {check}"),
-                format!("check-fine {host} {check}"),
-                format!("check {check} fails on {host}"),
-            ),
-            Event::Logged(line) if matches!(&line.kind[..], "check-down" | "address-check-down") => (
-                before_runs(&line.subject, false),
-                format!("check-fail {host} {}", line.subject),
-                format!("check-fine {host} {}", line.subject),
-                format!("check {} begins to fail on {host}", line.subject),
-            ),
-            Event::Logged(line) if line.kind == "link-down" && *local > STARTING => (
-                at,
-                format!("cable-pull {host} public"),
-                format!("cable-plug {host} public"),
-                format!("{} of {host} loses its link", line.subject),
-            ),
-            Event::Logged(line) if line.kind == "interface-unreachable" => (
-                at,
-                format!("uplink-down {host}"),
-                format!("uplink-up {host}"),
-                format!("clients cannot reach {} of {host}", line.subject),
-            ),
+        let config = run.seen.config_at(*local);
+        while let Some((since, config)) = configs.next_if(|(since, _)| since <= local) {
+            end_removed_checks(host, run.clock.moment(*since), config, faults);
+        }
+        let (at, step, undo) = match event {
+            Event::WasDown(check) => {
+                (0, format!("check-fail {host} {check}"), format!("check-fine {host} {check}"))
+            }
+            Event::Logged(line) if matches!(&line.kind[..], "check-down" | "address-check-down") => {
+                let check = &line.subject;
+                let hangs = line.text.split_once(": ").is_some_and(|(_, why)| why.starts_with("timed out"));
+                let run_time = if hangs { timeout(config, check).unwrap_or(0) } else { 0 };
+                (
+                    at.saturating_sub(detection_time(config, check, false, run_time)).max(run.start().0),
+                    format!("check-{} {host} {check}", if hangs { "hang" } else { "fail" }),
+                    format!("check-fine {host} {check}"),
+                )
+            }
+            Event::Logged(line) if line.kind == "link-down" && *local > STARTING => {
+                (at, format!("cable-pull {host} public"), format!("cable-plug {host} public"))
+            }
+            Event::Logged(line) if line.kind == "interface-unreachable" => {
+                (at, format!("uplink-down {host}"), format!("uplink-up {host}"))
+            }
             Event::WasDrained(node) => {
                 let Some(node) = incident.host_of(*node) else { continue };
-                (0, format!("drain {node} force"), format!("undrain {node}"), format!("{node} is drained"))
+                (0, format!("drain {node} force"), format!("undrain {node}"))
             }
             Event::Logged(line) => {
                 let (undone, at) = match (&line.kind[..], &line.addresses[..]) {
-                    ("check-up", _) => {
-                        (format!("check-fine {host} {}", line.subject), before_runs(&line.subject, true))
-                    }
+                    ("check-up", _) => (
+                        format!("check-fine {host} {}", line.subject),
+                        at.saturating_sub(detection_time(config, &line.subject, true, 0)),
+                    ),
                     ("link-up", _) => (format!("cable-plug {host} public"), at),
                     ("interface-reachable", _) => (format!("uplink-up {host}"), at),
                     ("address-wrong", [address]) => {
-                        faults.push(Fault::on(
-                            host,
-                            at,
-                            format!("address-del {host} {address}"),
-                            format!("{address} vanishes from {host}"),
-                        ));
+                        faults.push(Fault::on(host, at, format!("address-del {host} {address}")));
                         continue;
                     }
                     _ => continue,
@@ -316,19 +331,42 @@ fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>
             Event::Request { json, node } => {
                 let Ok(request) = serde_json::from_str(json) else { continue };
                 let step = request_step(&request, host, node.and_then(|node| incident.host_of(node)));
-                faults.extend(
-                    step.map(|step| {
-                        Fault::on(host, at, step.clone(), format!("an operator asks for `{step}`"))
-                    }),
-                );
+                faults.extend(step.map(|step| Fault::on(host, at, step)));
                 continue;
             }
             _ => continue,
         };
-        if !faults.iter().any(|fault| fault.step == step && fault.until.is_none()) {
-            faults.push(Fault::on(host, at, step, words).undone_by(undo, None));
+        if !faults.iter().any(|fault| fault.undo.as_ref() == Some(&undo) && fault.until.is_none()) {
+            faults.push(Fault::on(host, at, step).undone_by(undo, None));
         }
     }
+}
+
+/// Ends the failures of the checks that a host's new configuration lacks.
+fn end_removed_checks(host: HostId, at: Moment, config: &Outline, faults: &mut [Fault]) {
+    let undo = format!("check-fine {host} ");
+    for fault in faults.iter_mut().filter(|fault| fault.until.is_none()) {
+        let name = fault.undo.as_ref().and_then(|step| step.strip_prefix(&undo));
+        if name.is_some_and(|name| config.checks.iter().all(|check| check.name != name)) {
+            (fault.until, fault.is_check_removed) = (Some(at.max(fault.at)), true);
+        }
+    }
+}
+
+/// How long before a check reports a change its service has changed: within the interval before the first run that counts.
+fn detection_time(config: &Outline, name: &str, is_up: bool, run_time: u64) -> u64 {
+    let Some(check) = config.checks.iter().find(|check| check.name == name) else { return 0 };
+    let earlier_runs = (if is_up { check.up_after } else { check.down_after }).saturating_sub(1);
+    let until_last_run = check.every.max(run_time).saturating_mul(earlier_runs.into());
+    until_last_run.saturating_add(run_time).saturating_add(check.every / 2)
+}
+
+/// A check's timeout, which recorded events have only among the settings of their scenario.
+fn timeout(config: &Outline, name: &str) -> Option<u64> {
+    let (_, checks) = config.scenario.iter().find(|(setting, _)| setting == "checks")?;
+    let options = checks.split(", ").find_map(|check| check.strip_prefix(name)?.strip_prefix(' '))?;
+    let time = options.split(' ').find_map(|option| option.strip_prefix("timeout="))?;
+    Some(parse_duration(time).ok()?.0)
 }
 
 /// A request to `host` that names `node`.

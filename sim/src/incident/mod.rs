@@ -7,12 +7,14 @@
 //! | `observe` | what the replay, or else the recorded events, show of the daemon and its peers |
 //! | `align` | one timeline for all clocks, from the messages between them |
 //! | `timeline`, `spans` | the hosts' states and the addresses' holders on it |
-//! | `faults` | the faults that explain it |
+//! | `downtime` | the outages, dated by the daemons' move history |
+//! | `faults`, `words` | the faults that explain it, and what to call them |
 //! | `account`, `trace`, `page`, `scenario` | what is printed and written |
 
 pub(crate) mod account;
 mod align;
 pub(crate) mod command;
+mod downtime;
 mod faults;
 pub(crate) mod load;
 mod observe;
@@ -22,12 +24,16 @@ pub(crate) mod scenario;
 mod spans;
 mod timeline;
 pub(crate) mod trace;
+mod words;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use standin_core::time::Duration;
+
 use self::align::{Clock, Message};
-use self::faults::Fault;
+use self::downtime::Outage;
+use self::faults::{Cable, Fault};
 use self::load::Loaded;
 use self::observe::Observed;
 use self::play::{Played, Stop};
@@ -35,6 +41,9 @@ use self::spans::Spans;
 use self::timeline::Holders;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
+
+/// A fault that is over explains an outage that begins within this time.
+const AFTERMATH: Duration = Duration::from_secs(5);
 
 /// The replayed recordings of one cluster, on one timeline.
 pub(crate) struct Incident<'a> {
@@ -156,6 +165,28 @@ impl<'a> Incident<'a> {
     fn heard(&self, host: HostId) -> Spans {
         let node = self.hosts[host.index()].node;
         self.runs.iter().flat_map(|run| run.heard(node)).collect()
+    }
+
+    /// The faults without those that another implies, and without the hosts' absence while the cluster starts.
+    fn reported_faults(&self) -> impl Iterator<Item = &Fault> {
+        let settled = self.settled();
+        self.faults.iter().filter(move |fault| {
+            let is_start = fault.at == Moment::START && fault.until.is_some_and(|until| until <= settled);
+            !is_start && fault.cable != Cable::Consequence
+        })
+    }
+
+    /// The fault that best explains an outage: one that was not over, of the previous holder, and the latest.
+    fn cause_of(&self, outage: &Outage) -> Option<&Fault> {
+        let end = |fault: &Fault| {
+            fault.until.unwrap_or_else(|| if fault.undo.is_some() { self.end } else { fault.at })
+        };
+        let latest = outage.to.min(outage.released + AFTERMATH);
+        let near = self.reported_faults().filter(|it| it.at <= latest && outage.from <= end(it) + AFTERMATH);
+        near.max_by_key(|it| {
+            let is_of_holder = outage.before.is_some_and(|host| it.hosts.contains(&host));
+            (is_of_holder && end(it) >= outage.from, it.at)
+        })
     }
 
     /// What a reader should see first.

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use standin_core::cluster::Config;
 use standin_core::machine::Datagram;
 use standin_recording::decisions;
-use standin_recording::events::{Event, Observer, Outline, Reader};
+use standin_recording::events::{Event, Move, Observer, Outline, Reader};
 use standin_recording::file::Part;
 use standin_recording::player::Player;
 use standin_recording::record::{Record, records};
@@ -43,6 +43,8 @@ pub(super) struct Observed<'a> {
     pub(super) full_configs: Vec<(u64, Config)>,
     /// The events that are not summed up in the fields below.
     pub(super) events: Vec<(u64, Event)>,
+    /// Its move history by address, with the time at which each entry was added.
+    pub(super) moves: BTreeMap<IpAddr, Vec<(u64, Move)>>,
     pub(super) sent: Vec<(u64, Datagram)>,
     /// Without a replay: when each datagram was first sent, by its digest.
     pub(super) sent_digests: BTreeMap<u32, u64>,
@@ -138,7 +140,7 @@ fn read<'a>(part: &Part<'a>, reader: Reader) -> (u64, Observed<'a>) {
 }
 
 impl Observed<'_> {
-    /// When the host has answered for an address.
+    /// When the host has held an address, and was allowed to answer for it.
     pub(super) fn served(&self, address: IpAddr) -> Spans {
         let Some(on_host) = self.on_host.get(&address) else { return Spans::default() };
         let hindered = [&self.blocked, &self.unclaimed].into_iter().filter_map(|all| all.get(&address));
@@ -171,6 +173,7 @@ impl Observed<'_> {
                 self.gap_max = (self.heartbeat * 9 / 4).max(outline.lease * 2 / 3);
                 self.configs.push((at, *outline));
             }
+            Event::Moved(one) => self.moves.entry(one.address).or_default().push((at, *one)),
             Event::Lease(Some(end)) => self.leased.add(at, end),
             Event::Lease(None) => self.leased.set(at, false),
             Event::Heard(peer, heard) => {

@@ -5,13 +5,19 @@ use std::io::{self, Write};
 use rustc_hash::FxHashMap;
 use standin_core::time::Duration;
 
+use super::account::listed;
 use super::align::{Message, Stamp};
+use super::downtime::Outage;
+use super::faults::seconds;
 use super::trace::{columns, message_in_words};
-use super::{Incident, timeline};
+use super::words::Step;
+use super::{AFTERMATH, Incident, timeline};
 use crate::outcome::{Outcome, Verdict};
 use crate::page::{Arrow, Heading, Recorded, Summary, Tone, write_recorded};
 use crate::plan::Setup;
 use crate::recording::{DutyHistory, FaultSpan, Recording};
+use crate::rehearsal::pages::capitalised;
+use crate::trace::Line;
 use crate::world::availability::history::Sighting;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
@@ -21,42 +27,54 @@ const MESSAGES_MAX: usize = 4_000;
 const STATE_TIMES: [i64; 7] = [-2_000, -500, 0, 250, 500, 1_000, 3_000];
 const STATE_BYTES_MAX: usize = 8 << 20;
 /// How much is shown at first, before and after the incident.
-const SHOWN: (u64, Duration) = (4_000_000, Duration::from_secs(8));
+const SHOWN: (u64, Duration) = (2_000_000, Duration::from_secs(4));
+/// A planned move, such as a failback, takes no longer.
+const HANDOVER_MAX: u64 = 100_000;
+
+/// What a page begins with.
+struct Headline {
+    title: String,
+    /// What clients saw.
+    effect: String,
+    from: Moment,
+    /// When the cluster reacted.
+    cursor: Moment,
+    to: Moment,
+}
 
 impl Incident<'_> {
     /// Writes the page. `command` replays the files again.
     pub(crate) fn write_page(&self, command: &str, out: &mut dyn Write) -> io::Result<()> {
-        let cursor = self.focus();
-        let (title, traced) =
-            (format!("Incident of {} UTC", &self.utc(cursor)[..19]), format!("{command} --trace"));
+        let Headline { title, effect, from, cursor, to } = self.headline();
+        let traced = format!("{command} --trace");
+        let caveats: Vec<_> =
+            self.problems.iter().map(String::as_str).chain(self.downtime_caveat()).collect();
         let is_identical = self.stops().next().is_none();
         let (verdict, tone) = match (is_identical, self.problems.is_empty()) {
             (true, _) if !self.is_compared() => ("Not compared", Tone::Caution),
-            (true, true) => ("Identical", Tone::Good),
+            (true, true) => ("Incident", Tone::Caution),
             (true, false) => ("Incomplete", Tone::Caution),
             (false, _) => ("Differs", Tone::Failed),
         };
         let summary = Summary {
             verdict: verdict.into(),
             tone,
-            caveat: (!self.problems.is_empty()).then(|| self.problems.join(". ")),
-            result: format!(
-                "{} Time 0 is {} UTC. Faults are inferred from what the nodes saw.",
-                self.verdict(),
-                self.utc(Moment::START)
-            ),
+            caveat: (!caveats.is_empty()).then(|| caveats.join(". ")),
+            result: format!("{effect} Faults are inferred from what the nodes saw. {}", self.verdict()),
             invariants: Vec::new(),
             downtime: None,
             exits: Vec::new(),
         };
         let recorded = Recorded {
-            hosts: self
-                .all_hosts()
-                .zip(&self.hosts)
-                .map(|(id, host)| format!("{id} {}", host.name))
-                .collect(),
-            focus: (Moment(cursor.0.saturating_sub(SHOWN.0)), (cursor + SHOWN.1).min(self.end)),
+            hosts: self.hosts.iter().map(|host| host.name.clone()).collect(),
+            focus: (Moment(from.0.saturating_sub(SHOWN.0)), (to + SHOWN.1).min(self.end)),
             cursor,
+            began: self.began,
+            removed: self
+                .addresses
+                .iter()
+                .flat_map(|one| one.removed.iter().map(|(from, to)| (one.address, *from, *to)))
+                .collect(),
             messages: self.arrows(cursor),
             states: self.states(cursor),
         };
@@ -67,6 +85,61 @@ impl Incident<'_> {
             &self.outcome(),
             out,
         )
+    }
+
+    /// The worst outage of the incident that the file was saved for, or else of all, and its cause.
+    fn headline(&self) -> Headline {
+        let (outages, focus) = (self.outages(), self.focus());
+        let is_meant = |outage: &Outage| {
+            self.saved_for.is_none_or(|at| outage.from <= at + AFTERMATH && at <= outage.to + AFTERMATH)
+                && (outage.length() > HANDOVER_MAX
+                    || !outage.during.is_empty()
+                    || self.cause_of(outage).is_some())
+        };
+        let worst = outages
+            .iter()
+            .filter(|(_, it)| is_meant(it))
+            .max_by_key(|(_, it)| (it.during.len(), it.length()));
+        let latest = || self.reported_faults().filter(|fault| fault.at <= focus).last();
+        let cause = worst.map_or_else(latest, |(_, outage)| self.cause_of(outage));
+        let at = cause.map_or(focus, |fault| fault.at);
+        let (from, to) = worst.map_or((at, at), |(_, outage)| (outage.from, outage.to));
+        let cursor = worst.map_or(at, |(_, it)| if it.after.is_some() { it.to } else { it.released });
+        let what =
+            cause.map_or_else(|| "No fault found".into(), |fault| capitalised(&self.beginning(fault).text()));
+        let effect = worst.map_or_else(
+            || "No address failed over.".into(),
+            |(addresses, outage)| {
+                let state = if outage.during.is_empty() { "down" } else { "on several hosts" };
+                let bound = if outage.at_most { "at most " } else { "" };
+                format!(
+                    "{}: {state} for {bound}{}, {}.",
+                    listed(addresses),
+                    seconds(outage.length()),
+                    self.course(outage)
+                )
+            },
+        );
+        Headline { title: format!("{what}, {} UTC", &self.utc(from)[..19]), effect, from, cursor, to }
+    }
+
+    /// The log events with the nodes' names, and the faults in words.
+    fn log(&self, states: &[Vec<(Moment, char)>]) -> Vec<Line> {
+        let mut lines = self.trace(Moment::NEVER);
+        lines.retain(|line| line.host.is_some());
+        lines.iter_mut().for_each(|line| line.text = self.with_names(&line.text));
+        for Step { at, what, hosts, .. } in self.reported_faults().flat_map(|fault| self.steps(fault)) {
+            lines.push(Line {
+                at,
+                host: None,
+                columns: columns(states, at),
+                kind: what,
+                text: hosts,
+                hash: 0,
+            });
+        }
+        lines.sort_by_key(|line| (line.at, line.host.is_some()));
+        lines
     }
 
     fn outcome(&self) -> Outcome {
@@ -83,13 +156,13 @@ impl Incident<'_> {
             let runs: Vec<_> = self.runs_of(id).map(|run| self.describe_run(run)).collect();
             let none =
                 || format!("no recording: {}", host.missing.as_deref().unwrap_or("it is not in the file"));
-            (format!("{id} {}", host.name), if runs.is_empty() { none() } else { runs.join(". ") })
+            (host.name.clone(), if runs.is_empty() { none() } else { runs.join(". ") })
         };
         let span = |fault: &super::Fault| FaultSpan {
             at: fault.at,
             until: fault.until,
             lasts: fault.undo.is_some(),
-            text: fault.step.clone(),
+            text: self.beginning(fault).text(),
             hosts: fault.hosts.clone(),
         };
         let recording = Recording {
@@ -106,11 +179,11 @@ impl Incident<'_> {
                 for_clients: false,
                 hosts: timeline::leaders(self),
             }],
-            faults: self.faults.iter().map(span).collect(),
+            faults: self.reported_faults().map(span).collect(),
             addresses: self
                 .addresses
                 .iter()
-                .map(|one| (one.address, one.changes.iter().map(sighting).collect()))
+                .map(|one| (one.address, one.answering().iter().map(sighting).collect()))
                 .collect(),
         };
         Outcome {
@@ -130,7 +203,7 @@ impl Incident<'_> {
             checks: Vec::new(),
             figures: Default::default(),
             addresses: Vec::new(),
-            lines: self.trace(Moment::NEVER),
+            lines: self.log(&states),
             recording: Some(recording),
         }
     }
@@ -156,7 +229,10 @@ impl Incident<'_> {
                 .then_some("never received");
             let cause =
                 message.sent.and_then(|sent| arrivals.get(&sent)).copied().filter(|cause| *cause < place);
-            ((*at, message.from, message.to, 0, read, lost, cause), message_in_words(&message.bytes))
+            (
+                (*at, message.from, message.to, 0, read, lost, cause),
+                self.with_names(&message_in_words(&message.bytes)),
+            )
         };
         kept.iter().enumerate().map(arrow).collect()
     }

@@ -91,7 +91,7 @@ impl Incident<'_> {
                 if fault.at < start || fault.at == Moment::START { FAULTS_AT } else { shifted(fault.at) };
             steps.push((
                 at,
-                format!("# {}\nat {} {}", line(&fault.words), time(at), line(&fault.step)),
+                format!("# {}\nat {} {}", line(&self.beginning(fault).text()), time(at), line(&fault.step)),
                 String::new(),
             ));
             let undone = fault

@@ -6,8 +6,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use standin_recording::events::Outline;
-
+use super::downtime::{self, Outage};
 use super::spans::Spans;
 use super::{DaemonRun, Incident};
 use crate::kit::ColumnMeaning;
@@ -29,30 +28,17 @@ pub(super) struct Holders {
     pub(super) address: IpAddr,
     /// Whenever that changes.
     pub(super) changes: Vec<(Moment, Vec<HostId>)>,
-    /// Whether it is configured when the timeline begins, and when it ends.
-    is_initial: bool,
-    is_final: bool,
-    /// It is configured at the beginning, and the cluster is not just starting.
-    is_due_at_first: bool,
-}
-
-/// A time in which an address was down, or on several hosts.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Outage {
-    pub(super) from: Moment,
-    pub(super) to: Moment,
-    pub(super) before: Option<HostId>,
-    /// Several are a split brain.
-    pub(super) during: Vec<HostId>,
-    /// None if the recording ends first.
-    pub(super) after: Option<HostId>,
+    pub(super) outages: Vec<Outage>,
+    /// From each reload that has removed it, until it is served again.
+    pub(super) removed: Vec<(Moment, Moment)>,
+    /// It is configured when the timeline begins, and the cluster is just starting.
+    is_awaited: bool,
 }
 
 impl Holders {
     /// When a cluster that is starting has first served it.
     pub(super) fn first_served(&self) -> Option<Moment> {
-        let is_awaited = self.is_initial && !self.is_due_at_first;
-        self.changes.iter().find(|(_, hosts)| is_awaited && !hosts.is_empty()).map(|(at, _)| *at)
+        self.changes.iter().find(|(_, hosts)| self.is_awaited && !hosts.is_empty()).map(|(at, _)| *at)
     }
 
     /// The one host that serves it at a moment.
@@ -61,25 +47,17 @@ impl Holders {
         hosts.first().copied().filter(|_| hosts.len() == 1)
     }
 
-    /// All but those before a start has first served it, and after a reload has removed it.
-    pub(super) fn outages(&self, end: Moment) -> impl Iterator<Item = Outage> {
-        let first = |place: Option<usize>| self.changes.get(place?)?.1.first().copied();
-        self.changes.iter().enumerate().filter_map(move |(place, (from, hosts))| {
-            let to = self.changes.get(place + 1).map_or(end, |(at, _)| *at);
-            let outage = Outage {
-                from: *from,
-                to,
-                before: first(place.checked_sub(1)),
-                during: hosts.clone(),
-                after: first(Some(place + 1)),
-            };
-            let is_due = if place + 1 == self.changes.len() {
-                self.is_final
-            } else {
-                place > 0 || self.is_due_at_first
-            };
-            (hosts.len() > 1 || hosts.is_empty() && is_due).then_some(outage)
-        })
+    /// The changes as clients see them: no host answers from the beginning of an outage.
+    pub(super) fn answering(&self) -> Vec<(Moment, Vec<HostId>)> {
+        let early = self.outages.iter().filter(|it| it.from < it.released);
+        let mut all = self.changes.clone();
+        all.extend(early.map(|it| (it.from, Vec::new())));
+        all.sort_by_key(|(at, _)| *at);
+        all.dedup_by(|(_, one), (_, other)| one == other);
+        all.extend(self.removed.iter().map(|(since, _)| (*since, Vec::new())));
+        all.sort_by_key(|(at, _)| *at);
+        all.dedup();
+        all
     }
 }
 
@@ -91,13 +69,7 @@ pub(super) fn holders(incident: &Incident<'_>) -> Vec<Holders> {
         configs.flat_map(|(_, config)| &config.addresses).copied().filter(|address| known.insert(*address));
     let by_others: Vec<_> =
         incident.all_hosts().map(|host| incident.heard(host).without(&incident.covered(host))).collect();
-    let configured = |config: Option<&(u64, Outline)>| -> BTreeSet<IpAddr> {
-        config.iter().flat_map(|(_, config)| &config.addresses).copied().collect()
-    };
-    let first = incident.runs.iter().min_by_key(|run| run.start());
-    let last = incident.runs.iter().max_by_key(|run| run.end());
-    let at_start = configured(first.and_then(|run| run.seen.configs.first()));
-    let at_end = configured(last.and_then(|run| run.seen.configs.last()));
+    let (configs, first) = (configured(incident), incident.runs.iter().min_by_key(|run| run.start()));
     let was_running = first.is_some_and(|run| run.part.first > 0);
     let of_address = |address: IpAddr| {
         let own =
@@ -114,11 +86,36 @@ pub(super) fn holders(incident: &Incident<'_>) -> Vec<Holders> {
             let added = believed.flatten().collect::<Spans>().and(unrecorded).without(&known);
             served[host] = served[host].iter().chain(added).collect();
         }
-        let (is_initial, is_final) = (at_start.contains(&address), at_end.contains(&address));
-        let changes = hosts_over_time(&served, incident.end);
-        Holders { address, changes, is_initial, is_due_at_first: is_initial && was_running, is_final }
+        let during = |has_it: bool| -> Spans {
+            configs
+                .iter()
+                .filter(|(_, all)| all.contains(&address) == has_it)
+                .map(|(span, _)| *span)
+                .collect()
+        };
+        let (changes, unconfigured) =
+            (hosts_over_time(&served, incident.end), during(false).without(&during(true)));
+        let (mut outages, removed) = downtime::outages(incident, address, &changes, &unconfigured);
+        let is_awaited = !was_running && !unconfigured.contains(0);
+        outages
+            .retain(|it| !(is_awaited && it.before.is_none() && it.during.is_empty() && it.after.is_some()));
+        Holders { address, changes, outages, removed, is_awaited }
     };
     addresses.map(of_address).collect()
+}
+
+/// When each configuration of each daemon was active, and its addresses.
+fn configured(incident: &Incident<'_>) -> Vec<((u64, u64), BTreeSet<IpAddr>)> {
+    let mut all = Vec::new();
+    for run in &incident.runs {
+        let mut until = run.end().0;
+        for (since, config) in run.seen.configs.iter().rev() {
+            let since = run.clock.moment(*since).0;
+            all.push(((since, until), config.addresses.iter().copied().collect()));
+            until = since;
+        }
+    }
+    all
 }
 
 /// Who leads.

@@ -1,18 +1,17 @@
 //! The trace of an incident, and a daemon's state at a moment: as for a seed.
 
 use standin_core::cluster::Notice;
-use standin_core::leases::message::Message;
 use standin_core::machine::{Datagram, Effect, Noticed as _};
 use standin_recording::events::Event;
 use standin_recording::player::{Daemon, Given};
 use standin_recording::printable;
+use standin_sim_cluster::text;
 
 use super::observe::Source;
 use super::play::{play, restore};
 use super::{Incident, timeline};
 use crate::trace::{Line, debug_text};
 use crate::world::ids::HostId;
-use crate::world::input_log::with_texts;
 use crate::world::time::Moment;
 
 /// The most characters of an input or effect.
@@ -120,12 +119,12 @@ pub(super) fn columns(states: &[Vec<(Moment, char)>], at: Moment) -> String {
 pub(super) fn input_in_words(given: &Given<'_>) -> String {
     match given {
         Given::Datagram(datagram) => datagram_in_words("from", datagram),
-        Given::Input(input) => shortened(&format!("{input:?}")),
+        Given::Input(input) => shortened(&text::input(input)),
     }
 }
 
 pub(super) fn effect_in_words(effect: &Effect<Daemon>) -> String {
-    shortened(&format!("{effect:?}"))
+    shortened(&text::effect(effect))
 }
 
 pub(super) fn datagram_in_words(direction: &str, datagram: &Datagram) -> String {
@@ -133,17 +132,9 @@ pub(super) fn datagram_in_words(direction: &str, datagram: &Datagram) -> String 
 }
 
 pub(super) fn message_in_words(bytes: &[u8]) -> String {
-    Message::decode(bytes).map_or_else(
-        |_| format!("{} bytes", bytes.len()),
-        |envelope| shortened(&format!("{:?}", envelope.message)),
-    )
+    shortened(&text::message(bytes))
 }
 
-fn shortened(debug: &str) -> String {
-    printable(
-        &with_texts(&debug.chars().take(8 * TEXT_MAX).collect::<String>())
-            .chars()
-            .take(TEXT_MAX)
-            .collect::<String>(),
-    )
+fn shortened(text: &str) -> String {
+    printable(&text.chars().take(TEXT_MAX).collect::<String>())
 }

@@ -10,7 +10,7 @@ mod ctdb_profile;
 pub mod pages;
 mod rehearsed_checks;
 pub mod report;
-mod timeline;
+pub(crate) mod timeline;
 pub mod troubles;
 
 use std::marker::PhantomData;
@@ -270,17 +270,20 @@ impl Cluster {
     /// A text with each `n2` as people know that host.
     #[must_use]
     pub fn name_hosts(&self, text: &str) -> String {
-        let names = self.host_names();
-        let named = text.split(' ').map(|word| {
-            let (host, rest) = word.split_at(word.find([',', ':']).unwrap_or(word.len()));
-            let number = host.strip_prefix('n').and_then(|number| number.parse::<usize>().ok());
-            match number.and_then(|number| names.get(number)) {
-                Some(name) => format!("{name}{rest}"),
-                None => word.to_owned(),
-            }
-        });
-        named.collect::<Vec<_>>().join(" ")
+        name_hosts(&self.host_names(), text)
     }
+}
+
+fn name_hosts(names: &[String], text: &str) -> String {
+    let named = text.split(' ').map(|word| {
+        let (host, rest) = word.split_at(word.find([',', ':']).unwrap_or(word.len()));
+        let number = host.strip_prefix('n').and_then(|number| number.parse::<usize>().ok());
+        match number.and_then(|number| names.get(number)) {
+            Some(name) => format!("{name}{rest}"),
+            None => word.to_owned(),
+        }
+    });
+    named.collect::<Vec<_>>().join(" ")
 }
 
 /// Plays a whole scenario, with all that a page shows of it.

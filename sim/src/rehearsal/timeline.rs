@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use standin_core::time::Duration;
 
-use super::Cluster;
 use super::troubles::UNCHECKED;
+use super::{Cluster, name_hosts};
 use crate::outcome::Outcome;
 use crate::recording::Recording;
 use crate::world::availability::history::Sighting;
@@ -15,13 +15,14 @@ use crate::world::time::Moment;
 
 /// Rewrites the faults and the log of a run.
 pub(super) fn reword(cluster: &Cluster, outcome: &mut Outcome) {
-    let names = cluster.host_names();
+    let (names, has_one_cable) = (cluster.host_names(), cluster.setting("cables") == Some("1"));
     // The guard's work is a part of the fault "daemon killed".
     let is_guard = |step: &str| step.starts_with("address-del");
     outcome.lines.retain(|line| line.host.is_some() || !is_guard(&line.kind));
     for line in &mut outcome.lines {
         if line.host.is_none() {
-            (line.kind, line.text) = step_in_words(cluster, &format!("{} {}", line.kind, line.text));
+            (line.kind, line.text) =
+                step_in_words(&names, has_one_cable, &format!("{} {}", line.kind, line.text));
         } else {
             line.text = log_line(&line.text, &cluster.hosts, &names);
         }
@@ -29,17 +30,17 @@ pub(super) fn reword(cluster: &Cluster, outcome: &mut Outcome) {
     if let Some(Recording { faults, .. }) = &mut outcome.recording {
         faults.retain(|fault| !is_guard(&fault.text));
         for fault in faults {
-            let (what, hosts) = step_in_words(cluster, &fault.text);
+            let (what, hosts) = step_in_words(&names, has_one_cable, &fault.text);
             fault.text = format!("{what}: {hosts}");
         }
     }
 }
 
-/// What a step of a scenario does, and to which hosts. A step that rehearsals do not use keeps its verb.
-fn step_in_words(cluster: &Cluster, step: &str) -> (String, String) {
+/// What a step of a scenario does, and to which hosts. A step that neither rehearsals nor incidents use keeps its verb.
+pub(crate) fn step_in_words(names: &[String], has_one_cable: bool, step: &str) -> (String, String) {
     let words: Vec<_> = step.split_whitespace().collect();
     let cable = |net| match net {
-        _ if cluster.setting("cables") == Some("1") => "cable",
+        _ if has_one_cable => "cable",
         "private" => "heartbeat cable",
         _ => "cable to the clients",
     };
@@ -58,7 +59,7 @@ fn step_in_words(cluster: &Cluster, step: &str) -> (String, String) {
         ["addresses-accept", host] => ("kernel accepts addresses".into(), host),
         ["network-restart", host, ..] => ("interface restarted".into(), host),
         ["service-stop", host, check] => (format!("{} stops", service(check)), host),
-        ["service-hang", host, check] => (format!("{} hangs", service(check)), host),
+        ["service-hang" | "check-hang", host, check] => (format!("{} hangs", service(check)), host),
         ["service-start", host, check] => (format!("{} works again", service(check)), host),
         ["script-fail", host, "monitor", ..] => ("service fails".into(), host),
         ["script-fine", host, "monitor"] => ("service works again".into(), host),
@@ -69,21 +70,39 @@ fn step_in_words(cluster: &Cluster, step: &str) -> (String, String) {
         ["provider-fine", host] => ("provider works again".into(), host),
         ["provider-point", address, host] => (format!("late call takes {address}"), host),
         ["check-fail", host, check] => (format!("check {check} fails"), host),
-        ["drain" | "disable", host, ..] => ("drained".into(), host),
+        ["check-fine", host, check] => (format!("check {check} passes again"), host),
+        ["stop", host] => ("daemon stopped".into(), host),
+        ["pause", host] => ("daemon stalls".into(), host),
+        ["resume", host] => ("daemon runs again".into(), host),
+        ["uplink-down", host] => ("cut off from the clients".into(), host),
+        ["uplink-up", host] => ("reaches the clients again".into(), host),
+        ["address-del", host, address] => (format!("{address} vanishes"), host),
+        ["move", address, host, ..] => (format!("operator asks to move {address} to"), host),
+        ["pause-moves", host, ..] => ("operator pauses moves".into(), host),
+        ["resume-moves", host] => ("operator resumes moves".into(), host),
+        ["force-quorum", host, ..] => ("operator forces the quorum".into(), host),
+        ["drain" | "drain-persistently" | "disable", host, ..] => ("drained".into(), host),
+        ["undrain", host, ..] => ("undrained".into(), host),
         ["start-as", host, "drained" | "disabled"] => ("stays drained after a restart".into(), host),
-        [verb @ ("cut" | "mend"), net, ref sides @ ..] => {
+        [verb @ ("cut" | "mend" | "partition" | "rejoin"), net, ref sides @ ..] => {
             let path = if net == "private" { "heartbeats" } else { "messages on the clients' link" };
-            let sides = cluster.name_hosts(&sides.join(" "));
+            let sides = name_hosts(names, &sides.join(" "));
             let hosts = match sides.split_once(" -> ") {
                 Some((from, to)) => format!("from {from} to {to}"),
-                None => format!("between {}", sides.replace(" <-> ", " and ").replace(" | ", " and ")),
+                None => {
+                    let sides = sides.replace(" <-> ", "|").replace(" | ", "|");
+                    format!("between {}", sides.replace(", ", " ").replace(' ', ", ").replace('|', " and "))
+                }
             };
-            return (format!("{path} {}", if verb == "cut" { "lost" } else { "pass again" }), hosts);
+            return (
+                format!("{path} {}", if matches!(verb, "cut" | "partition") { "lost" } else { "pass again" }),
+                hosts,
+            );
         }
-        [verb, ref rest @ ..] => return (verb.to_owned(), cluster.name_hosts(&rest.join(" "))),
+        [verb, ref rest @ ..] => return (verb.to_owned(), name_hosts(names, &rest.join(" "))),
         [] => (String::new(), ""),
     };
-    (what, cluster.name_hosts(hosts))
+    (what, name_hosts(names, hosts))
 }
 
 /// A daemon's log line with the names of nodes, and without the name of the simulated interface.

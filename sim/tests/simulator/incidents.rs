@@ -63,13 +63,25 @@ fn without_field(file: &[u8], field: &str) -> Vec<u8> {
     })
 }
 
+/// The samples' accounts call hosts `n0` to `n2`.
+fn with_names(text: &str) -> String {
+    (0..3).fold(text.to_owned(), |text, host| {
+        text.replace(&format!(" n{host}"), &format!(" 10.89.0.{}", host + 1))
+    })
+}
+
 fn assert_shows_the_power_loss(text: &str) {
     let original = String::from_utf8(sample("231268b9/incident.txt")).unwrap();
     let wanted =
         [" n2 falls", " n2 as lost", " as leader ", " acquires ", " releases ", " asks for ", " s at "];
     let lines: Vec<_> = original.lines().filter(|line| wanted.iter().any(|it| line.contains(it))).collect();
     assert_eq!(lines.len(), 12);
-    lines.iter().for_each(|line| assert!(text.contains(line), "no {line:?} in\n{text}"));
+    for line in lines {
+        // Faults have other words now, but the same times.
+        let line = with_names(line.split_inclusive(" -- ").next().unwrap());
+        assert!(text.contains(&line), "no {line:?} in\n{text}");
+    }
+    assert!(text.contains("power lost or cut off: 10.89.0.3"), "{text}");
 }
 
 #[test]
@@ -81,7 +93,9 @@ fn a_recording_of_0_3_0_keeps_its_account() {
     assert_eq!(status, 65);
     assert_shows_the_power_loss(&text);
     let stored = sample("231268b9/state/incidents/000001-20261229T040026Z.rec");
-    assert!(replay(&stored, &["--other-build"]).1.contains("1.020 s at 5.105, moved from n2 to n0"));
+    assert!(
+        replay(&stored, &["--other-build"]).1.contains("1.020 s at 5.105, moved from 10.89.0.3 to 10.89.0.1")
+    );
 }
 
 #[test]
@@ -108,7 +122,9 @@ fn a_recording_that_begins_long_after_the_start_knows_the_holders() {
     let late = parts(&file).next().unwrap().cut(5_000_000, u64::MAX);
     let (_, text) = replay(&late, &["--other-build"]);
     assert!(
-        text.contains("Downtime:\n  10.89.1.12: 1.020 s at 0.353, moved from n2 to n0\n  For a"),
+        text.contains(
+            "Downtime:\n  10.89.1.12: 1.020 s at 0.353, moved from 10.89.0.3 to 10.89.0.1\n  For a"
+        ),
         "{text}"
     );
 }
@@ -129,6 +145,21 @@ fn sample_with_events() -> (Vec<u8>, Value) {
     (sample("with-events/incident"), serde_json::from_slice(&sample("with-events/incident.json")).unwrap())
 }
 
+/// The events of an account, without the wording of faults.
+fn events(account: &Value) -> Vec<Value> {
+    let mut all = account["events"].as_array().unwrap().clone();
+    for event in &mut all {
+        event["text"] = json!(event["host"].as_u64().and(event["text"].as_str()).map(with_names));
+    }
+    all
+}
+
+#[test]
+fn downtime_without_a_move_history_has_a_warning() {
+    let (_, text) = replay(&sample_with_events().0, &[]);
+    assert!(text.contains("downtime may omit the time to detect a fault"), "{text}");
+}
+
 #[test]
 fn recorded_events_give_the_whole_account_whatever_becomes_of_snapshots_and_inputs() {
     let (file, original) = sample_with_events();
@@ -142,10 +173,7 @@ fn recorded_events_give_the_whole_account_whatever_becomes_of_snapshots_and_inpu
             record.write_with(events, out);
         });
         let account = account(&file);
-        assert_eq!(
-            (&account["events"], &account["addresses"]),
-            (&original["events"], &original["addresses"])
-        );
+        assert_eq!((events(&account), &account["addresses"]), (events(&original), &original["addresses"]));
         assert_eq!(account["hosts"][0]["recordings"][0]["account_from"], "events");
     }
 }

@@ -71,6 +71,25 @@ pub enum Event {
     WasDrained(IpAddr),
     /// A check was down before this snapshot.
     WasDown(String),
+    /// The daemon has added an entry to its move history.
+    Moved(Box<Move>),
+}
+
+/// An entry of the history that `standin why` prints.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Move {
+    /// The floating address.
+    pub address: IpAddr,
+    /// The node that held it.
+    pub from: Option<IpAddr>,
+    /// The node that holds it now.
+    pub to: Option<IpAddr>,
+    /// When the move began, in microseconds since 1970.
+    pub unix_micros: i64,
+    /// The downtime that has ended with it in microseconds, if the daemon knows that.
+    pub downtime: Option<u64>,
+    /// The downtime is an upper bound.
+    pub at_most: bool,
 }
 
 /// What an account needs of a configuration. Durations are in microseconds.
@@ -223,7 +242,9 @@ mod tests {
         };
         let logged =
             Logged { kind: text("k"), nodes: vec![address], subject: text("s"), ..Logged::default() };
-        let all: [(Event, &[u8]); 16] = [
+        let moved =
+            Move { address, from: None, to: Some(address), unix_micros: 3, downtime: Some(7), at_most: true };
+        let all: [(Event, &[u8]); 17] = [
             (
                 Event::Configured(outline.into()),
                 b"\x01\0\t\t\t\t\x01\0\t\t\t\t\x01n\0\0\x01\x01c\x03\x04\x05\x06\x07\x01\x01k\x01v",
@@ -243,6 +264,7 @@ mod tests {
             (Event::Closed, &[]),
             (Event::WasDrained(address), &[0, 9, 9, 9, 9]),
             (Event::WasDown(text("c")), b"\x01c"),
+            (Event::Moved(moved.into()), &[0, 9, 9, 9, 9, 0, 1, 0, 9, 9, 9, 9, 6, 1, 7, 1]),
         ];
         for (kind, (event, fields)) in (0..).zip(all) {
             let (events, bytes) = (vec![event], [&[1, fields.len() as u8 + 1, kind][..], fields].concat());

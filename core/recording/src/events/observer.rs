@@ -7,9 +7,11 @@ use std::net::IpAddr;
 use standin_base::host::{self, Placed};
 use standin_base::machine::{Effect, Input, Level, LinkInput, Noticed as _, Why};
 use standin_base::time::Instant;
-use standin_cluster::{CheckStatus, Cluster, Config, Fact, Fence, Notice, Order, Request};
+use standin_cluster::{
+    CheckStatus, Cluster, Config, Fact, Fence, Job, MoveRecord, MoveStage, Notice, Order, Request,
+};
 
-use super::{Check, Event, Logged, Outline, SCENARIO_ADDRESSES_MAX, encode};
+use super::{Check, Event, Logged, Move, Outline, SCENARIO_ADDRESSES_MAX, encode};
 use crate::decisions;
 use crate::player::{Daemon, Given, Player};
 use crate::record::{Record, frames};
@@ -57,6 +59,9 @@ impl Observer {
             events.extend(of_input(at, input, cluster));
         }
         for effect in effects {
+            if let Effect::Start { what: Job::RecordMoves(moves), .. } = effect {
+                events.extend(moves.iter().filter(|one| one.stage != MoveStage::Provisional).map(moved));
+            }
             let Effect::Notice(notice) = effect else { continue };
             if let Notice::Reloaded { .. } = notice {
                 events.push(configured(cluster));
@@ -137,6 +142,12 @@ impl Outline {
 
 fn configured(cluster: &Cluster) -> Event {
     Event::Configured(Outline::of(cluster.config(), cluster.address()).into())
+}
+
+fn moved(one: &MoveRecord) -> Event {
+    let MoveRecord { address, from_address: from, to_address: to, unix_micros, at_most, .. } = *one;
+    let downtime = one.downtime.map(|time| time.0);
+    Event::Moved(Move { address, from, to, unix_micros, downtime, at_most }.into())
 }
 
 fn placed(place: &Placed, is_present: bool) -> Event {

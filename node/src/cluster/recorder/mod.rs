@@ -22,7 +22,7 @@ mod mapping;
 pub(crate) mod relay;
 mod saver;
 mod shadow;
-mod triggers;
+pub(crate) mod triggers;
 mod truncation;
 
 use std::cell::Cell;
@@ -198,7 +198,7 @@ impl Recorder {
         let now = running.now;
         running.write(|encoder, out| encoder.decisions(machine, effects, datagrams, out));
         for effect in effects {
-            if let Some(cause) = running.triggers.cause(now, machine, effect) {
+            for cause in running.triggers.causes(now, machine, effect) {
                 running.write(|_, out| Record::Mark { at: now.0, cause: &cause }.write(out));
                 running.saver.incident(now);
             }

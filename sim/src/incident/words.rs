@@ -1,0 +1,76 @@
+//! Hosts by their names, and faults in the words of a rehearsal.
+
+use standin_recording::printable;
+
+use super::Incident;
+use super::faults::{Cable, Fault};
+use crate::rehearsal::timeline::step_in_words;
+use crate::world::ids::HostId;
+use crate::world::time::Moment;
+
+/// The beginning or the end of a fault.
+pub(super) struct Step<'a> {
+    pub(super) at: Moment,
+    /// In the language of scenarios.
+    pub(super) verb: &'a str,
+    pub(super) what: String,
+    pub(super) hosts: String,
+}
+
+impl Step<'_> {
+    /// `cable pulled: web1`
+    pub(super) fn text(&self) -> String {
+        format!("{}: {}", self.what, self.hosts)
+    }
+}
+
+impl Incident<'_> {
+    pub(super) fn name(&self, host: HostId) -> &str {
+        &self.hosts[host.index()].name
+    }
+
+    pub(super) fn names(&self, hosts: &[HostId]) -> String {
+        hosts.iter().map(|host| self.name(*host)).collect::<Vec<_>>().join(", ")
+    }
+
+    /// A line of a log, with the name of each node instead of its address.
+    pub(super) fn with_names(&self, text: &str) -> String {
+        let name_of = |address: &str| Some(self.name(self.host_of(address.parse().ok()?)?));
+        let mut named = String::new();
+        for word in text.split(' ') {
+            let bare = word.trim_end_matches([':', ';', ',']);
+            let repeated = bare.strip_prefix('(').and_then(|rest| name_of(rest.strip_suffix(')')?));
+            if !repeated.is_some_and(|name| named.ends_with(name)) {
+                named.extend([if named.is_empty() { "" } else { " " }, name_of(bare).unwrap_or(bare)]);
+            }
+            named += &word[bare.len()..];
+        }
+        named
+    }
+
+    pub(super) fn beginning<'f>(&self, fault: &'f Fault) -> Step<'f> {
+        self.step(fault, fault.at, &fault.step)
+    }
+
+    /// The beginning of a fault, and its end if that was recorded.
+    pub(super) fn steps<'f>(&self, fault: &'f Fault) -> Vec<Step<'f>> {
+        let end = fault.until.zip(fault.undo.as_ref()).map(|(at, undo)| self.step(fault, at, undo));
+        [self.beginning(fault)].into_iter().chain(end).collect()
+    }
+
+    fn step<'f>(&self, fault: &Fault, at: Moment, step: &'f str) -> Step<'f> {
+        let names: Vec<_> = self.hosts.iter().map(|host| host.name.clone()).collect();
+        let (what, hosts) = step_in_words(&names, fault.cable == Cable::Only, step);
+        let words: Vec<_> = step.split(' ').collect();
+        // A recording shows less than a rehearsal knows.
+        let what = match words[..] {
+            ["power-off", _] => "power lost or cut off".into(),
+            ["power-on", _] => "heard again".into(),
+            ["crash", _] => "daemon killed or crashed".into(),
+            ["start", _] => "daemon started".into(),
+            ["check-fine", _, check] if fault.is_check_removed => format!("check {check} removed"),
+            _ => what,
+        };
+        Step { at, verb: words[0], what: printable(&what), hosts: printable(&hosts) }
+    }
+}
