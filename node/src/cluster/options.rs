@@ -224,25 +224,23 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
     first.iter().chain(options)
 }
 
-/// A file with every option, its unit and its default. Without its comments' marks it is a valid file, except that
-/// a check has only one kind.
+/// A file with every option, its unit and its default. It sets nothing, so that `standin.d` can set anything.
+/// Without its comments' marks it is a valid file, except that a check has only one kind.
 #[must_use]
 pub fn template() -> String {
     let mut out = String::from(
         "# The cluster's configuration, identical on all nodes. Omitted options have their defaults. Lines that start\n\
-         # with `#` and no space are examples. Apply changes with `systemctl reload standin`. See `man 5 \
-         standin.toml`.\n\
+         # with `#` and no space are examples. To use one, remove the `#` from it and from its section's [header].\n\
+         # Apply changes with `systemctl reload standin`. See `man 5 standin.toml`.\n\
          # The files standin.d/*.toml beside this one are read after it. Each option may be set in one file only.\n",
     );
     for section in Section::ALL {
         if section != Section::Top {
             out.push('\n');
             section.says().iter().for_each(|line| out.push_str(&format!("# {line}\n")));
-            // An example of what repeats would be one of it.
-            let mark = if section.repeats() { "#" } else { "" };
-            out.push_str(&format!("{mark}{}\n", section.header()));
+            out.push_str(&format!("#{}\n", section.header()));
         }
-        of(section).for_each(|option| option.describe(&mut out, section.repeats()));
+        of(section).for_each(|option| option.describe(&mut out, true));
     }
     out
 }

@@ -65,6 +65,7 @@ fn a_link_local_address_has_a_section_for_each_link() {
 
 #[test]
 fn the_template_with_its_examples_is_valid_and_says_every_option() {
+    assert!(template().lines().all(|line| line.is_empty() || line.starts_with('#')), "it sets something");
     let uncommented = examples();
     let file =
         parse(&uncommented).unwrap_or_else(|wrong| panic!("{}", wrong.render("template", &uncommented)));
