@@ -17,10 +17,15 @@ pub(super) enum Break {
 
 /// Wraps text, and indents all lines but the first. A command in backticks stays on one line if it can.
 pub(super) fn lines(text: &str, indent: usize, at: Break) -> Vec<String> {
+    within(text, COLUMNS, indent, at)
+}
+
+/// The same for another width.
+pub(super) fn within(text: &str, columns: usize, indent: usize, at: Break) -> Vec<String> {
     let text = text.replace(char::is_control, " ");
     let (mut lines, mut rest, mut margin) = (Vec::new(), text.trim_end(), 0);
     loop {
-        let (line, after) = rest.split_at(line_end(rest, COLUMNS - margin, at));
+        let (line, after) = rest.split_at(line_end(rest, columns - margin, at));
         lines.push(format!("{:margin$}{}", "", line.trim_end()));
         (rest, margin) = (after.trim_start(), indent);
         if rest.is_empty() {

@@ -14,6 +14,7 @@
 
 mod clouds;
 mod haproxy;
+mod init;
 mod kubernetes;
 mod notifications;
 mod patroni;
@@ -30,7 +31,7 @@ use crate::{LIMIT, STANDIN, hosts, shell};
 
 const FILE: &str = "/etc/standin/standin.toml";
 
-/// Gives a host the manual's addresses and a private `/etc`. Its `/etc/standin` is where `scp` can reach it.
+/// Gives a host the manual's addresses and a private `/etc`. Its `/etc/standin` is where `scp` and `ssh` can reach it.
 const PREPARE: &str = r#"set -e
 ip address add "$1/24" dev eth0
 ip address add "192.0.2.10${1##*.}/24" dev eth0
@@ -42,7 +43,7 @@ mount --bind "/run/shared/$1" /etc/standin
 "#;
 
 /// Substitutes for what needs systemd or ssh. `nginx` is a process of that name.
-const SUBSTITUTES: [(&str, &str); 3] = [
+const SUBSTITUTES: [(&str, &str); 4] = [
     (
         "systemctl",
         r#"for unit; do :; done
@@ -71,6 +72,11 @@ esac
 "#,
     ),
     ("journalctl", "cat /var/log/ctdb/standind.log\n"),
+    (
+        "ssh",
+        r#"host=${1##*@}; case $1 in root@*) shift ;; *) [ "$2" = sudo ] && shift 2 ;; esac
+[ "$*" = "cat /etc/standin/key" ] && cat "/run/shared/$host/key""#,
+    ),
     (
         "scp",
         r#"host=${3#root@}; [ "${host#*:}" = /etc/standin/ ] && cp "$1" "$2" "/run/shared/${host%%:*}/""#,
@@ -117,7 +123,8 @@ fn the_firewall_rule_admits_heartbeats_and_commands() {
         return;
     }
     let Some(mut reader) = Reader::new("guide-nft", 3) else { return };
-    reader.configure(blocks(&page("getting-started.md"))[0].1);
+    // `standin init` accepts this file only if it would write the same.
+    reader.configure(&first_file());
     let chain = "nft add chain inet filter input '{ type filter hook input priority 0; policy drop; }'";
     let replies = "nft add rule inet filter input meta l4proto tcp ct state established accept";
     reader.run(&format!("# On every host\nnft add table inet filter; {chain}; {replies}"), None);
@@ -157,7 +164,7 @@ fn change_nodes() {
 #[test]
 fn cluster_key() {
     let Some(mut reader) = Reader::new("guide-key", 3) else { return };
-    let file = &blocks(&page("getting-started.md"))[0].1.replace("key-file", "# key-file");
+    let file = &first_file().replace("key-file", "# key-file");
     reader.configure(file);
     reader.run("# On every host\nsystemctl start standin", None);
     reader.wait_until_healthy();
@@ -307,7 +314,7 @@ impl Reader {
         let others = std::env::var("PATH").unwrap_or_default();
         let script = format!("cd /run/home; PATH=/run/shared:{programs}:$PATH:'{others}'\n{commands}");
         let mut command = self.bed.command(host, "timeout").unwrap();
-        command.arg(LIMIT.as_secs().to_string()).args(["sh", "-e", "-c", &script]);
+        command.env_remove("SUDO_USER").arg(LIMIT.as_secs().to_string()).args(["sh", "-e", "-c", &script]);
         command.output().unwrap().into()
     }
 
@@ -348,6 +355,11 @@ fn has_programs(names: &[&str]) -> bool {
 
 fn page(name: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name)).unwrap()
+}
+
+/// The configuration that "Getting started" shows.
+fn first_file() -> String {
+    blocks(&page("getting-started.md")).iter().find(|(language, _)| *language == "toml").unwrap().1.into()
 }
 
 /// A page up to a second-level heading.

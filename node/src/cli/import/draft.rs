@@ -121,7 +121,7 @@ fn refused(text: &str) -> Option<String> {
 }
 
 /// A text in quotes.
-pub(super) fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     if text.contains(['"', '\\']) && !text.contains(|letter: char| letter == '\'' || letter.is_control()) {
         return format!("'{text}'");
     }

@@ -138,7 +138,7 @@ pub(super) fn literal_pattern(text: &str) -> String {
 }
 
 /// A word for the shell, in quotes if it needs them.
-pub(super) fn word(text: &str) -> String {
+pub(crate) fn word(text: &str) -> String {
     let plain = |letter: char| letter.is_ascii_alphanumeric() || "_-./:=@%+,".contains(letter);
     if !text.is_empty() && text.chars().all(plain) {
         return text.to_owned();

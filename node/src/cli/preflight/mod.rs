@@ -112,7 +112,7 @@ pub(crate) fn run(path: &Path, scope: Scope<'_>) -> Findings {
 }
 
 /// What the daemon here sees, if one runs. ctdbd answers too, but it is another program.
-fn running(socket: Option<&Path>) -> Option<Status> {
+pub(super) fn running(socket: Option<&Path>) -> Option<Status> {
     let status = Client::open(socket).ok()?.status();
     let status =
         status.inspect_err(|failure| _ = writeln!(io::stderr(), "standin: {}", failure.what)).ok()?;
