@@ -262,6 +262,10 @@ fn compare_downtimes(name: &str, fault: fn(&mut Testbed), repair: fn(&Testbed), 
     assert_in_time!(replayed < why + 0.05, "{figures}");
     assert_in_time!((-LATE - injection..EARLY + injection).contains(&(why - measured)), "{figures}");
     assert_in_time!(page["title"].as_str().unwrap().starts_with(title), "{}", page["title"]);
+    assert!(
+        page["close_up"].to_string().contains("heartbeat ")
+            && !page["close_up"].to_string().contains("of node 0")
+    );
     let is_cause = |it: &&Value| it["text"].as_str().unwrap().eq_ignore_ascii_case(title);
     let cause = page["faults"].as_array().unwrap().iter().rfind(is_cause).unwrap();
     assert_in_time!(seconds(&outage["from_us"], &cause["at"]).abs() < 2.0, "{figures}: {cause}");

@@ -10,7 +10,7 @@ use super::align::{Message, Stamp};
 use super::downtime::Outage;
 use super::faults::seconds;
 use super::trace::{columns, message_in_words};
-use super::words::Step;
+use super::words::{Step, name_numbers};
 use super::{AFTERMATH, Incident, timeline};
 use crate::outcome::{Outcome, Verdict};
 use crate::page::{Arrow, Heading, Recorded, Summary, Tone, write_recorded};
@@ -223,6 +223,7 @@ impl Incident<'_> {
         let arrivals: FxHashMap<Stamp, usize> =
             kept.iter().enumerate().filter_map(|(place, (_, it))| Some((it.received?, place))).collect();
         let covered: Vec<_> = self.all_hosts().map(|host| self.covered(host)).collect();
+        let names = self.names_by_number();
         let arrow = |(place, (at, message)): (usize, &(Moment, &Message<'_>))| {
             let read = message.received.map(|stamp| moment(stamp).max(*at));
             let lost = (read.is_none() && covered[message.to.index()].contains(at.0 + 10_000))
@@ -231,7 +232,7 @@ impl Incident<'_> {
                 message.sent.and_then(|sent| arrivals.get(&sent)).copied().filter(|cause| *cause < place);
             (
                 (*at, message.from, message.to, 0, read, lost, cause),
-                self.with_names(&message_in_words(&message.bytes)),
+                self.with_names(&name_numbers(&message_in_words(&message.bytes), &names)),
             )
         };
         kept.iter().enumerate().map(arrow).collect()

@@ -1,5 +1,8 @@
 //! Hosts by their names, and faults in the words of a rehearsal.
 
+use std::collections::BTreeMap;
+
+use standin_core::leases::message::Message;
 use standin_recording::printable;
 
 use super::Incident;
@@ -48,6 +51,17 @@ impl Incident<'_> {
         named
     }
 
+    /// The names of the hosts by the node numbers in their messages. A number that several have had names none.
+    pub(super) fn names_by_number(&self) -> BTreeMap<u32, Option<&str>> {
+        let mut names = BTreeMap::new();
+        for message in &self.messages {
+            let Ok(envelope) = Message::decode(&message.bytes) else { continue };
+            let name = self.name(message.from);
+            names.entry(envelope.from.0).or_insert(Some(name)).take_if(|known| *known != name);
+        }
+        names
+    }
+
     pub(super) fn beginning<'f>(&self, fault: &'f Fault) -> Step<'f> {
         self.step(fault, fault.at, &fault.step)
     }
@@ -73,4 +87,16 @@ impl Incident<'_> {
         };
         Step { at, verb: words[0], what: printable(&what), hosts: printable(&hosts) }
     }
+}
+
+/// A message's text with a name instead of each `node 2`.
+pub(super) fn name_numbers(text: &str, names: &BTreeMap<u32, Option<&str>>) -> String {
+    let mut parts = text.split("node ");
+    let mut named = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (number, rest) = part.split_at(part.find([' ', ',', ';']).unwrap_or(part.len()));
+        let name = number.parse::<u32>().ok().and_then(|number| *names.get(&number)?);
+        named.extend(name.map_or(["node ", part], |name| [name, rest]));
+    }
+    named
 }
