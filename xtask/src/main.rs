@@ -12,6 +12,9 @@ fn main() {
     let tool = |name| build::exec(build::tool(&root, name), &line);
     exit(match (word(0), word(1)) {
         (verb @ ("sim" | "allocate"), _) => simulator::pass(&root, verb, &line[1..]),
+        ("demo", _) => {
+            build::exec(build::as_tested(&root, "standin", &["--bin=standin", "--bin=standind"]), &line)
+        }
         ("scenario", _) => simulator::scenario(&root, &line[1..]),
         ("bench", name) if !DAEMON_BENCHMARKS.contains(&name) => simulator::bench(&root, &line[1..]),
         ("bench" | "chaos" | "cluster", _) | ("help", "chaos" | "cluster") => tool("standin-bench"),

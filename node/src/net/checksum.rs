@@ -2,7 +2,7 @@
 
 /// The complement of the sum of all 16-bit words in all parts, each part padded with a zero.
 /// Headers of a protocol above IP come with the parts of their pseudo header.
-pub(super) fn checksum(parts: &[&[u8]]) -> u16 {
+pub(crate) fn checksum(parts: &[&[u8]]) -> u16 {
     let words = parts.iter().flat_map(|part| part.chunks(2));
     let sum = words.map(|word| u32::from(word[0]) << 8 | word.get(1).copied().map_or(0, u32::from)).sum();
     let folded = std::iter::successors(Some(sum), |sum: &u32| {

@@ -30,7 +30,7 @@ mod address_filter;
 mod addresses;
 mod arp;
 pub(crate) mod beacon_socket;
-mod checksum;
+pub(crate) mod checksum;
 pub(crate) mod connection_watch;
 pub(crate) mod conntrack;
 #[cfg(test)]

@@ -21,6 +21,7 @@ fn commands_of_other_programs_are_passed_on() {
     for (line, passed) in [
         ("sim --seed 7", "sim --seed 7"),
         ("sim -- a -h -- -V", "sim -- a -h -- -V"),
+        ("demo --nodes 2", "demo --nodes 2"),
         ("scenario list", "scenario list"),
         ("allocate problem.json", "allocate problem.json"),
         ("bench --untrained --quick", "bench --quick"),

@@ -12,6 +12,9 @@ use xtask_tools::{api, ci, fuzz, madsim, package, releases, root, tidy};
 #[derive(Parser)]
 #[command(name = "cargo xtask", bin_name = "cargo xtask", after_help = EXIT_STATUS)]
 enum Command {
+    /// Watch real failovers on this machine, without root; the arguments go to `standin demo`.
+    #[command(disable_help_flag = true)]
+    Demo(PassedOn),
     /// Simulate one seed or a campaign; the arguments go to `standin-sim sim`.
     #[command(disable_help_flag = true)]
     Sim(PassedOn),
@@ -66,7 +69,7 @@ Exit status:
   64  invalid command line
   70  the simulator, the daemon or the fuzzer could not be built or started
 sim, scenario, bench and allocate otherwise exit with the simulator's status; cluster ctdb,
-cluster shell and test with that of their command, or 128 plus the signal that killed it.";
+cluster shell, demo and test with that of their command, or 128 plus the signal that killed it.";
 
 fn main() {
     let line: Vec<OsString> = std::env::args_os().collect();
@@ -78,7 +81,8 @@ fn main() {
     let passed_on = &line[2..];
     let root = root();
     exit(match command {
-        Command::Sim(_)
+        Command::Demo(_)
+        | Command::Sim(_)
         | Command::Scenario(_)
         | Command::Bench(_)
         | Command::Allocate(_)

@@ -1,0 +1,86 @@
+//! `standin demo`: real daemons and a client in namespaces on this machine.
+
+mod hosts;
+mod pings;
+mod programs;
+mod sandbox;
+mod shell;
+mod tour;
+
+use std::time::Instant;
+
+use nix::unistd::geteuid;
+use standin_core::cluster::Fence;
+
+use self::hosts::{Hosts, VIRTUAL_IP};
+use self::tour::Tour;
+use super::failure::{Failure, Outcome};
+use super::table::say;
+
+/// Watch real failovers on this machine, without root
+///
+/// Runs a cluster and a client in private namespaces. It cuts a host's power, partitions the cluster and drains a node,
+/// and reports the client's downtime. It changes neither this machine's network nor its files. It needs bash, iproute2
+/// and util-linux.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:
+  # Watch three failovers
+  standin demo
+  # Break a pair of nodes yourself
+  standin demo --nodes 2 --shell")]
+pub(crate) struct Demo {
+    /// The number of hosts: 2 or 3
+    #[arg(long, value_name = "COUNT", default_value_t = 3, value_parser = node_count)]
+    nodes: usize,
+    /// Open a shell in the running cluster instead, with commands to break and repair it
+    #[arg(long)]
+    shell: bool,
+}
+
+fn node_count(text: &str) -> Result<usize, &'static str> {
+    text.parse().ok().filter(|count| matches!(count, 2 | 3)).ok_or("expected 2 or 3")
+}
+
+/// Runs the demo.
+pub(crate) fn demo(options: &Demo, has_global_option: bool) -> Outcome {
+    if has_global_option {
+        return Err(Failure::usage("--json, --socket and --instance do not apply to the demo"));
+    }
+    let (start, is_root) = (Instant::now(), geteuid().is_root());
+    let programs = programs::find()?;
+    sandbox::enter(&programs)?;
+    say(format_args!(
+        "Starting {} hosts with real daemons, in private namespaces on this machine.\n\
+         A client pings their virtual IP {VIRTUAL_IP} every {} ms.",
+        options.nodes,
+        pings::INTERVAL.as_millis()
+    ));
+    let hosts = Hosts::start(options.nodes, &programs.path)?;
+    let events =
+        pings::start().map_err(|error| Failure::refused(format!("cannot start the client: {error}")))?;
+    let tour = Tour::begin(&hosts, events, start)?;
+    print_fences(&hosts, is_root)?;
+    if options.shell {
+        return shell::run(&hosts, tour)
+            .map_err(|error| Failure::refused(format!("cannot start bash: {error}")));
+    }
+    tour.run()
+}
+
+fn print_fences(hosts: &Hosts, is_root: bool) -> Outcome<()> {
+    let mut fences = Vec::new();
+    for name in hosts.names {
+        fences.extend(hosts::status(name)?.fence.filter(|fence| !fences.contains(fence)));
+    }
+    for fence in &fences {
+        let effect = match *fence == Fence::Packets {
+            true => "the kernel drops the IP's packets",
+            false => "a guard process removes the IP",
+        };
+        say(format_args!("\nFence: {}. When a host's lease ends, {effect}.", fence.name()));
+    }
+    if !is_root && !fences.contains(&Fence::Packets) {
+        say("The default fence, packets, fails over faster but needs root.");
+    }
+    Ok(())
+}
