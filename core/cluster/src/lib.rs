@@ -24,6 +24,7 @@
 //! | `node/` | the running node: routes each input to a part, then settles what follows from it | `Node` |
 //! | `boot` | from the first input until the node takes part | `Boot` |
 //! | `redaction` | removes the text and output of commands from inputs, for the flight recorder | |
+//! | `wire_text` | messages in a few words, for traces and pages | |
 //!
 //! A module uses only those above it in this table. A part owns its state, takes the other parts that it needs as
 //! arguments, and never receives `Node`. If it changes something that is reported, it returns `Changed`, which `Node` records.
@@ -61,6 +62,8 @@ mod stored;
 #[cfg(test)]
 mod testing;
 mod transport;
+#[doc(hidden, alias = "internal")]
+pub mod wire_text;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;

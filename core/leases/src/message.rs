@@ -3,6 +3,8 @@
 //! This is version 2. Releases up to 0.2.0 speak version 1 (`version_1`). Trailing bytes are ignored, so that later
 //! releases can append fields.
 
+#[doc(hidden, alias = "internal")]
+pub mod text;
 pub(super) mod version_1;
 
 use alloc::boxed::Box;

@@ -23,6 +23,7 @@ use standin_sim_engine::world::disk::{Disk, DiskJob};
 use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::host_model::{Fencing, HostModel};
 use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::input_text::Payload;
 use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::{News, Translator, World};
@@ -308,6 +309,14 @@ impl Translator<Cluster> for Layout {
         startup.last_holders.clone_from(&files.last_holders);
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
+    }
+
+    fn describe_bytes(&self, bytes: &[u8]) -> String {
+        crate::text::message(bytes)
+    }
+
+    fn describe_payload(&self, payload: Payload<'_, Cluster>) -> String {
+        crate::text::payload(payload)
     }
 
     fn disk_job(&self, job: &Job) -> Option<DiskJob> {

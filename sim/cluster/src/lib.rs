@@ -4,7 +4,7 @@
 //! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
 //! expect. `check` holds the invariants. `seeds` draws
 //! random clusters and what is done to them. `downtime` tells reports why an address is down. `clients` has idle TCP
-//! connections, `beacons` is the clients' link, and `provider` answers the calls of claims.
+//! connections, `beacons` is the clients' link, and `provider` answers the calls of claims. `text` describes messages and inputs.
 //! All of that is generic over `daemon`, so that `wrapped` can
 //! run the same seeds on a wrapper of the machine.
 //!
@@ -33,6 +33,8 @@ mod seeds;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
+#[doc(hidden, alias = "internal")]
+pub mod text;
 pub(crate) mod verbs;
 #[doc(hidden, alias = "internal")]
 pub mod wrapped;

@@ -18,6 +18,7 @@ use standin_sim_engine::plan::{NODES_MAX, Setup};
 use standin_sim_engine::world::disk::Disk;
 use standin_sim_engine::world::fault::{Target, interface_name};
 use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::input_text::variant;
 use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::scripts::{ScriptOutcome, ScriptRun, ScriptView};
 use standin_sim_engine::world::{Boot, World};
@@ -272,6 +273,10 @@ impl Boot<Ctdb> for Cluster {
         }
         config.version = text(VERSION).parse().unwrap_or(config.version);
         Ctdb::new(config, seed)
+    }
+
+    fn describe_order(&self, order: &standin_ctdb::Order) -> String {
+        variant(order)
     }
 
     fn describe_bytes(&self, bytes: &[u8]) -> String {

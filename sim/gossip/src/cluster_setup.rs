@@ -13,6 +13,7 @@ use standin_sim_engine::plan::Setup;
 use standin_sim_engine::world::disk::Disk;
 use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::input_text::variant;
 use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::{Boot, World};
 
@@ -193,6 +194,10 @@ impl Boot<Gossip> for Cluster {
 
     fn ended(&self, machine: &Gossip, disk: &mut Disk, lost_power: bool) {
         disk.edit(DATA, &machine.data_on_disk(lost_power));
+    }
+
+    fn describe_order(&self, order: &standin_gossip::Order) -> String {
+        variant(order)
     }
 
     fn describe_bytes(&self, bytes: &[u8]) -> String {

@@ -2,26 +2,29 @@
 
 use standin_gossip::wire::{Body, Bus, Packet};
 use standin_sim_engine::kit_helpers::packets_in_words;
-use standin_sim_engine::world::input_log::hexadecimal;
+use standin_sim_engine::world::input_text::{text_or_size, variant};
 
-/// What the packets in a piece of a stream say; a client's words, and anything else, as they are.
+/// What the packets in a piece of a stream say; a client's text, or the size of anything else.
 pub(super) fn describe(bytes: &[u8]) -> String {
-    let is_text = || bytes.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
-    packets_in_words::<Bus>(bytes, packet)
-        .unwrap_or_else(|| if is_text() { bytes.escape_ascii().to_string() } else { hexadecimal(bytes) })
+    packets_in_words::<Bus>(bytes, packet).unwrap_or_else(|| text_or_size(bytes))
 }
 
 fn packet(frame: &[u8]) -> String {
-    let Ok(packet) = Packet::read(frame) else { return hexadecimal(frame) };
-    let kind = packet.kind.map_or_else(|number| format!("kind {number}"), |kind| format!("{kind:?}"));
-    let sender = packet.sender.map_or_else(|| "an unnamed node".to_owned(), |sender| format!("{sender:.8}"));
+    let Ok(packet) = Packet::read(frame) else { return text_or_size(frame) };
+    let kind = packet.kind.map_or_else(|number| format!("kind {number}"), |kind| variant(&kind));
+    let node = |id: Option<_>| id.map_or_else(|| "an unnamed node".to_owned(), |id| format!("node {id:.8}"));
+    let sender = node(packet.sender);
     let epochs = format!("current epoch {}, config epoch {}", packet.current_epoch.0, packet.config_epoch.0);
     let about = match packet.body {
         Body::Gossip { entries, .. } => format!(", of {} others", entries.iter().count()),
-        Body::Fail(_) | Body::Update { .. } | Body::Publish { .. } | Body::Module { .. } => {
-            format!(", {:?}", packet.body)
+        Body::Fail(id) => format!(": {} has failed", node(id)),
+        Body::Update { config_epoch, id, .. } => {
+            format!(": the slots of {} in epoch {}", node(id), config_epoch.0)
         }
-        Body::AuthRequest | Body::AuthAck | Body::MfStart | Body::Unknown(_) => String::new(),
+        Body::Publish { channel, .. } => format!(": channel {}", text_or_size(channel)),
+        Body::Module { .. } | Body::AuthRequest | Body::AuthAck | Body::MfStart | Body::Unknown(_) => {
+            String::new()
+        }
     };
     format!("{kind} from {sender}, {epochs}{about}")
 }

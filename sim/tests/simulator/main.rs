@@ -5,6 +5,7 @@ mod guide_example;
 mod history;
 mod incidents;
 mod kits;
+mod messages;
 mod page;
 mod peer;
 mod rehearsal;

@@ -8,10 +8,11 @@ use std::{env, fs};
 use serde_json::{Value, json};
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::outcome::Outcome;
-use standin_sim::page::{Heading, write};
+use standin_sim::page::{Heading, Recorded, Summary, write, write_recorded};
 use standin_sim::run::Run;
 use standin_sim::scenario::command::prepare;
 use standin_sim::scenario::run::play_in;
+use standin_sim::world::time::Moment;
 
 /// A follower loses power for a while; a nodes file is no such thing.
 const STORY: &str = "nodes 3; seed 7; set public 3
@@ -104,6 +105,32 @@ const AFTER: &str = "<script>(async () => {
   document.body.dataset.seen = JSON.stringify([...seen, wrong]);
 })();</script>";
 
+/// The same for an incident.
+const AFTER_INCIDENT: &str = "<script>
+  const texts = query => [...document.querySelectorAll(query)].map(it => it.textContent.replaceAll('\\u00a0', ' '));
+  const ticks = [];
+  paintAxis({ fillRect() {}, measureText: () => ({ width: 0 }), fillText: it => ticks.push(it) }, scaleOf(view.from, view.to, 250));
+  const seen = ['#span', '.heads button', '#stretches p', '#in-view'].map(texts);
+  document.body.dataset.seen = JSON.stringify([...seen, ticks, wrong]);
+</script>";
+
+/// The story as if it was recorded around midnight, and all addresses were removed when the power failed.
+fn incident_page(outcome: &Outcome) -> String {
+    let at = |seconds: u64| Moment(seconds * 1_000_000);
+    let recorded = Recorded {
+        hosts: ["web1", "web2", "<b>"].map(String::from).into(),
+        began: 20_000 * 86_400_000_000 - 60_500_000,
+        removed: (10..13).map(|last| ([10, 1, 0, last].into(), at(60), at(140))).collect(),
+        focus: (at(58), at(62)),
+        cursor: at(60),
+        messages: Vec::new(),
+        states: Vec::new(),
+    };
+    let (mut page, summary) = (Vec::new(), Summary::of(outcome, &Default::default()));
+    write_recorded(HEADING, summary, recorded, outcome, &mut page).expect("memory takes everything");
+    String::from_utf8(page).expect("it is text")
+}
+
 #[test]
 fn a_browser_draws_the_page_without_an_error() {
     if Command::new("chromium").arg("--version").output().is_err() {
@@ -116,11 +143,23 @@ fn a_browser_draws_the_page_without_an_error() {
         std::io::Write::write_all(&mut report, line).expect("it is writable");
         return;
     }
-    let folder = env::temp_dir().join(format!("standin-page-{}", id()));
+    let outcome = story();
+    // Times, three addresses, the leader and three hosts; the outage from 60 s on.
+    let expected = json!([8, HEADING.title, "Worst minute: 60 s from 42.6 s", "#t=0s..140s", true, []]);
+    assert_eq!(seen("run", &page(&outcome), AFTER), expected);
+    let earlier = ["downtime of 10.1.0.11 at 23:59:24", "downtime of 10.1.0.12 at 23:59:24"];
+    let (span, ticks) = (["The incident: 4 s from 23:59:57.5"], ["23:59:58", "00:00:00"]);
+    let expected = json!([span, ["web1", "web2", "<b>"], earlier, [""], ticks, []]);
+    assert_eq!(seen("incident", &incident_page(&outcome), AFTER_INCIDENT), expected);
+}
+
+/// What a script at the end of a page sees.
+fn seen(name: &str, page: &str, script: &str) -> Value {
+    let folder = env::temp_dir().join(format!("standin-page-{}-{name}", id()));
     fs::create_dir_all(&folder).expect("a folder can be made");
     let file = folder.join("page.html");
-    let page = page(&story()).replace("<head>", &format!("<head>{BEFORE}"));
-    fs::write(&file, page.replace("</body>", &format!("{AFTER}</body>"))).expect("a file can be written");
+    let page = page.replace("<head>", &format!("<head>{BEFORE}"));
+    fs::write(&file, page.replace("</body>", &format!("{script}</body>"))).expect("a file can be written");
     let document = document(&file, &folder);
     // The browser's helper processes may still write there.
     let _ = fs::remove_dir_all(&folder);
@@ -128,9 +167,7 @@ fn a_browser_draws_the_page_without_an_error() {
     let seen = document.split_once("data-seen=\"").and_then(|(_, rest)| rest.split_once('"'));
     let seen = seen.unwrap_or_else(|| panic!("the page never came so far:\n{document}")).0;
     let seen = seen.replace("&quot;", "\"").replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&");
-    // Times, three addresses, the leader and three hosts; the outage from 60 s on.
-    let expected = json!([8, HEADING.title, "Worst minute: 60 s from 42.6 s", "#t=0s..140s", true, []]);
-    assert_eq!(serde_json::from_str::<Value>(&seen).expect("as it was written"), expected);
+    serde_json::from_str(&seen).expect("as it was written")
 }
 
 /// What headless Chromium makes of a page, as HTML.

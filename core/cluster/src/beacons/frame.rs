@@ -17,7 +17,7 @@ const SECTION_BYTES: usize = 9;
 
 bitflags::bitflags! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-    pub(super) struct Flags: u8 {
+    pub(crate) struct Flags: u8 {
         /// The other nodes of the sender's list are to reply.
         const PING = 1;
         const REPLY = 2;
@@ -73,14 +73,14 @@ pub(super) struct Sender {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Header {
+pub(crate) struct Header {
     pub(super) sender: Sender,
     pub(super) grant: Duration,
-    pub(super) flags: Flags,
+    pub(crate) flags: Flags,
 }
 
 /// The addresses of one frame.
-pub(super) type Sections<Time> = Vec<(Mark<Time>, Addresses)>;
+pub(crate) type Sections<Time> = Vec<(Mark<Time>, Addresses)>;
 
 /// Divides marked addresses into frames.
 pub(super) fn pack(mut all: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Instant>> {
@@ -137,7 +137,7 @@ pub(super) fn encode(now: Instant, header: &Header, sections: &[(Mark<Instant>, 
 }
 
 /// None for anything but a beacon. Unknown flags, unknown marks and trailing bytes are left to later releases.
-pub(super) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
+pub(crate) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
     let mut from = Reader::new(bytes[..bytes.len().min(BEACON_BYTES_MAX)].strip_prefix(&BEACON_MAGIC)?);
     let [flags, count] = *from.array().ok()?;
     let address = Ipv6Addr::from(*from.array::<16>().ok()?).to_canonical();

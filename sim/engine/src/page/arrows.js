@@ -3,6 +3,8 @@
 const ARROW_ROWS = 18;
 // Rows above the moment that was asked for.
 const LEAD = 6;
+// A host's column has room for the longest name, within limits.
+const COLUMN_REM = Math.min(Math.max(2, ...hosts.map((_, host) => hostName(host).length * 0.55 + 0.75)), 9);
 
 /** A run's messages and trace lines in the order of time, and which of them are shown. */
 function chartOf(of) {
@@ -27,7 +29,7 @@ function chain({ arrows, followed }) {
 
 function chartRow(chart, row, columns) {
   const x = host => (columns.indexOf(host) + 0.5) / columns.length * 100;
-  const time = make('time', {}, (row.time / SECOND).toFixed(4));
+  const time = make('time', {}, timestamp(row.time, 4));
   if (row.kind) {
     const dot = row.event ? '' : make('i', { class: 'dot', style: `left:${x(row.host)}%` });
     const words = make('span', { title: row.text }, make('b', {}, row.kind), ` ${row.text}`);
@@ -55,10 +57,10 @@ function drawChart(chart) {
   const rows = chart.followed ? chain(chart) : chart.rows.slice(chart.first, chart.first + ARROW_ROWS);
   const named = rows.flatMap(row => row.kind ? row.host ?? [] : [row.from, row.to]);
   const columns = [...new Set([...named, ...run.nodes <= 8 ? hosts.keys() : []])].sort((one, other) => one - other);
-  const heads = columns.map(host => Object.assign(make('button', { title: 'Show its state' }, hostName(host)),
+  const heads = columns.map(host => Object.assign(make('button', { title: `Show the state of ${hostName(host)}` }, hostName(host)),
     { onclick: () => showState(chart.of, host, chart.followed?.time ?? cursor) }));
   const title = chart.of === run ? 'This run' : `Passes: ${chart.of.title}`;
-  return make('div', { class: chart.followed ? 'followed' : '', style: `--hosts:${columns.length || 1}` },
+  return make('div', { class: chart.followed ? 'followed' : '', style: `--hosts:${columns.length || 1};--column:${COLUMN_REM}rem` },
     run.passing ? make('h3', { title }, title) : '',
     make('div', { class: 'row' }, make('span', {}), make('span', { class: 'heads' }, ...heads)),
     ...rows.map(row => chartRow(chart, row, columns)));

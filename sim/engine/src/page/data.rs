@@ -40,6 +40,9 @@ pub(super) struct Data<'a> {
     /// The hosts' names, if real daemons have recorded this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) recorded: Option<Vec<String>>,
+    /// Their time 0, in microseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) began: Option<i64>,
     failure: Option<Failure<'a>>,
     pub(super) end: Moment,
     /// What is shown first, and the moment in it that matters most.
@@ -50,11 +53,11 @@ pub(super) struct Data<'a> {
     pub(super) certain: Option<(Option<Moment>, Moment)>,
     /// The nearest run that passes; its title says how it differs.
     pub(super) passing: Option<Box<Self>>,
-    stretches: Vec<Stretch>,
+    pub(super) stretches: Vec<Stretch>,
     legend: Vec<ColumnMeaning>,
     /// Of each host: since when it is in which state, a character of the legend.
     hosts: Vec<Vec<(Moment, char)>>,
-    services: Vec<Service>,
+    pub(super) services: Vec<Service>,
     pub(super) operations: Vec<ClientOperation>,
     faults: Vec<Fault<'a>>,
     trace: TraceLines<'a>,
@@ -81,6 +84,8 @@ pub(super) struct Service {
     pub(super) for_clients: bool,
     /// Since when which host does it, and which others would.
     pub(super) seen: Vec<(Moment, Option<HostId>, Vec<HostId>)>,
+    /// When it was not configured.
+    pub(super) removed: Vec<(Moment, Moment)>,
 }
 
 /// A fault, and when it was over.
@@ -103,7 +108,7 @@ impl<'a> Data<'a> {
             expected: outcome.promise,
         });
         let services = services(recording);
-        let stretches = stretches::worst(&services, end);
+        let stretches = stretches::worst(&services, end, stretches::TOGETHER);
         let mut focus = stretches::focus(&services, end, failure.as_ref().map(|failure| failure.at));
         let mut steps = outcome.lines.iter().filter(|line| line.host.is_none()).map(|line| line.at);
         let cursor = if let Some(failure) = &failure {
@@ -126,6 +131,7 @@ impl<'a> Data<'a> {
             summary: Summary::of(outcome, &Explanation::default()),
             rehearsal: None,
             recorded: None,
+            began: None,
             failure,
             end,
             focus,
@@ -165,7 +171,13 @@ fn services(recording: &Recording) -> Vec<Service> {
         let seen = seen.iter().map(|Sighting { at, by, answering }| {
             (*at, *by, answering.iter().filter(|host| Some(**host) != *by).copied().collect())
         });
-        Service { name: address.to_string(), address: true, for_clients: true, seen: seen.collect() }
+        Service {
+            name: address.to_string(),
+            address: true,
+            for_clients: true,
+            seen: seen.collect(),
+            removed: Vec::new(),
+        }
     });
     let duties = recording.duties.iter().map(|duty| {
         let seen = duty
@@ -173,7 +185,7 @@ fn services(recording: &Recording) -> Vec<Service> {
             .iter()
             .map(|(at, hosts)| (*at, hosts.first().copied(), hosts.iter().skip(1).copied().collect()));
         let (name, for_clients) = (duty.name.clone(), duty.for_clients);
-        Service { name, address: false, for_clients, seen: seen.collect() }
+        Service { name, address: false, for_clients, seen: seen.collect(), removed: Vec::new() }
     });
     addresses.chain(duties).collect()
 }

@@ -15,7 +15,7 @@ function serviceLines(service) {
     const by = hostNames(span.all);
     const served = service.for_clients ? 'served by ' : '';
     const told = {
-      never: null,
+      never: span.removed && before ? 'removed from the configuration' : null,
       out: `${service.for_clients ? 'no answer' : 'none'} ${during(span)}`,
       served: `${served}${by}${after}`,
       twice: `${service.for_clients ? 'split brain: ' : ''}${served}${by} at once, ${during(span)}`,
@@ -56,12 +56,12 @@ function wanted(line) {
   const host = filter.host.value;
   const text = filter.text.value.trim().toLowerCase();
   return (kind === ALL || (kind === EVENTS ? line.event : line.kind === kind && !line.event))
-    && (!host || (line.host === null ? line.text.split(/[ ,]/).some(word => word === 'all' || word === hostName(host)) : line.host === +host))
+    && (!host || (line.host === null ? line.text.split(/:? |,/).some(word => word === 'all' || word === hostName(host)) : line.host === +host))
     && (!text || `${line.kind} ${line.text}`.toLowerCase().includes(text));
 }
 
 function messageRow(line) {
-  const time = make('a', { href: linkAround(line.time, line.time) }, (line.time / SECOND).toFixed(6));
+  const time = make('a', { href: linkAround(line.time, line.time) }, timestamp(line.time, 6));
   const host = line.host === null ? '' : hostName(line.host);
   return make('tr', { class: line.style },
     make('td', {}, time), make('td', {}, host), make('td', {}, make('b', {}, line.kind), ` ${line.text}`));

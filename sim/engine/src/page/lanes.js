@@ -40,7 +40,7 @@ function addService(service) {
       served: `served by ${hostNames(span.all)}`,
       twice: `${service.for_clients ? 'split brain: ' : ''}served by ${hostNames(span.all)} at once`,
       out: span.all.length ? `no answer: clients still send to a host other than ${hostNames(span.all)}` : none,
-      never: 'not served yet',
+      never: span.removed ? 'not configured' : 'not served yet',
     };
     return `${told[span.how]}, for ${lasting(span.to - span.from)} from ${moment(span.from)}`;
   };
@@ -72,8 +72,8 @@ const tellFaults = (faults, time, near) => faults
   .filter(fault => fault.at - near <= time && time <= (fault.until ?? fault.at) + near)
   .map(fault => fault.until === null ? fault.text : `${fault.text}, for ${lasting(fault.until - fault.at)}`);
 
-/** A fault's text in the lane of its host. A rehearsal's texts end with the host. */
-const without = (text, host) => text.replace(`${rehearsal ? ':' : ''} ${host}`, '');
+/** A fault's text in the lane of its host. The texts of rehearsals and incidents end with the host. */
+const without = (text, host) => text.replace(`${rehearsal || recorded ? ':' : ''} ${host}`, '');
 
 function addHost(of, states, host) {
   // A fault of all hosts is told once, above them.
@@ -91,7 +91,7 @@ function addHost(of, states, host) {
     return [span ? meaning(span.shown).means : '', ...tellFaults(faults, time, near)].join('\n');
   };
   const height = (from, to) => STATE_HEIGHT + rowsIn(rows, from, to) * FAULT_HEIGHT + 9;
-  return addLane(recorded?.[host] ?? hostName(host), `${hostName(host)}: ${counted(faults.length, 'fault')}`, height, paint, tell, host, of);
+  return addLane(hostName(host), `${hostName(host)}: ${counted(faults.length, 'fault')}`, height, paint, tell, host, of);
 }
 
 /** Adds a lane for each; of very many only those with most trouble are shown at first. */
@@ -114,7 +114,7 @@ const timeOut = service => service.seen.reduce((sum, span) => sum + (span.how ==
 const timeUnwell = states => states.reduce((sum, span) => sum + (meaning(span.shown).well ? 0 : span.to - span.from), 0);
 
 function addLanes() {
-  addLane('', 'Time', () => 20, paintAxis, () => '');
+  addLane(recorded ? 'UTC' : '', 'Time', () => 20, paintAxis, () => '');
   const addresses = services.filter(service => service.address);
   const used = services.filter(service => service.for_clients && !service.address);
   if (addresses.length) heading(recorded ? 'Floating addresses' : 'Floating addresses, as a client sees them');

@@ -177,17 +177,20 @@ function paintFaults(pen, rows, top, scale) {
 /** Times along the top, as round as they can be. */
 function paintAxis(pen, scale) {
   const steps = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 10800, 21600, 43200, 86400, 604800, 2419200];
-  const least = (scale.to - scale.from) / scale.width * 80 / SECOND;
+  const least = (scale.to - scale.from) / scale.width * (recorded ? 110 : 80) / SECOND;
   let step = steps.find(step => step >= least) ?? steps[steps.length - 1] * Math.ceil(least / 2419200);
   for (const part of [0.5, 0.2, 0.1, 0.05, 0.02, 0.01, 0.005, 0.002, 0.001, 0.0005, 0.0002, 0.0001]) {
     if (part >= least) step = part;
   }
-  for (let tick = Math.ceil(scale.from / SECOND / step); tick * step * SECOND <= scale.to; tick++) {
-    const x = scale.x(tick * step * SECOND);
+  const offset = (run.began ?? 0) % (86400 * SECOND);
+  const digits = Math.max(Math.ceil(-Math.log10(step) - 0.01), 0);
+  for (let tick = Math.ceil((scale.from + offset) / SECOND / step); tick * step * SECOND - offset <= scale.to; tick++) {
+    const time = tick * step * SECOND - offset;
+    const [x, label] = [scale.x(time), moment(time, digits)];
+    const half = pen.measureText(label).width / 2;
     pen.fillStyle = colours.line;
     pen.fillRect(x, 14, 1, 6);
     pen.fillStyle = colours.soft;
-    pen.textAlign = x < 20 ? 'left' : x > scale.width - 25 ? 'right' : 'center';
-    pen.fillText(`${+(tick * step).toFixed(4)} s`, x, 7);
+    pen.fillText(label, Math.min(Math.max(x, half), scale.width - half) - half, 7);
   }
 }

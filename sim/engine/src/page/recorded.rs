@@ -1,18 +1,28 @@
 //! The page of an incident that real daemons have recorded.
 
 use std::io::{self, Write};
+use std::net::IpAddr;
+
+use standin_base::time::Duration;
 
 use super::close_up::{Arrow, CloseUp};
 use super::data::Data;
-use super::{Heading, Summary, fill};
+use super::{Heading, Summary, fill, stretches};
 use crate::outcome::Outcome;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
+
+/// Outages whose ends are this close are listed as one, so the figures are those of the text report.
+const TOGETHER: Duration = Duration::from_millis(20);
 
 /// What such a page has beyond an outcome.
 pub struct Recorded {
     /// What to call each host.
     pub hosts: Vec<String>,
+    /// Time 0, in microseconds since 1970.
+    pub began: i64,
+    /// From when to when an address was not configured. That is no downtime.
+    pub removed: Vec<(IpAddr, Moment, Moment)>,
     /// What is shown first.
     pub focus: (Moment, Moment),
     /// The moment in it that matters most.
@@ -35,6 +45,11 @@ pub fn write_recorded(
     let mut data = Data::new(heading, outcome, recording);
     (data.summary, data.focus, data.cursor) = (summary, recorded.focus, recorded.cursor);
     data.close_up = CloseUp::of_recorded(recorded.messages, &recorded.states);
-    data.recorded = Some(recorded.hosts);
+    (data.recorded, data.began) = (Some(recorded.hosts), Some(recorded.began));
+    for (address, from, to) in recorded.removed {
+        let name = address.to_string();
+        data.services.iter_mut().filter(|it| it.name == name).for_each(|it| it.removed.push((from, to)));
+    }
+    data.stretches = stretches::worst(&data.services, data.end, TOGETHER);
     fill(heading, &data, out)
 }

@@ -6,7 +6,7 @@ const SECOND = 1e6;
 
 const element = id => document.getElementById(id);
 const { rehearsal, recorded } = run;
-const hostName = host => rehearsal?.hosts[host] ?? 'n' + host;
+const hostName = host => (rehearsal?.hosts ?? recorded)?.[host] ?? 'n' + host;
 /** A text with each `n2` as the reader knows that host. */
 const withHostNames = text => text.replace(/\bn(\d+)\b/g, (_, host) => hostName(host));
 const hostNames = hosts => hosts.map(hostName).join(', ').replace(/, ([^,]*)$/, ' and $1');
@@ -14,8 +14,18 @@ const hostNames = hosts => hosts.map(hostName).join(', ').replace(/, ([^,]*)$/, 
 // Numbers stay in a line with their units.
 const BLANK = '\u00a0';
 
-/** `1268.5 s`, with no more digits than it has or than are asked for. */
-const moment = (time, digits = 1) => `${+(time / SECOND).toFixed(digits)}${BLANK}s`;
+/** `14:03:07.250`, in UTC. Only a recorded incident has a time of day. */
+function timeOfDay(time, digits) {
+  const micros = run.began + Math.round(time);
+  const seconds = Math.floor(micros / SECOND);
+  const fraction = `${micros - seconds * SECOND}`.padStart(6, '0').slice(0, digits);
+  return new Date(seconds % 86400 * 1000).toISOString().slice(11, 19) + (digits ? `.${fraction}` : '');
+}
+
+/** `1268.5 s`, with no more digits than it has or than are asked for; or the time of day. */
+const moment = (time, digits = 1) => recorded ? timeOfDay(time, digits) : `${+(time / SECOND).toFixed(digits)}${BLANK}s`;
+/** The same for a column: with all these digits, and without a unit. */
+const timestamp = (time, digits) => recorded ? timeOfDay(time, digits) : (time / SECOND).toFixed(digits);
 
 const number = value => value.toLocaleString('en');
 const counted = (count, what) => `${number(count)} ${what}${count === 1 ? '' : 's'}`;
@@ -29,6 +39,7 @@ function lasting(span) {
   }
   const seconds = span / SECOND;
   if (seconds < 0.001) return `${Math.round(span)}${BLANK}µs`;
+  if (recorded && seconds < 100) return `${Math.floor(span / 1000) / 1000}${BLANK}s`;
   if (seconds < 1) return `${+(seconds * 1000).toPrecision(2)}${BLANK}ms`;
   if (seconds < 100) return `${+seconds.toFixed(1)}${BLANK}s`;
   const [large, small, units] = seconds < 3600 ? [60, 1, ['min', 's']] : [3600, 60, ['h', 'min']];
@@ -63,7 +74,7 @@ const spans = (list, make) => list.map((entry, at) => ({ from: entry[0], to: lis
 const hostsOf = of => of.hosts.map(states => spans(states, ([, shown]) => ({ shown })));
 const hosts = hostsOf(run);
 
-// `how`: 'served', 'twice', 'out' (none, after one had served it) or 'never' (none so far).
+// `how`: 'served', 'twice', 'out' (none, after one had served it) or 'never' (none since it was configured).
 // A gap or an overlap this short, as when the lead changes hands, is not shown.
 const HANDOVER = SECOND / 100;
 const lasts = (entry, at, list) => !list[at + 1] || list[at + 1][0] - entry[0] > HANDOVER;
@@ -71,10 +82,12 @@ const lasts = (entry, at, list) => !list[at + 1] || list[at + 1][0] - entry[0] >
 /** Joins spans in which the same hosts serve something twice: which of them a client asks matters little. */
 function joined(seen) {
   const same = (one, other) => one?.how === 'twice' && other.how === 'twice' && `${one.all}` === `${other.all}`;
+  // The instant between adding an address and announcing it belongs to the outage before it.
+  const ends = (one, other) => one?.how === 'out' && other.how === 'out' && other.all.length && other.to - other.from <= HANDOVER;
   const kept = [];
   seen.forEach(span => {
     const last = kept[kept.length - 1];
-    if (same(last, span)) last.to = span.to;
+    if (same(last, span) || ends(last, span)) last.to = span.to;
     else kept.push(span);
   });
   return kept;
@@ -83,11 +96,12 @@ function joined(seen) {
 const servicesOf = of => of.services.map(service => {
   let known = false;
   const changes = service.for_clients ? service.seen : service.seen.filter(lasts);
-  const seen = spans(changes, ([, by, others]) => {
+  const seen = spans(changes, ([at, by, others]) => {
     const all = (by === null ? others : [by, ...others]).sort((one, other) => one - other);
-    known ||= by !== null;
+    const removed = service.removed.some(([from, to]) => from <= at && at < to);
+    known = by !== null || (known && !removed);
     const how = all.length > 1 ? 'twice' : by !== null ? 'served' : known ? 'out' : 'never';
-    return { by, all, how };
+    return { by, all, how, removed };
   });
   return { ...service, seen: joined(seen) };
 });

@@ -14,11 +14,13 @@ function addSummary() {
   element('verdict').textContent = verdict;
   element('verdict').className = tone;
   element('caveat').hidden = !caveat;
+  // An incident's cause comes before remarks about its recordings.
+  if (recorded) element('summary').after(element('caveat'));
   // Every other part was between backticks.
   element('caveat').append(...(caveat ?? '').split('`').map((part, at) => at % 2 ? make('code', {}, part) : part));
   const faults = run.faults.filter(fault => fault.text !== 'heal').length;
   const size = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)} ${recorded ? 'recorded' : 'simulated'}. `;
-  element('summary').textContent = (rehearsal ? '' : size) + result;
+  element('summary').textContent = rehearsal ? result : recorded ? `${result} ${size}` : size + result;
   addDetails('invariants', `Invariants that held: ${invariants.map(([name]) => name).join(', ')}`,
     definitions(invariants.map(([name, statement]) => [name, statement.replaceAll('`', '')])));
   addDetails('exits', `Daemon exits${run.failure ? '' : ', expected under these faults'}`,
@@ -148,6 +150,7 @@ element('copy').addEventListener('click', () => {
 element('to-focus').textContent = FOCUS;
 element('to-focus').hidden = focusIsAll;
 
+document.body.classList.toggle('recorded', !!recorded);
 addSummary();
 addHeading();
 if (rehearsal) addRehearsal();

@@ -12,7 +12,7 @@ use crate::world::time::Moment;
 /// As many are named.
 const NAMED: usize = 6;
 /// Stretches whose ends are as near to each other have one cause, and are told as one.
-const TOGETHER: Duration = Duration::from_secs(2);
+pub(super) const TOGETHER: Duration = Duration::from_secs(2);
 /// As much is shown at first.
 const FOCUS: Duration = Duration::from_secs(60);
 /// Of that, what lies before and behind the trouble, to show why it began and how it ended.
@@ -40,9 +40,12 @@ impl Stretch {
         self.to.since(self.from)
     }
 
-    fn together_with(&self, other: &Self) -> bool {
-        let near = |one: Moment, other: Moment| one.0.abs_diff(other.0) <= TOGETHER.0;
-        self.twice == other.twice && near(self.from, other.from) && near(self.to, other.to)
+    fn together_with(&self, other: &Self, within: Duration) -> bool {
+        let near = |one: Moment, other: Moment| one.0.abs_diff(other.0) <= within.0;
+        self.twice == other.twice
+            && near(self.from, other.from)
+            && near(self.to, other.to)
+            && !other.services.iter().any(|it| self.services.contains(it))
     }
 }
 
@@ -53,6 +56,9 @@ fn of(place: usize, service: &Service, end: Moment) -> Vec<Stretch> {
     for (at, (from, by, others)) in service.seen.iter().enumerate() {
         let to = service.seen.get(at + 1).map_or(end, |(next, ..)| *next);
         let twice = usize::from(by.is_some()) + others.len() > 1;
+        if service.removed.iter().any(|(since, until)| (since..until).contains(&from)) {
+            last = None;
+        }
         let out = by.is_none() && last.is_some();
         let mut add = |twice: bool, hosts: Vec<HostId>| {
             // The stretch goes on, though others may take part in it.
@@ -85,12 +91,12 @@ fn all(services: &[Service], end: Moment) -> Vec<Stretch> {
 }
 
 /// The longest times without an answer, then the longest with two; half of the places are either's.
-pub(super) fn worst(services: &[Service], end: Moment) -> Vec<Stretch> {
+pub(super) fn worst(services: &[Service], end: Moment, within: Duration) -> Vec<Stretch> {
     let mut all = all(services, end);
     all.sort_by_key(|one| (Reverse(one.lasted()), one.from));
     let mut told: Vec<Stretch> = Vec::new();
     for one in all {
-        match told.iter_mut().take(2 * NAMED).find(|other| other.together_with(&one)) {
+        match told.iter_mut().take(2 * NAMED).find(|other| other.together_with(&one, within)) {
             Some(other) => other.services.extend(one.services),
             None => told.push(one),
         }
@@ -159,7 +165,13 @@ mod tests {
             let first = host(1, by).or(host(2, by));
             (Moment(at * SECOND), first, if by == 3 { vec![HostId(2)] } else { Vec::new() })
         });
-        Service { name: String::new(), address: true, for_clients: true, seen: seen.collect() }
+        Service {
+            name: String::new(),
+            address: true,
+            for_clients: true,
+            seen: seen.collect(),
+            removed: Vec::new(),
+        }
     }
 
     fn told(stretches: &[Stretch]) -> Vec<(Vec<usize>, bool, u64, u64)> {
@@ -173,7 +185,15 @@ mod tests {
         let other = service(&[(0, 1), (101, 0), (130, 1), (300, 0)]);
         // Nothing is out before it was served for the first time.
         let expected = [(vec![1], false, 300, 400), (vec![0, 1], false, 100, 130), (vec![0], true, 200, 220)];
-        assert_eq!(told(&worst(&[one, other], Moment(400 * SECOND))), expected);
+        assert_eq!(told(&worst(&[one, other], Moment(400 * SECOND), TOGETHER)), expected);
+    }
+
+    #[test]
+    fn two_outages_of_one_address_stay_apart_and_its_removal_is_none() {
+        let mut one = service(&[(0, 1), (10, 0), (11, 1), (12, 0), (13, 1), (20, 0), (31, 1)]);
+        one.removed.push((Moment(20 * SECOND), Moment(30 * SECOND)));
+        let expected = [(vec![0], false, 10, 11), (vec![0], false, 12, 13)];
+        assert_eq!(told(&worst(&[one], Moment(40 * SECOND), TOGETHER)), expected);
     }
 
     #[test]

@@ -26,9 +26,15 @@ impl<M: Machine> World<M> {
     where
         M::Fact: Send + Sync,
     {
-        if self.network.open(Net::Public, from, to)
-            && let Some(delay) = self.network.datagram(Net::Public, from, to, &mut self.frames)
-        {
+        let delay = if self.network.open(Net::Public, from, to) {
+            self.network.datagram(Net::Public, from, to, &mut self.frames).ok_or("packet loss")
+        } else {
+            Err("the link is cut")
+        };
+        if self.now >= self.log_from {
+            self.log_frame(from, to, &fact, delay.err());
+        }
+        if let Ok(delay) = delay {
             let frame = Frame { to, mac, fact: Attachment::once(fact) };
             self.schedule.push(self.now + delay, Event::Frame(Box::new(frame)));
         }

@@ -4,10 +4,11 @@ use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::rc::Rc;
 
-use standin_base::machine::{Datagram, Effect, Input, LinkId, LinkInput, Machine};
+use standin_base::machine::{Datagram, Effect, Input, LinkId, Machine};
 
 use super::World;
 use super::ids::HostId;
+use super::input_text::{self, Payload};
 use super::messages::{Messages, Route};
 use super::time::Moment;
 
@@ -98,21 +99,26 @@ impl<M: Machine> World<M> {
     #[cold]
     pub(super) fn log_input(&mut self, host: HostId, input: &Input<'_, M>) {
         if let Some(messages) = &self.messages {
-            messages.borrow_mut().handled = None;
-        }
-        let text = match input {
-            Input::Wake => {
-                let process = self.hosts[host.index()].process.as_ref();
-                let due = process.and_then(|process| process.machine.next_deadline());
-                due.map_or_else(|| "woken".to_owned(), |due| format!("woken for `{}`", due.why))
+            let mut messages = messages.borrow_mut();
+            messages.handled = None;
+            if let Input::Fact(fact) = input {
+                // It may be a frame, which does not name its sender.
+                let key = format!("{fact:?}");
+                for from in self.members() {
+                    if messages.handled.is_none() {
+                        messages.ended(Some((from, host, None)), key.as_bytes(), Ok(self.now));
+                    }
+                }
             }
-            Input::Link(link, LinkInput::Closed(why)) => format!("link {} is closed: {why:?}", link.0),
-            Input::Link(link, of) => format!("{}: {of:?}", self.far_end(host, *link)),
-            Input::Port(port, answer) => format!("port {}: {answer:?}", port.0),
-            Input::Job(job, done) => format!("job {}: {done:?}", job.0),
-            Input::Fact(fact) => format!("{fact:?}"),
-            Input::Order(order) => format!("order {order:?}"),
-        };
+        }
+        let mut text = input_text::input(input, &|it| self.translator.describe_payload(it), &|link| {
+            self.far_end(host, link)
+        });
+        if matches!(input, Input::Wake)
+            && let Some(due) = self.host(host).machine().and_then(M::next_deadline)
+        {
+            text += &format!(" for `{}`", due.why);
+        }
         self.write_down(host, "input", text);
     }
 
@@ -146,6 +152,14 @@ impl<M: Machine> World<M> {
         }
     }
 
+    #[cold]
+    pub(super) fn log_frame(&self, from: HostId, to: HostId, fact: &M::Fact, lost: Option<&'static str>) {
+        if let Some(messages) = &self.messages {
+            let (key, text) = (format!("{fact:?}"), self.translator.describe_payload(Payload::Fact(fact)));
+            messages.borrow_mut().sent(self.now, (from, to, None), key.as_bytes(), text, lost);
+        }
+    }
+
     /// The member that has an address, or should have it, and a name for it.
     fn host_at(&self, socket: SocketAddr) -> (Option<HostId>, String) {
         let has =
@@ -156,22 +170,18 @@ impl<M: Machine> World<M> {
 
     #[cold]
     pub(super) fn log_effect(&mut self, host: HostId, effect: &Effect<M>) {
-        let text = match effect {
-            // A line of its own.
-            Effect::Notice(_) => return,
-            Effect::Send { link, bytes } => {
-                let text = self.translator.describe_bytes(bytes);
-                if let Some((messages, route)) = self.messages.as_ref().zip(self.link_route(host, *link)) {
-                    messages.borrow_mut().sent(self.now, route, bytes, text.clone(), None);
-                }
-                format!("send to {}: {text}", self.far_end(host, *link))
-            }
-            Effect::Dial { link, to, .. } => format!("dial {to} as link {}", link.0),
-            Effect::Close { link, how } => format!("close link {}: {how:?}", link.0),
-            Effect::Start { job, what } => format!("start job {}: {what:?}", job.0),
-            Effect::Cancel { job } => format!("cancel job {}", job.0),
-            Effect::Listen { .. } | Effect::Unlisten { .. } | Effect::Exit { .. } => format!("{effect:?}"),
-        };
+        // A notice has a line of its own.
+        if matches!(effect, Effect::Notice(_)) {
+            return;
+        }
+        if let Effect::Send { link, bytes } = effect
+            && let Some((messages, route)) = self.messages.as_ref().zip(self.link_route(host, *link))
+        {
+            messages.borrow_mut().sent(self.now, route, bytes, self.translator.describe_bytes(bytes), None);
+        }
+        let text = input_text::effect(effect, &|it| self.translator.describe_payload(it), &|link| {
+            self.far_end(host, link)
+        });
         self.write_down(host, "effect", text);
     }
 

@@ -23,6 +23,8 @@ pub mod host_model;
 mod idle_faults;
 pub mod ids;
 pub mod input_log;
+#[doc(hidden, alias = "internal")]
+pub mod input_text;
 mod jobs;
 pub mod kernel;
 mod lifetimes;
@@ -55,6 +57,7 @@ use standin_base::time::Duration;
 use self::endpoint::{ConnId, EndRef, Side};
 use self::host::{Host, QueuedInput};
 use self::ids::{HostId, Net};
+use self::input_text::Payload;
 use self::network::Network;
 use self::schedule::Schedule;
 use self::scripted_connection::ScriptedConnection;
@@ -90,6 +93,17 @@ pub trait Translator<M: Machine>: Debug {
     fn describe_bytes(&self, bytes: &[u8]) -> String {
         input_log::hexadecimal(bytes)
     }
+    /// The same for any part of an input or effect.
+    #[doc(hidden, alias = "internal")]
+    fn describe_payload(&self, payload: Payload<'_, M>) -> String {
+        match payload {
+            Payload::Bytes(bytes) => self.describe_bytes(bytes),
+            Payload::Job(job) => format!("{job:?}"),
+            Payload::Done(done) => format!("{done:?}"),
+            Payload::Fact(fact) => format!("{fact:?}"),
+            Payload::Order(order) => format!("{order:?}"),
+        }
+    }
 }
 
 /// A [`Translator`] for a machine whose jobs, answers and facts are the host's own: it only starts them.
@@ -102,6 +116,11 @@ pub trait Boot<M: Machine>: Debug {
     /// See [`Translator::describe_bytes`].
     fn describe_bytes(&self, bytes: &[u8]) -> String {
         input_log::hexadecimal(bytes)
+    }
+    /// The same for an order.
+    #[doc(hidden, alias = "internal")]
+    fn describe_order(&self, order: &M::Order) -> String {
+        format!("{order:?}")
     }
     /// See [`Translator::script`].
     fn script(&self, host: &scripts::ScriptView<'_>, run: &scripts::ScriptRun<'_>) -> scripts::ScriptOutcome {
@@ -130,6 +149,15 @@ impl<M: Machine<Job = Job, Done = Done, Fact = Fact>, B: Boot<M>> Translator<M> 
     }
     fn describe_bytes(&self, bytes: &[u8]) -> String {
         Boot::describe_bytes(self, bytes)
+    }
+    fn describe_payload(&self, payload: Payload<'_, M>) -> String {
+        match payload {
+            Payload::Bytes(bytes) => Boot::describe_bytes(self, bytes),
+            Payload::Job(job) => input_text::host_job(job),
+            Payload::Done(done) => input_text::host_done(done),
+            Payload::Fact(fact) => input_text::host_fact(fact),
+            Payload::Order(order) => self.describe_order(order),
+        }
     }
 }
 

@@ -195,6 +195,7 @@ const TABLE: &[Row] = &[
         ],
     },
     Row { module: "cluster::redaction", may: &[&["cluster::api", "cluster::transport"]] },
+    Row { module: "cluster::wire_text", may: &[&["cluster::transport", "cluster::beacons"]] },
     Row { module: "cluster::*", may: &[] },
     Row { module: "recording", may: &[] },
     Row { module: "ctdb-tools", may: &[] },
