@@ -17,8 +17,8 @@ use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
 use super::{
-    check, drain, import_command, incident, key, move_address, pause, plan, rehearse, reload, replay, status,
-    watch, why,
+    check, demo, drain, examples, import_command, incident, init, key, move_address, pause, plan, rehearse,
+    reload, replay, status, watch, why,
 };
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
@@ -31,12 +31,20 @@ use super::{
     version = crate::VERSION,
     arg_required_else_help = true,
     disable_help_subcommand = true,
-    after_help = "Exit status:
+    after_help = "Examples:
+  # Watch a failover on this computer, without root
+  standin demo
+  # Set up the first of two hosts that share an address
+  standin init --nodes 192.0.2.1,192.0.2.2 --address 192.0.2.10/24
+  # Inspect the running cluster
+  standin status
+
+Exit status:
   0   success; the cluster is healthy
   1   the cluster is degraded, or the operation failed
   64  invalid command line
   69  no daemon answers on this host, or permission was denied
-  78  the configuration file is invalid, or this host does not meet its requirements"
+  78  the configuration is invalid, or this host is not ready for it"
 )]
 struct Arguments {
     #[command(subcommand)]
@@ -62,7 +70,10 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    Demo(demo::Demo),
+    Init(init::Init),
     /// Show nodes, addresses, problems, and what would be down if one more node were lost
+    #[command(after_help = examples::STATUS)]
     Status {
         /// Print one line and exit like a Nagios plugin: 0 healthy, 1 degraded or at risk, 2 an address is not
         /// served, 3 unknown (no daemon, or only other nodes have a quorum)
@@ -70,18 +81,23 @@ enum Command {
         nagios: bool,
     },
     /// Show which node serves which address
+    #[command(after_help = examples::ADDRESSES)]
     Addresses,
     /// Print changes as they happen, until interrupted
+    #[command(after_help = examples::WATCH)]
     Watch,
     /// Show when and why an address moved, as seen by this node
+    #[command(after_help = examples::WHY)]
     Why {
         /// The address, with or without its prefix length
         #[arg(value_parser = address)]
         address: IpAddr,
     },
     /// Validate the configuration file, and test this host, its health checks and the way to the other nodes
+    #[command(after_help = examples::CHECK)]
     Check(check::Check),
     /// Convert a keepalived or CTDB configuration, and report what could not be converted
+    #[command(after_help = examples::IMPORT)]
     Import {
         /// Each host's keepalived.conf, or its /etc/ctdb directory
         #[arg(required = true, value_name = "FILE")]
@@ -97,6 +113,7 @@ enum Command {
         nodes: Vec<IpAddr>,
     },
     /// Generate the cluster key, which authenticates nodes and encrypts their traffic
+    #[command(after_help = examples::KEY)]
     Key {
         /// The file [default: /etc/standin/key]
         file: Option<PathBuf>,
@@ -108,6 +125,7 @@ enum Command {
         replace: bool,
     },
     /// Show which addresses would move if the nodes loaded this file now
+    #[command(after_help = examples::PLAN)]
     Plan {
         /// The file [default: the one that the daemon uses]
         file: Option<PathBuf>,
@@ -116,17 +134,20 @@ enum Command {
         run_checks: bool,
     },
     /// Simulate every kind of fault on a copy of this cluster, and report downtime and split brain
+    #[command(after_help = examples::REHEARSE)]
     Rehearse(rehearse::Rehearse),
     /// List the incidents that the flight recorder has recorded, or save one as a file
-    #[command(subcommand)]
+    #[command(subcommand, after_help = examples::INCIDENT)]
     Incident(incident::Incidents),
     /// Run a recorded incident again, compare each decision with the recorded one, and tell what happened
     ///
     /// Exits with 1 if a decision differs, and with 65 if a file is damaged, or is of another cluster or build.
+    #[command(after_help = examples::REPLAY)]
     Replay(replay::Replay),
     /// Make the daemon on this host reload its configuration file
     ///
     /// New and changed checks run once first. It refuses if one would leave an address unserved.
+    #[command(after_help = examples::RELOAD)]
     Reload {
         /// Reload even if a failing check leaves an address unserved
         #[arg(long)]
@@ -137,8 +158,10 @@ enum Command {
     /// Run it on one surviving host. It refuses while a majority is reachable, or another host answers for an address.
     /// Lost hosts rejoin by themselves. If they form a majority and cannot reach the survivors, they serve the addresses
     /// too (split brain).
+    #[command(after_help = examples::FORCE_QUORUM)]
     ForceQuorum(ForceQuorum),
     /// Move a node's addresses to other nodes for maintenance, and wait until they have moved
+    #[command(after_help = examples::DRAIN)]
     Drain {
         /// The node's name, its IP address, or its number (from 0) [default: this host]
         node: Option<String>,
@@ -157,19 +180,23 @@ enum Command {
     #[command(hide = true)]
     KeepDrain,
     /// Make a drained node eligible for addresses again
+    #[command(after_help = examples::UNDRAIN)]
     Undrain {
         /// The node's name, its IP address, or its number (from 0) [default: this host]
         node: Option<String>,
     },
     /// Stop health checks and failback from moving addresses, on all nodes; a lost host still fails over
+    #[command(after_help = examples::PAUSE)]
     Pause {
         /// Resume automatically after this time, such as `10m` or `1h30m`
         #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
         seconds: Option<u32>,
     },
     /// End a pause
+    #[command(after_help = examples::RESUME)]
     Resume,
     /// Move one address to a node, and wait until it is there
+    #[command(after_help = examples::MOVE)]
     Move {
         /// The address, with or without its prefix length
         #[arg(value_parser = address)]
@@ -199,6 +226,13 @@ fn seconds(text: &str) -> Result<u32, String> {
 
 const MONTH: u32 = 30 * 24 * 3600;
 
+/// The definition of the command line.
+#[must_use]
+#[doc(hidden, alias = "internal")]
+pub fn command() -> clap::Command {
+    Arguments::command()
+}
+
 /// Runs the command with the arguments of this process.
 #[must_use]
 pub fn main() -> ExitCode {
@@ -224,10 +258,14 @@ fn run(arguments: &Arguments) -> Outcome {
     let client = || Client::open(arguments.socket.as_deref());
     let snapshot = || client()?.status();
     if let Some(folder) = &arguments.write_manual {
-        manual::write(Arguments::command(), folder).map_err(Failure::refused)?;
+        manual::write(command(), folder).map_err(Failure::refused)?;
     }
     let Some(command) = &arguments.command else { return Ok(WELL) };
     match command {
+        Command::Init(args) => init::init(args, arguments.socket.as_deref(), json),
+        Command::Demo(args) => {
+            demo::demo(args, json || arguments.socket.is_some() || arguments.instance.is_some())
+        }
         Command::Status { nagios: true } => Ok(status::nagios(snapshot())),
         Command::Status { nagios: false } => {
             let mut client = client()?;

@@ -30,110 +30,126 @@ const DATABASE_MIB: u32 = (DATABASE_BYTES_MAX >> 20) as u32;
 const OTHER_MODES: [&str; 9] =
     ["base", "strict", "quorum", "timing", "fence", "recover_databases", "ctdb_version", "metrics", "gossip"];
 
-/// The Standin daemon: virtual IP failover for high availability. With --config it runs the cluster of a
-/// standin.toml; without, it replaces ctdbd, using CTDB's files and protocol.
+const CTDB: &str = "Replacing ctdbd (without --config)";
+const REDIS: &str = "Redis Cluster witness";
+
+/// The Standin daemon: virtual IP failover for the cluster in a standin.toml.
 ///
-/// With --gossip it joins a Redis Cluster instead, as a witness that votes and stores no data.
+/// `standin init` creates that file, and `systemctl start standin` runs `standind --config`. Use `standin` to inspect
+/// and operate the running cluster.
 #[derive(Debug, Parser)]
 #[command(
     name = "standind",
     version = crate::VERSION,
-    after_help = "Exit status:
+    after_help = "Examples:
+  # Run the cluster of /etc/standin/standin.toml in the foreground
+  standind --config
+  # Use another file, and log JSON
+  standind --config /srv/standin.toml --log json
+  # Replace ctdbd, using CTDB's files and protocol
+  standind --base /etc/ctdb
+  # Join a Redis Cluster as a witness that votes and stores no data
+  standind --gossip /etc/standin/witness.toml
+
+Exit status:
   0   graceful shutdown
-  1   the cluster runs another version, or the nodes file lacks this node; with --gossip,
-      the state could not be saved at shutdown
+  1   the cluster runs another version, or the nodes file lacks this
+      node; with --gossip, the state could not be saved at shutdown
   64  invalid command line
-  71  a socket, file or process could not be created, or the launcher process has failed
+  71  a socket, file or process could not be created, or the launcher
+      process has failed
   77  a capability is missing: CAP_NET_ADMIN and CAP_NET_RAW
-  78  a configuration file is invalid or missing, a script prevents the start, or
-      another daemon runs here; with --gossip, the state file is invalid or another
-      daemon's, or a port is in use"
+  78  a configuration file is invalid or missing, a script prevents the
+      start, or another daemon runs here; with --gossip, the state file
+      is invalid or another daemon's, or a port is in use"
 )]
 struct Arguments {
-    /// Directory of ctdb.conf, nodes, public_addresses, ctdb.tunables and scripts [default: $CTDB_BASE,
-    /// else /etc/ctdb]
-    #[arg(long, value_name = "DIR")]
-    base: Option<PathBuf>,
-
-    /// Stay in the foreground and log to standard error (ctdbd: --interactive)
-    #[arg(long, short = 'i', alias = "interactive")]
-    foreground: bool,
-
-    /// Run in the background, write the pid file and log to a file; the default if this program is named ctdbd
-    #[arg(long, conflicts_with_all = ["foreground", "gossip", "config", "instance"])]
-    background: bool,
-
-    /// Format of log lines
-    #[arg(long, value_name = "FORM", value_enum, default_value_t = Form::Text)]
-    log: Form,
-
-    /// Behave exactly like ctdbd, including its bugs
-    #[arg(long)]
-    strict: bool,
-
-    /// In a CTDB cluster: fail over within a second and without split brain, using leases from a majority.
-    /// Requires three or more nodes, all with this option. See
-    /// docs/reference/leases.md
-    #[arg(long, conflicts_with = "strict")]
-    quorum: bool,
-
-    /// With --quorum: how soon a silent node counts as down; `fast` is for lightly loaded hosts on one local network
-    #[arg(long, value_name = "PROFILE", value_enum, requires = "quorum", default_value_t = Profile::Normal)]
-    timing: Profile,
-
-    /// With --quorum: what keeps addresses off the network when a host has lost its lease [default: packets where the
-    /// kernel can, else guard]
-    #[arg(long, value_name = "FENCE", value_enum, requires = "quorum")]
-    fence: Option<Fence>,
-
-    /// CTDB version to announce to other nodes, 4.17 or later, as `ctdb version` prints it [default: that
-    /// of the nodes that are already running]
-    #[arg(long, value_name = "VERSION", value_parser = ctdb_version)]
-    ctdb_version: Option<u32>,
-
-    /// Lead clusters whose other nodes keep databases, and recover these databases: each is in memory
-    /// while it is recovered, none on disk. This node is then not a location master. See docs/ctdb/reference.md
-    #[arg(long)]
-    recover_databases: bool,
-
-    /// With --recover-databases: largest database to recover, in MiB; a record counts as its key, its data
-    /// and 160 bytes. With a larger one another node has to lead
-    #[arg(long, value_name = "MIB", requires = "recover_databases", default_value_t = DATABASE_MIB)]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=1_048_576))]
-    database_mib: u32,
-
-    /// Serve Prometheus metrics at this address: `0.0.0.0:4380` or `[::]:4380` for all addresses of this host. See
-    /// docs/reference/metrics.md
-    #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_address)]
-    metrics: Option<SocketAddr>,
-
     /// Run the cluster that this file describes, in the foreground [default: /etc/standin/standin.toml]. See
     /// docs/reference/configuration.md
     #[arg(long, value_name = "FILE")]
     #[arg(conflicts_with_all = OTHER_MODES)]
     config: Option<Option<PathBuf>>,
 
+    /// Print a template for --config with every option, its unit and its default
+    #[arg(long, exclusive = true)]
+    template: bool,
+
     /// Run as the witness of one more cluster, beside other daemons on this host. The default of --config is then
     /// /etc/standin/instances/NAME/standin.toml. See docs/guides/two-nodes.md
     #[arg(long, value_name = "NAME", value_parser = Instance::parse, conflicts_with_all = OTHER_MODES)]
     instance: Option<Instance>,
 
-    /// Print a template for --config with every option, its unit and its default
-    #[arg(long, exclusive = true)]
-    template: bool,
-
-    /// Join a Redis Cluster as this file configures it; always in the foreground
-    #[arg(long, value_name = "FILE.toml", conflicts_with_all = ["base", "strict", "recover_databases", "ctdb_version", "metrics"])]
-    gossip: Option<PathBuf>,
-
-    /// Print a template for --gossip with every option, its unit and its default
-    #[arg(long, exclusive = true)]
-    gossip_template: bool,
+    /// Format of log lines
+    #[arg(long, value_name = "FORM", value_enum, default_value_t = Form::Text)]
+    log: Form,
 
     /// Remove the packet fence and the floating addresses that a killed daemon left behind. Starting the daemon
     /// also does this
     #[arg(long, exclusive = true)]
     clear_fence: bool,
+
+    /// Directory of ctdb.conf, nodes, public_addresses, ctdb.tunables and scripts [default: $CTDB_BASE,
+    /// else /etc/ctdb]
+    #[arg(long, value_name = "DIR", help_heading = CTDB)]
+    base: Option<PathBuf>,
+
+    /// Stay in the foreground and log to standard error (ctdbd: --interactive)
+    #[arg(long, short = 'i', alias = "interactive", help_heading = CTDB)]
+    foreground: bool,
+
+    /// Run in the background, write the pid file and log to a file; the default if this program is named ctdbd
+    #[arg(long, conflicts_with_all = ["foreground", "gossip", "config", "instance"], help_heading = CTDB)]
+    background: bool,
+
+    /// Behave exactly like ctdbd, including its bugs
+    #[arg(long, help_heading = CTDB)]
+    strict: bool,
+
+    /// In a CTDB cluster: fail over within a second and without split brain, using leases from a majority.
+    /// Requires three or more nodes, all with this option. See
+    /// docs/reference/leases.md
+    #[arg(long, conflicts_with = "strict", help_heading = CTDB)]
+    quorum: bool,
+
+    /// With --quorum: how soon a silent node counts as down; `fast` is for lightly loaded hosts on one local network
+    #[arg(long, value_name = "PROFILE", value_enum, requires = "quorum", default_value_t = Profile::Normal)]
+    #[arg(help_heading = CTDB)]
+    timing: Profile,
+
+    /// With --quorum: what keeps addresses off the network when a host has lost its lease [default: packets where the
+    /// kernel can, else guard]
+    #[arg(long, value_name = "FENCE", value_enum, requires = "quorum", help_heading = CTDB)]
+    fence: Option<Fence>,
+
+    /// CTDB version to announce to other nodes, 4.17 or later, as `ctdb version` prints it [default: that
+    /// of the nodes that are already running]
+    #[arg(long, value_name = "VERSION", value_parser = ctdb_version, help_heading = CTDB)]
+    ctdb_version: Option<u32>,
+
+    /// Lead clusters whose other nodes keep databases, and recover these databases: each is in memory
+    /// while it is recovered, none on disk. This node is then not a location master. See docs/ctdb/reference.md
+    #[arg(long, help_heading = CTDB)]
+    recover_databases: bool,
+
+    /// With --recover-databases: largest database to recover, in MiB; a record counts as its key, its data
+    /// and 160 bytes. With a larger one another node has to lead
+    #[arg(long, value_name = "MIB", requires = "recover_databases", default_value_t = DATABASE_MIB)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=1_048_576), help_heading = CTDB)]
+    database_mib: u32,
+
+    /// Serve Prometheus metrics at this address: `0.0.0.0:4380` or `[::]:4380` for all addresses of this host. See
+    /// docs/reference/metrics.md
+    #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_address, help_heading = CTDB)]
+    metrics: Option<SocketAddr>,
+
+    /// Join a Redis Cluster as this file configures it; always in the foreground
+    #[arg(long, value_name = "FILE.toml", conflicts_with_all = ["base", "strict", "recover_databases", "ctdb_version", "metrics"])]
+    #[arg(help_heading = REDIS)]
+    gossip: Option<PathBuf>,
+
+    /// Print a template for --gossip with every option, its unit and its default
+    #[arg(long, exclusive = true, help_heading = REDIS)]
+    gossip_template: bool,
 
     /// For an upgrade from before 0.3.0: record this witness's current members as its default of `data-nodes`
     #[arg(long, value_name = "FILE.toml", exclusive = true, hide = true)]
@@ -142,6 +158,13 @@ struct Arguments {
     /// Write manual pages and completions into a directory
     #[arg(long, value_name = "DIR", exclusive = true, hide = true)]
     write_manual: Option<PathBuf>,
+}
+
+/// The definition of the command line.
+#[must_use]
+#[doc(hidden, alias = "internal")]
+pub fn command() -> clap::Command {
+    Arguments::command()
 }
 
 /// Runs the daemon with the arguments of this process.
@@ -178,7 +201,7 @@ fn begin() -> Result<u8, StartupError> {
         return Ok(0);
     }
     if let Some(folder) = arguments.write_manual {
-        manual::write(Arguments::command(), &folder)
+        manual::write(command(), &folder)
             .and_then(|()| std::fs::write(folder.join("standin.toml.5"), cluster::man_page()))
             .map_err(system("cannot write the manual"))?;
         return Ok(0);
@@ -217,8 +240,11 @@ fn begin() -> Result<u8, StartupError> {
     start::begin_with(&options, arguments.quorum.then_some(leases)).map_err(|mut error| {
         if is_bare && !Path::new("/etc/ctdb/nodes").exists() {
             let file = instance::config_file().display();
+            let is_unconfigured = cluster::sources::is_unconfigured(instance::config_file());
+            let first =
+                if is_unconfigured { "no cluster is configured: run `standin init` first\n" } else { "" };
             error.what = format!(
-                "to run the cluster of {file}, use `standind --config` or `systemctl start standin`\n\
+                "{first}to run the cluster of {file}, use `standind --config` or `systemctl start standin`\n\
                  without --config, standind replaces ctdbd, which has failed:\n{}",
                 error.what
             );

@@ -10,7 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::options::{self, Parsed, Section, Spec};
-use super::sources::{SIZE_MAX, Sources};
+use super::sources::{SIZE_MAX, Sources, how_to_create};
 use super::{CHECKS_MAX, ClusterFile, link_sections};
 use crate::config::toml_value::{PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note, text_of};
 use crate::config::words::{joined, quoted};
@@ -39,7 +39,8 @@ pub(super) fn parse_sources(sources: &Sources) -> Result<ClusterFile, String> {
     parse_files(&files).map_err(|problems| {
         let note = stop_note(problems.iter().map(Problems::len).sum());
         let wrong = sources.all().zip(problems).filter(|(_, problems)| !problems.is_empty());
-        joined(wrong.map(|(source, problems)| source.render(&problems)), "\n") + note
+        let report = joined(wrong.map(|(source, problems)| source.render(&problems)), "\n") + note;
+        if sources.set_nothing() { report.trim_end().to_owned() + how_to_create() } else { report }
     })
 }
 

@@ -12,6 +12,7 @@ use standin_core::text::Problems;
 use super::ClusterFile;
 use super::probes::check_requirements;
 use crate::config::toml_value::text_of;
+use crate::os::instance;
 use crate::os::launcher::Files;
 use crate::runtime::jobs::files::read_now;
 
@@ -24,6 +25,21 @@ const DIRECTORY: &str = "standin.d";
 const FRAGMENTS_MAX: usize = 1_000;
 /// The most bytes in all files together.
 pub(super) const SIZE_MAX: usize = 16 << 20;
+
+/// The end of the error for a missing or empty configuration.
+pub(super) fn how_to_create() -> &'static str {
+    match instance::name() {
+        Some(_) => "\nan instance needs a copy of its cluster's configuration",
+        None => {
+            "\n`standin init` creates a configuration\n`standind --template` prints a template with every option"
+        }
+    }
+}
+
+/// Whether the main file at `path` is missing, or neither it nor a fragment sets anything. Blocks.
+pub(crate) fn is_unconfigured(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false)) || Sources::read(path).is_ok_and(|sources| sources.set_nothing())
+}
 
 /// One file as it was read.
 #[derive(Debug, PartialEq, Eq)]
@@ -49,8 +65,10 @@ impl Sources {
     /// Reads the main file at `path`, and its fragments. Blocks.
     pub(super) fn read(path: &Path) -> Result<Self, String> {
         let failed = |path: &Path, error: io::Error| format!("{}: {error}", path.display());
-        let bytes = read_now(path)
-            .map_err(|error| format!("{}\n`standind --template` prints a template", failed(path, error)))?;
+        let bytes = read_now(path).map_err(|error| {
+            let advice = if error.kind() == ErrorKind::NotFound { how_to_create() } else { "" };
+            failed(path, error) + advice
+        })?;
         let (directory, mut size) = (directory(path), bytes.len());
         let paths = fragments(&directory).map_err(|error| failed(&directory, error))?;
         if !paths.is_empty() {
@@ -84,6 +102,12 @@ impl Sources {
     /// The main file first.
     pub(super) fn all(&self) -> impl Iterator<Item = &Source> {
         [&self.main].into_iter().chain(&self.fragments)
+    }
+
+    /// Whether the files have only comments and blank lines.
+    pub(super) fn set_nothing(&self) -> bool {
+        let is_blank = |line: &str| line.trim_start().chars().next().is_none_or(|first| first == '#');
+        self.all().all(|source| text_of(&source.bytes).is_ok_and(|text| text.lines().all(is_blank)))
     }
 
     /// The texts of files that have been parsed.

@@ -7,6 +7,7 @@ mod common;
 mod documentation;
 #[path = "../../../tests/frozen/surface/mod.rs"]
 mod frozen;
+mod help;
 mod import;
 mod surface;
 mod witness;

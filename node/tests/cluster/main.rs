@@ -10,6 +10,7 @@ mod claims;
 mod common;
 mod compatibility;
 mod control_protocol;
+mod demo;
 mod exit_statuses;
 mod fence;
 mod force_quorum;

@@ -178,9 +178,9 @@ fn not_running() -> String {
 fn how_to_start() -> String {
     let unit = match instance::name() {
         Some(name) => format!("standin@{name}"),
-        None if matches!(instance::config_file().try_exists(), Ok(false)) => {
+        None if cluster::sources::is_unconfigured(instance::config_file()) => {
             let file = instance::config_file().display();
-            return format!("\nNext step: write {file}, and run `systemctl start standin`.");
+            return format!("\nNext step: run `standin init` to set up {file}.");
         }
         None => "standin".to_owned(),
     };
