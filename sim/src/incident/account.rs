@@ -105,21 +105,30 @@ impl Incident<'_> {
             out += "  For a host without a recording, downtime counts from its last heartbeat.\n";
         }
         out.extend(self.downtime_caveat().map(|caveat| format!("  {caveat}.\n")));
-        let unseen: Vec<_> = self
-            .all_hosts()
-            .filter(|host| {
-                let known = self.covered(*host).iter().chain(self.heard(*host)).map(|(_, to)| to).max();
-                known.is_none_or(|to| to.saturating_add(1_000_000) < self.end.0)
-            })
-            .collect();
-        if !unseen.is_empty() && outages.iter().any(|(_, it)| it.during.is_empty() && it.to == self.end) {
-            let _ = writeln!(
-                out,
-                "  What is down at the end may be served by a host without a recording: {}.",
-                self.names(&unseen)
-            );
-        }
+        out.extend(self.unseen_caveat().map(|caveat| format!("  {caveat}.\n")));
         out + "\n" + &self.verdict() + "\n"
+    }
+
+    /// A warning if a host that was neither recorded nor heard may have served an address during its outage.
+    pub(super) fn unseen_caveat(&self) -> Option<String> {
+        let may_have_served = |host: &HostId| {
+            let (covered, heard) = (self.covered(*host), self.heard(*host));
+            let last = covered.iter().chain(heard.iter()).map(|(_, to)| to).max();
+            let is_gone = last.is_none_or(|to| to.saturating_add(1_000_000) < self.end.0);
+            let outages = self.addresses.iter().flat_map(|one| &one.outages);
+            outages.filter(|it| it.during.is_empty()).any(|it| {
+                let middle = it.released.0.midpoint(it.to.0);
+                let is_unseen = !covered.contains(middle) && !heard.contains(middle);
+                if it.to == self.end { is_gone } else { is_unseen && it.after == Some(*host) }
+            })
+        };
+        let unseen: Vec<_> = self.all_hosts().filter(may_have_served).collect();
+        (!unseen.is_empty()).then(|| {
+            format!(
+                "What is shown as down may be served by a host without a recording: {}",
+                self.names(&unseen)
+            )
+        })
     }
 
     /// Where the address was before and after an outage.

@@ -47,8 +47,14 @@ impl Incident<'_> {
     pub(crate) fn write_page(&self, command: &str, out: &mut dyn Write) -> io::Result<()> {
         let Headline { title, effect, from, cursor, to } = self.headline();
         let traced = format!("{command} --trace");
-        let caveats: Vec<_> =
-            self.problems.iter().map(String::as_str).chain(self.downtime_caveat()).collect();
+        let unseen = self.unseen_caveat();
+        let caveats: Vec<_> = self
+            .problems
+            .iter()
+            .map(String::as_str)
+            .chain(self.downtime_caveat())
+            .chain(unseen.as_deref())
+            .collect();
         let is_identical = self.stops().next().is_none();
         let (verdict, tone) = match (is_identical, self.problems.is_empty()) {
             (true, _) if !self.is_compared() => ("Not compared", Tone::Caution),
