@@ -183,7 +183,13 @@ impl<'a> Incident<'a> {
         };
         let latest = outage.to.min(outage.released + AFTERMATH);
         let near = self.reported_faults().filter(|it| it.at <= latest && outage.from <= end(it) + AFTERMATH);
-        near.max_by_key(|it| {
+        // A check that keeps failing on another host takes no address from its holder.
+        let is_unrelated = |it: &Fault| {
+            it.step.starts_with("check-")
+                && end(it) >= outage.to
+                && outage.before.is_some_and(|host| !it.hosts.contains(&host))
+        };
+        near.filter(|it| !is_unrelated(it)).max_by_key(|it| {
             let is_of_holder = outage.before.is_some_and(|host| it.hosts.contains(&host));
             (is_of_holder && end(it) >= outage.from, it.at)
         })

@@ -111,8 +111,8 @@ impl Incident<'_> {
         let at = cause.map_or(focus, |fault| fault.at);
         let (from, to) = worst.map_or((at, at), |(_, outage)| (outage.from, outage.to));
         let cursor = worst.map_or(at, |(_, it)| if it.after.is_some() { it.to } else { it.released });
-        let what =
-            cause.map_or_else(|| "No fault found".into(), |fault| capitalised(&self.beginning(fault).text()));
+        let unknown = if worst.is_some() { "Cause not recorded" } else { "No fault found" };
+        let what = cause.map_or_else(|| unknown.into(), |fault| capitalised(&self.beginning(fault).text()));
         let effect = worst.map_or_else(
             || "No address failed over.".into(),
             |(addresses, outage)| {
