@@ -76,7 +76,7 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
             table::say(format_args!("{address} is no longer an address of this cluster."));
         }
         print(address, cluster.as_ref(), node, &moves);
-        if !file.exists() {
+        if !file.exists() && cluster.as_ref().is_none_or(|now| now.majority.is_none()) {
             table::say("There is no record of moves on this host: ctdbd keeps none.");
         }
     }
