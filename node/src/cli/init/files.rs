@@ -129,8 +129,14 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
     file.write_all(text.as_bytes())
         .and_then(|()| file.set_permissions(Permissions::from_mode(0o644)))
         .and_then(|()| file.sync_all())
+        .and_then(|()| keep_original(path))
         .and_then(|()| fs::rename(&new, path))
         .inspect_err(|_| drop(fs::remove_file(&new)))
+}
+
+/// The comments in a template may be the user's own.
+fn keep_original(path: &Path) -> io::Result<()> {
+    if path.exists() { fs::copy(path, path.with_added_extension("orig")).map(drop) } else { Ok(()) }
 }
 
 fn at(path: &Path) -> impl Fn(io::Error) -> String {

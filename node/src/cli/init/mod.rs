@@ -28,8 +28,8 @@ const COLUMNS: usize = 80;
 /// Set up a new cluster: write a minimal configuration and a key
 ///
 /// Writes /etc/standin/standin.toml and /etc/standin/key, checks this host, and prints the commands for the other hosts.
-/// It starts nothing, and never overwrites a key or a configuration other than the installed template. Run it again to
-/// repeat the check and see the commands again.
+/// It starts nothing, and never overwrites a key or a configuration. It replaces only a template or a file of comments,
+/// which it keeps as standin.toml.orig. Run it again to repeat the check and see the commands again.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   # Two hosts that share one virtual IP

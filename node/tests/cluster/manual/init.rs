@@ -106,6 +106,7 @@ fn an_old_template_is_replaced_and_a_key_is_reused() {
     drop(taken);
     assert!(reader.on(0, INIT).contains("note: node 10.0.0.2 is reachable, but no daemon runs on it yet"));
     assert_eq!(reader.on(0, "cat /etc/standin/key"), key);
+    assert_eq!(reader.on(0, &format!("cat {FILE}.orig")).trim(), OLD_TEMPLATE.trim());
 
     let mut fields = Entries::new();
     json::add_fields(&mut fields, "init", &json, &["interfaces"]);
