@@ -134,7 +134,10 @@ impl Rule for Protocol {
             return Ok(());
         }
         self.looked += 1;
-        if node.list.is_none_or(|(name, _)| name != sent.envelope.voters) {
+        // A list without peers shows only as a gap in the numbers.
+        let has_been_alone = matches!(sent.envelope.message, Message::Heartbeat { number, .. }
+            if node.heartbeats.back().is_some_and(|last| number > last.id.1 + 1));
+        if has_been_alone || node.list.is_none_or(|(name, _)| name != sent.envelope.voters) {
             node.list = Some((sent.envelope.voters, sent.clock));
             node.change_list(seen, sent);
         }
