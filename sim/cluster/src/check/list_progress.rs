@@ -95,22 +95,19 @@ fn better_informed(seen: &Observer, host: HostId, from: Moment) -> Option<HostId
 }
 
 /// What a working disk lacks.
-fn unstored(
-    seen: &Observer,
-    world: &World<impl Simulated>,
-    host: HostId,
-) -> Option<(&'static str, &'static str)> {
+fn unstored(seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Option<Violation> {
     let (it, own) = (seen.hosts.get(host), &seen.lists.of(host)?.list);
     let [limit, allowance] = host::stored_grant_limit(&world.host(host).disk);
     let is_covered = !matches!(it.file.timing, TimingProfile::Failover(time) if time > COVERED.max(limit));
+    let lacks = |what| format!("{host} has not stored {what}, although its disk works");
     if own.is_committed()
         && seen.lists.owns_stored_list(host, &world.host(host).disk)
         && !host::stored_list(world, host).is_some_and(|stored| is_copy(&stored, own))
     {
-        Some(("list-is-stored", "its node list"))
+        Some(Violation::liveness("list-is-stored", lacks("its node list")))
     } else {
         (!is_covered || it.has_kernel_fence && allowance < KERNEL_FENCE)
-            .then_some(("grant-limit-is-stored", "the length of its grants"))
+            .then(|| Violation::liveness("grant-limit-is-stored", lacks("the length of its grants")))
     }
 }
 
@@ -147,12 +144,7 @@ impl Rule for ListProgress {
                 && std::mem::replace(&mut self.read[host.index()], changed) != changed
             {
                 self.looked += 1;
-                if let Some((invariant, what)) = unstored(seen, world, host) {
-                    return Err(Violation::liveness(
-                        invariant,
-                        format!("{host} has not stored {what}, although its disk works"),
-                    ));
-                }
+                unstored(seen, world, host).map_or(Ok(()), Err)?;
             }
         }
         Ok(())
