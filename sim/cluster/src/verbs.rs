@@ -33,7 +33,6 @@ pub(super) const VERBS: &[&str] = &[
     "copy-node-list",
     "save-node-list",
     "restore-node-list",
-    "downgrade-node-list",
     "clone",
     "unclone",
     "status",
@@ -120,7 +119,6 @@ pub(crate) enum Verb {
     /// A backup, and its return.
     SaveNodeList(Target),
     RestoreNodeList(Target),
-    DowngradeNodeList(Target),
     /// The second host reboots with the disk and the addresses of the first.
     Clone(HostId, HostId),
     /// A clone reboots as itself.
@@ -256,7 +254,6 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "delete-node-list" => Verb::DeleteNodeList(words.who()?),
         "copy-node-list" => Verb::CopyNodeList(words.host()?, words.host()?),
         "save-node-list" => Verb::SaveNodeList(words.who()?),
-        "downgrade-node-list" => Verb::DowngradeNodeList(words.who()?),
         "restore-node-list" => Verb::RestoreNodeList(words.who()?),
         "clone" => match (words.host()?, words.host()?) {
             (original, host) if original == host => {
@@ -326,14 +323,10 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
         "port-dead" | "port-fine" => Verb::Port(host_list(words)?, first.text == "port-fine"),
         "beacons-drop" => {
-            let (who, ways) = (
-                words.who()?,
-                [(Dropped::Incoming, "in"), (Dropped::Outgoing, "out"), (Dropped::FirstInterface, "eth1")],
-            );
+            let (who, ways) = (words.who()?, [(Dropped::Incoming, "in"), (Dropped::Outgoing, "out")]);
             Verb::Beacons(
                 who,
-                optional(words, |words| words.one_of("a direction or an interface", &ways))?
-                    .unwrap_or(Dropped::All),
+                optional(words, |words| words.one_of("a direction", &ways))?.unwrap_or(Dropped::All),
             )
         }
         "beacons-pass" => Verb::Beacons(words.who()?, Dropped::None),
