@@ -167,8 +167,12 @@ fn all_find_each_other_again(mut cluster: Cluster) {
         cluster.wait_well(&all);
     }
     cluster.wait_checked(&[0, witness]);
-    let roles = [0, 1, 2, 3].map(|of| cluster.seen(witness, of).expect("it is known").has("master"));
-    assert_eq!(roles, [true, true, false, false], "{}", cluster.told());
+    // A server takes a new address from gossip only after the node timeout, so a replica may be promoted first.
+    cluster.wait("each shard has one master, and the witness knows which", |it| {
+        let is_master = |at, of| it.seen(at, of).map(|node| node.has("master"));
+        (0..witness).all(|of| is_master(witness, of).is_some_and(|role| Some(role) == is_master(of, of)))
+            && (0..2).all(|shard| is_master(witness, shard) != is_master(witness, shard + 2))
+    });
 }
 
 /// One CLUSTER FORGET is enough since Redis 7.2, at a real node or at the witness; before, each node has to be
