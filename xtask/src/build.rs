@@ -78,7 +78,7 @@ pub fn run(cargo: &mut Command, bin: &str) -> Result<PathBuf, String> {
 }
 
 /// Finds the program among cargo's messages, wherever the target directory is.
-fn executable(messages: &str, bin: &str) -> Option<PathBuf> {
+pub fn executable(messages: &str, bin: &str) -> Option<PathBuf> {
     let name = format!(r#""name":"{bin}""#);
     let mut artifacts = messages.lines().rev().filter(|line| line.contains(&name));
     artifacts.find_map(|line| json_string(line.split_once(r#""executable":""#)?.1)).map(PathBuf::from)

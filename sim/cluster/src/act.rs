@@ -62,6 +62,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::DeleteNodeList(who)
         | Verb::SaveNodeList(who)
         | Verb::RestoreNodeList(who)
+        | Verb::DowngradeNodeList(who)
         | Verb::Status(who)
         | Verb::ForceQuorum(who, _)
         | Verb::Check(who, ..)
@@ -127,6 +128,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::RestoreNodeList(_) => {
             replace_node_list(world, host, host::files(world, host).saved_list.clone());
         }
+        Verb::DowngradeNodeList(_) => replace_node_list(world, host, first_format(world, host)),
         &Verb::Clone(original, _) => {
             if world.make_clone(original, host) {
                 host::files_mut(world, host).copied_from = Some(original);
@@ -187,6 +189,13 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
 
 fn node_list(world: &World<impl Simulated>, host: HostId) -> Option<Vec<u8>> {
     world.host(host).disk.read(NODE_LIST).ok().map(<[u8]>::to_vec)
+}
+
+/// A stored node list in format 1, whose first line ends after the version.
+fn first_format(world: &World<impl Simulated>, host: HostId) -> Option<Vec<u8>> {
+    let text = String::from_utf8(node_list(world, host)?).ok()?;
+    let (header, nodes) = text.split_once('\n')?;
+    Some(format!("{}\n{nodes}", header.split(' ').take(5).collect::<Vec<_>>().join(" ")).into_bytes())
 }
 
 fn replace_node_list(world: &mut World<impl Simulated>, host: HostId, list: Option<Vec<u8>>) {

@@ -1,13 +1,16 @@
 //! The clients' link: it carries beacons, its switch ports can fail, and its gateway is where the client is.
 
+pub(crate) mod capture;
+
 use standin_base::machine::JobId;
 use standin_base::time::Duration;
-use standin_cluster::{Beacon, Done, Fact, Job};
+use standin_cluster::{Beacon, Cluster, Done, Fact, Job};
 use standin_sim_engine::world::World;
-use standin_sim_engine::world::fault::{CutScope, Fault};
+use standin_sim_engine::world::fault::{CutScope, Fault, interface_name};
 use standin_sim_engine::world::ids::{HostId, Net};
 
-use crate::daemon::Simulated;
+use self::capture::{Mark, Round};
+use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host::{self, Faults};
 use crate::settings::Layout;
 
@@ -25,15 +28,23 @@ pub(crate) enum Dropped {
     Incoming,
     Outgoing,
     All,
+    /// Those on eth1, in both directions.
+    FirstInterface,
 }
 
 impl Faults {
-    pub(crate) const fn sends_beacons(&self) -> bool {
-        !self.lacks_uplink && matches!(self.dropped_beacons, Dropped::None | Dropped::Incoming)
+    pub(crate) fn sends_beacons(&self, interface: &str) -> bool {
+        self.passes_beacons(interface, Dropped::Outgoing)
     }
 
-    pub(crate) const fn receives_beacons(&self) -> bool {
-        !self.lacks_uplink && matches!(self.dropped_beacons, Dropped::None | Dropped::Outgoing)
+    pub(crate) fn receives_beacons(&self, interface: &str) -> bool {
+        self.passes_beacons(interface, Dropped::Incoming)
+    }
+
+    fn passes_beacons(&self, interface: &str, direction: Dropped) -> bool {
+        !self.lacks_uplink
+            && ![direction, Dropped::All].contains(&self.dropped_beacons)
+            && (self.dropped_beacons != Dropped::FirstInterface || interface != interface_name(Net::Public))
     }
 }
 
@@ -51,7 +62,10 @@ pub(crate) fn start_job(
             host::activity_mut(world, host).beacon_interfaces = interfaces;
             world.report_soon(host, Fact::BeaconInterfaces(opened));
         }
-        Job::SendBeacon(beacon) => send(world, host, &beacon),
+        Job::SendBeacon(beacon) => {
+            record(layout, world, host, &beacon);
+            send(world, host, &beacon);
+        }
         // The result queues behind the frames that have arrived.
         Job::FlushBeacons => world.finish_after(host, job, FLUSH, Done::Finished),
         Job::ProbeGateway { .. } => {
@@ -65,22 +79,45 @@ pub(crate) fn start_job(
 }
 
 /// The hardware address of an interface that has a carrier on the clients' network.
-fn mac_of(world: &World<impl Simulated>, host: HostId, name: &str) -> Option<[u8; 6]> {
+pub(crate) fn mac_of(world: &World<impl Simulated>, host: HostId, name: &str) -> Option<[u8; 6]> {
     world.host(host).kernel.interface(name).filter(|it| it.net == Net::Public && it.is_up()).map(|it| it.mac)
 }
 
+fn record(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, beacon: &Beacon) {
+    let Some(port) = layout.interfaces.iter().position(|name| *name == beacon.interface) else { return };
+    let Some(mut round) = Round::decode(world.now(), port, beacon) else {
+        return host::activity_mut(world, host).beacons.malformed = Some(beacon.payload.clone());
+    };
+    round.has_left = source(world, host, beacon).is_some();
+    if round.marked(Mark::Wanted).next().is_some()
+        && let Some(leases) = world.host(host).cluster().and_then(Cluster::leases)
+    {
+        let lists = leases.lists();
+        round.unassigned = round
+            .marked(Mark::Wanted)
+            .filter(|it| !lists.holds.contains(it) && !lists.leaving.contains(it))
+            .collect();
+    }
+    host::activity_mut(world, host).beacons.record(round);
+}
+
+/// The sender's hardware address, if a beacon gets past its port.
+fn source(world: &World<impl Simulated>, host: HostId, beacon: &Beacon) -> Option<[u8; 6]> {
+    mac_of(world, host, &beacon.interface)
+        .filter(|_| host::faults(world, host).sends_beacons(&beacon.interface))
+}
+
 fn send(world: &mut World<impl Simulated>, from: HostId, beacon: &Beacon) {
-    let source = mac_of(world, from, &beacon.interface);
-    if source.is_none() || !host::faults(world, from).sends_beacons() {
+    let source = source(world, from, beacon);
+    if source.is_none() {
         return;
     }
     let mut copies = Vec::new();
-    for to in
-        world.members().filter(|to| world.host(*to).runs() && host::faults(world, *to).receives_beacons())
-    {
+    for to in world.members().filter(|to| world.host(*to).runs()) {
         for name in host::activity(world, to).into_iter().flat_map(|it| &it.beacon_interfaces) {
             if let Some(mac) = mac_of(world, to, name)
                 && beacon.mac.is_none_or(|wanted| wanted == mac)
+                && host::faults(world, to).receives_beacons(name)
                 && (to, name) != (from, &beacon.interface)
             {
                 copies.push(((to, mac), Beacon::new(name.clone(), source, beacon.payload.clone())));

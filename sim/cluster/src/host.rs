@@ -126,6 +126,7 @@ pub(super) struct Activity {
     pub(super) unanswered_probes: u32,
     log_lines_dropped: u64,
     pub(super) beacon_interfaces: Vec<String>,
+    pub(super) beacons: beacons::capture::Capture,
     pub(super) last_request: u64,
     /// Its requests in the order of their ids, each with whether it was done, once it is answered.
     pub(super) requests: Vec<(Request, Option<bool>)>,

@@ -33,6 +33,7 @@ pub(super) const VERBS: &[&str] = &[
     "copy-node-list",
     "save-node-list",
     "restore-node-list",
+    "downgrade-node-list",
     "clone",
     "unclone",
     "status",
@@ -119,6 +120,7 @@ pub(crate) enum Verb {
     /// A backup, and its return.
     SaveNodeList(Target),
     RestoreNodeList(Target),
+    DowngradeNodeList(Target),
     /// The second host reboots with the disk and the addresses of the first.
     Clone(HostId, HostId),
     /// A clone reboots as itself.
@@ -254,6 +256,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "delete-node-list" => Verb::DeleteNodeList(words.who()?),
         "copy-node-list" => Verb::CopyNodeList(words.host()?, words.host()?),
         "save-node-list" => Verb::SaveNodeList(words.who()?),
+        "downgrade-node-list" => Verb::DowngradeNodeList(words.who()?),
         "restore-node-list" => Verb::RestoreNodeList(words.who()?),
         "clone" => match (words.host()?, words.host()?) {
             (original, host) if original == host => {
@@ -323,10 +326,14 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
         "port-dead" | "port-fine" => Verb::Port(host_list(words)?, first.text == "port-fine"),
         "beacons-drop" => {
-            let (who, ways) = (words.who()?, [(Dropped::Incoming, "in"), (Dropped::Outgoing, "out")]);
+            let (who, ways) = (
+                words.who()?,
+                [(Dropped::Incoming, "in"), (Dropped::Outgoing, "out"), (Dropped::FirstInterface, "eth1")],
+            );
             Verb::Beacons(
                 who,
-                optional(words, |words| words.one_of("a direction", &ways))?.unwrap_or(Dropped::All),
+                optional(words, |words| words.one_of("a direction or an interface", &ways))?
+                    .unwrap_or(Dropped::All),
             )
         }
         "beacons-pass" => Verb::Beacons(words.who()?, Dropped::None),

@@ -74,7 +74,11 @@ fn every_promise_of_the_source_has_a_check_and_a_page_that_explains_it() {
 fn check_promises<K: Kit>() {
     let mut source = String::new();
     for file in fs::read_dir(root().join("sim").join(K::NAME).join("src/check")).unwrap() {
-        source += &fs::read_to_string(file.unwrap().path()).unwrap();
+        let path = file.unwrap().path();
+        // A checker with submodules names its invariants in its own file.
+        if path.is_file() {
+            source += &fs::read_to_string(path).unwrap();
+        }
     }
     source.retain(|c| !c.is_whitespace());
     let raised = source.split("Violation::").skip(1).filter_map(|call| {

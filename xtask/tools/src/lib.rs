@@ -7,6 +7,7 @@ pub mod api;
 pub mod ci;
 pub mod fuzz;
 pub mod madsim;
+pub mod mutants;
 pub mod package;
 pub mod releases;
 pub mod tidy;

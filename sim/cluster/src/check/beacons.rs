@@ -1,5 +1,11 @@
 //! What beacons promise besides a pair's single holder: a second cluster takes no served address, a holder keeps its addresses
 //! without heartbeats, only a dead port moves an address, and the status says whether a pair is protected.
+//! The submodules check the beacons themselves.
+
+mod frames;
+mod shown;
+mod waits;
+mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -7,11 +13,14 @@ use std::rc::Rc;
 
 use standin_base::time::Duration;
 use standin_cluster::Notice;
+use standin_leases::Plants;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use self::shown::Reached;
+use self::wire::{Logged, PERIOD, Wire};
 use super::address_checks::Demands;
 use super::assumptions::Assumption;
 use super::client_link::{NOTICE, Passage, delay};
@@ -20,6 +29,7 @@ use super::placement::group_of;
 use super::stability::partner;
 use super::timeline::before;
 use super::{Rule, TICK, Verdict};
+use crate::beacons::capture::{PING, REPLY};
 use crate::beacons::reaches_client;
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
@@ -32,6 +42,19 @@ const STATUS_LAG: Duration = Duration::from_millis(3_500);
 /// The interval between a holder's broadcasts.
 const BROADCAST: Duration = Duration::from_secs(1);
 
+type Invariant = fn(String) -> Violation;
+
+const TRUE: Invariant = |what| Violation::safety("beacon-is-true", what);
+const ANSWERED: Invariant = |what| Violation::safety("beacon-is-answered", what);
+const REGULAR: Invariant = |what| Violation::safety("beacons-are-regular", what);
+const BOUNDED: Invariant = |what| Violation::safety("beacons-are-bounded", what);
+const SHOWN: Invariant = |what| Violation::safety("status-follows-beacons", what);
+const WAITS: Invariant = |what| Violation::safety("pair-waits", what);
+const TAKES_OVER: Invariant = |what| Violation::liveness("pair-takes-over", what);
+const RIVAL_WAITS: Invariant = |what| Violation::safety("second-cluster-waits", what);
+const FAILS_OVER: Invariant = |what| Violation::liveness("dead-port-fails-over", what);
+const STAYS: Invariant = |what| Violation::safety("holder-stays-while-apart", what);
+
 #[derive(Default)]
 pub(super) struct Beacons {
     /// The addresses that each branch of node lists has acquired.
@@ -41,7 +64,19 @@ pub(super) struct Beacons {
     /// When beacons had last passed between all nodes for a while.
     intact: Option<Moment>,
     status_due: Moment,
+    logged: Vec<Logged>,
+    reached: Reached,
+    ticks: usize,
     looked: u64,
+}
+
+fn require(holds: bool, invariant: Invariant, host: HostId, what: std::fmt::Arguments<'_>) -> Verdict {
+    if holds { Ok(()) } else { Err(invariant(format!("{host} {what}"))) }
+}
+
+/// A planted bug has to show its harm, not only the rule that it breaks.
+fn reads_wire(seen: &Observer) -> bool {
+    seen.layout.plants == Plants::default()
 }
 
 /// The partner of a host, if it has served an address for a while, and its heartbeats have told the host so.
@@ -63,6 +98,78 @@ fn heard_holder(
 }
 
 impl Beacons {
+    /// Checks each round a tick after it was sent, when its answers are known. For the rest, the hosts take turns.
+    fn check_wire(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        self.follow_clones(seen, world);
+        self.ticks += 1;
+        let wire = Wire { seen, world, logged: &self.logged };
+        for host in seen.hosts.running.iter() {
+            if let Some(bytes) = host::activity(world, host).and_then(|it| it.beacons.malformed.as_ref()) {
+                return require(false, TRUE, host, format_args!("has sent a malformed beacon: {bytes:02x?}"));
+            }
+            let due = || {
+                wire.sent(host, wire.ago(TICK.times(2)))
+                    .filter(|it| it.at < wire.ago(TICK) && wire.is_steady(host, it.at))
+            };
+            for round in due() {
+                require(
+                    seen.hosts.get(host).file.beacons,
+                    BOUNDED,
+                    host,
+                    format_args!("sends beacons, which its file disables"),
+                )?;
+                wire.check_header(host, round)?;
+                wire.check_answers(host, round)?;
+                wire.check_wants(host, round)?;
+                if round.to.is_none() && !round.has(PING | REPLY) {
+                    wire.check_takeover(host, round)?;
+                }
+            }
+            if self.ticks % self.logged.len().max(4) == host.index() && wire.is_steady(host, wire.ago(PERIOD))
+            {
+                wire.ports(host).try_for_each(|port| wire.check_period(host, port))?;
+                // In a long calm, the status has nothing new to show.
+                if seen.hosts.get(host).file.beacons
+                    && seen.changed.max(seen.stepped) > wire.ago(STATUS_LAG.times(2))
+                    && let Some(status) = host::status(world, host)
+                {
+                    wire.check_status(host, &status, &mut self.reached)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn follow_clones(&mut self, seen: &Observer, world: &World<impl Simulated>) {
+        self.logged.resize(seen.layout.hosts.len(), Logged::default());
+        for original in world.members().filter_map(|host| world.original_of(host)) {
+            self.logged[original.index()].cloned = Some(world.now());
+        }
+    }
+
+    fn follow_log(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
+        self.follow_clones(seen, world);
+        let now = Some(world.now());
+        if let Notice::Acquiring { address, .. } = notice {
+            Wire { seen, world, logged: &self.logged }.check_acquisition(host, *address)?;
+            self.logged[host.index()].acquiring = now;
+        } else if let Notice::Yielding { addresses, .. } = notice {
+            let wire = Wire { seen, world, logged: &self.logged };
+            addresses.iter().try_for_each(|address| wire.check_yielding(host, *address))?;
+        } else if matches!(notice, Notice::LeaseAcquired | Notice::LeaseLost) {
+            self.logged[host.index()].lease_since = now.filter(|_| matches!(notice, Notice::LeaseAcquired));
+        } else if matches!(notice, Notice::OtherCluster { .. }) {
+            self.logged[host.index()].other_cluster = now;
+        }
+        Ok(())
+    }
+
     /// The host of another cluster whose address a new, restored or forced one is acquiring.
     fn robbed(
         &mut self,
@@ -155,7 +262,7 @@ impl Beacons {
             {
                 let what =
                     format!("{host} keeps {address} behind a dead port, although {other} can serve it");
-                return Err(Violation::liveness("dead-port-fails-over", what));
+                return Err(FAILS_OVER(what));
             }
         }
         Ok(())
@@ -217,7 +324,7 @@ impl Rule for Beacons {
             && let Some(holder) = self.robbed(seen, world, host, *address)
         {
             let what = format!("{host} acquires {address}, which {holder} serves for another cluster");
-            return Err(Violation::safety("second-cluster-waits", what));
+            return Err(RIVAL_WAITS(what));
         } else if let Notice::Acquiring { address, .. } = notice
             && let Some(holder) = heard_holder(seen, world, host, *address)
         {
@@ -229,7 +336,7 @@ impl Rule for Beacons {
                 let what = format!(
                     "{host} gives {address} up while it is apart from its partner, although it is eligible"
                 );
-                return Err(Violation::safety("holder-stays-while-apart", what));
+                return Err(STAYS(what));
             }
             if self.senior.get(address).is_some_and(|(holder, _)| *holder == host) {
                 self.senior.remove(address);
@@ -246,10 +353,13 @@ impl Rule for Beacons {
             );
             return Err(Violation::safety("working-port-is-kept", what));
         }
-        Ok(())
+        if reads_wire(seen) { self.follow_log(seen, world, host, notice) } else { Ok(()) }
     }
 
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        if reads_wire(seen) {
+            self.check_wire(seen, world)?;
+        }
         let now = world.now();
         let Some(from) = seen.horizon(now) else { return Ok(()) };
         for (address, holders) in

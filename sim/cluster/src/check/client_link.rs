@@ -7,6 +7,7 @@ use standin_sim_engine::world::time::Moment;
 
 use super::observer::Hosts;
 use super::timeline::Since;
+use crate::beacons::Dropped;
 use crate::daemon::Simulated;
 use crate::settings::Layout;
 use crate::{beacons, host};
@@ -30,11 +31,12 @@ pub(super) enum Passage {
 /// One host's end of the link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Port {
-    /// Its file has beacons on, and the network drops none.
+    /// Its file has beacons on, and on some interface the network drops none.
     has_beacons: bool,
     /// It has a daemon and a carrier.
     is_present: bool,
     reaches_gateway: bool,
+    dropped: Dropped,
 }
 
 #[derive(Debug, Default)]
@@ -43,12 +45,26 @@ pub(super) struct ClientLink {
     /// A row for each host, with the hosts before it. Daemons and carriers do not count here.
     passages: Vec<Vec<Since<Passage>>>,
     network_revision: u64,
+    /// For each host, by the position of the interface in the layout.
+    carriers: Vec<[Since<bool>; 2]>,
+    /// Which of its beacons are dropped, and whether it lacks an uplink.
+    faults: Vec<Since<(Dropped, bool)>>,
+    /// The delays between all hosts, when one last changed, and by when all frames with earlier delays had arrived.
+    delays: Vec<Duration>,
+    pub(super) delays_since: Moment,
+    drained: Moment,
 }
 
 impl ClientLink {
     pub(super) fn new(hosts: usize) -> Self {
         let passages = (0..hosts).map(|row| vec![Since::default(); row]).collect();
-        Self { ports: vec![Since::default(); hosts], passages, network_revision: 0 }
+        Self {
+            ports: vec![Since::default(); hosts],
+            passages,
+            faults: vec![Since::default(); hosts],
+            carriers: vec![Default::default(); hosts],
+            ..Self::default()
+        }
     }
 
     /// Returns whether anything may have changed.
@@ -56,11 +72,20 @@ impl ClientLink {
         let (now, network) = (world.now(), world.network());
         let mut differs =
             std::mem::replace(&mut self.network_revision, network.revision()) != network.revision();
+        if differs {
+            self.follow_delays(world);
+        }
         for (host, known) in world.members().zip(&mut self.ports) {
             let (it, faults) = (hosts.get(host), host::faults(world, host));
             let is_on = it.file.beacons && !it.file.addresses.is_empty();
+            for (name, carrier) in layout.interfaces.iter().zip(&mut self.carriers[host.index()]) {
+                carrier.set(now, beacons::mac_of(world, host, name).is_some());
+            }
+            self.faults[host.index()].set(now, (faults.dropped_beacons, faults.lacks_uplink));
+            let passes = |name: &String| faults.sends_beacons(name) && faults.receives_beacons(name);
             let port = Port {
-                has_beacons: is_on && faults.sends_beacons() && faults.receives_beacons(),
+                dropped: faults.dropped_beacons,
+                has_beacons: is_on && layout.interfaces.iter().any(passes),
                 is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
                 reaches_gateway: beacons::reaches_gateway(layout, world, host),
             };
@@ -81,6 +106,37 @@ impl ClientLink {
             }
         }
         differs
+    }
+
+    fn follow_delays(&mut self, world: &World<impl Simulated>) {
+        let all =
+            world.members().flat_map(|one| (0..one.0).map(move |other| delay(world, one, HostId(other))));
+        let before = std::mem::replace(&mut self.delays, all.collect());
+        if before != self.delays {
+            self.delays_since = world.now();
+            self.drained = self.drained.max(world.now() + before.into_iter().max().unwrap_or_default());
+        }
+    }
+
+    /// Whether no frame that has arrived since `from` was delayed.
+    pub(super) fn is_prompt(&self, from: Moment) -> bool {
+        self.drained <= from && self.delays.iter().all(|delay| *delay == Duration::ZERO)
+    }
+
+    pub(super) fn has_carrier(&self, host: HostId, port: usize) -> bool {
+        self.carriers[host.index()].get(port).is_some_and(|it| it.value)
+    }
+
+    pub(super) fn carrier_since(&self, host: HostId, port: usize) -> Moment {
+        self.carriers[host.index()][port].since
+    }
+
+    /// When a host's carriers or the faults of its beacons last changed.
+    pub(super) fn port_since(&self, host: HostId) -> Moment {
+        self.carriers[host.index()]
+            .iter()
+            .map(|it| it.since)
+            .fold(self.faults[host.index()].since, Moment::max)
     }
 
     pub(super) fn passage(&self, one: HostId, other: HostId) -> Since<Passage> {
@@ -106,6 +162,7 @@ impl ClientLink {
             |other: HostId| others().any(|third| self.passage(other, third).value < Passage::Closed);
         !port(host).reaches_gateway
             && (others().any(|other| is_lost(other) && has_company(other))
+                || port(host).dropped == Dropped::FirstInterface
                 || may_judge_alone && others().all(is_lost))
     }
 }

@@ -1,4 +1,4 @@
-//! A clock that runs too fast or too slow for leases is named in the log within minutes.
+//! A clock that runs too fast or too slow for leases is named in the log within minutes, and no other is.
 
 use standin_base::sorted::SortedSet;
 use standin_base::time::Duration;
@@ -14,11 +14,15 @@ use crate::daemon::Simulated;
 
 /// How long the comparison of two clocks may take.
 pub(crate) const COMPARISON: Duration = Duration::from_secs(270);
+/// How far a logged drift may be off.
+const ERROR_PPM: i64 = 1_000;
 
 #[derive(Default)]
 pub(super) struct Clocks {
     /// Each host's drift in parts per million, while its daemon keeps up.
     drifts: Vec<Since<Option<i64>>>,
+    /// The lowest and highest drift that each host has had; none once its daemon has stalled or its clock has jumped.
+    ranges: Vec<Option<(i64, i64)>>,
     /// Which host has logged which.
     logged: SortedSet<(HostId, HostId)>,
     looked: u64,
@@ -31,9 +35,13 @@ impl Rule for Clocks {
 
     fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.drifts.resize(seen.layout.hosts.len(), Since::default());
+        self.ranges.resize(self.drifts.len(), Some((0, 0)));
         for (host, drift) in world.members().zip(&mut self.drifts) {
             let there = world.host(host);
             drift.set(world.now(), there.brisk().then(|| there.clock.drift_ppm().into()));
+            let (range, now) = (&mut self.ranges[host.index()], i64::from(there.clock.drift_ppm()));
+            let is_even = (there.brisk() || !there.runs()) && there.clock.jumps() == 0;
+            *range = range.filter(|_| is_even).map(|(low, high)| (low.min(now), high.max(now)));
         }
         Ok(())
     }
@@ -45,8 +53,21 @@ impl Rule for Clocks {
         host: HostId,
         notice: &Notice,
     ) -> Verdict {
-        if let Notice::ClockApart { at, .. } = notice {
-            self.logged.extend(seen.layout.host_at(*at).map(|other| (host, other)));
+        let Notice::ClockApart { at, millionths, .. } = *notice else { return Ok(()) };
+        let Some(other) = seen.layout.host_at(at) else { return Ok(()) };
+        self.logged.insert((host, other));
+        let started = seen.hosts.get(host).started.max(seen.hosts.get(other).started);
+        if let Some((own, theirs)) = self.ranges[host.index()].zip(self.ranges[other.index()])
+            && seen.hosts.link(host, other).was(Link::Clear, started)
+        {
+            let rate = |theirs: i64, own: i64| (theirs - own) * 1_000_000 / (1_000_000 + own).max(1);
+            let possible = rate(theirs.0, own.1) - ERROR_PPM..=rate(theirs.1, own.0) + ERROR_PPM;
+            if millionths.unsigned_abs() < DRIFT_MAX || !possible.contains(&millionths.into()) {
+                let what = format!(
+                    "{host} logs a drift of {millionths} ppm for {other}, which is harmless or untrue"
+                );
+                return Err(Violation::safety("logged-drift-is-true", what));
+            }
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use standin_base::time::Duration;
 use standin_cluster::{Cluster, Config, Notice};
 use standin_leases::node_list::NodeList;
 use standin_sim_engine::world::World;
+use standin_sim_engine::world::disk::Disk;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
@@ -16,7 +17,7 @@ use super::super::host;
 use super::super::settings::Layout;
 use super::assumptions::Assumption;
 use super::host_set::{HostSet, Numbering};
-use super::observer::Hosts;
+use super::observer::{Hosts, Link};
 use crate::daemon::{RunsCluster as _, Simulated, daemon};
 
 /// For this long a leader may still commit what a host has acknowledged before it lost its list.
@@ -40,7 +41,7 @@ pub(super) struct Known {
 impl Known {
     /// Whether nodes can go from one of the two lists to the other without releasing their addresses.
     pub(super) fn continues(&self, other: &Self) -> bool {
-        let is_first = !self.list.is_committed() || !other.list.is_committed();
+        let is_first = self.list.founded().is_none() || other.list.founded().is_none();
         self.branch == other.branch && (is_first || self.list.is_of_same_cluster(&other.list))
     }
 }
@@ -60,7 +61,13 @@ pub(super) struct Host {
     list_replacements: u32,
     /// The list that its daemon uses, or has used last.
     last: Option<usize>,
+    /// The list that the same daemon used before, unless it had been removed.
+    previous: Option<usize>,
     runs: bool,
+    /// When it last gave up a list that was not committed.
+    pub(super) blank_until: Moment,
+    /// When it was last seen not to be active.
+    pub(super) active_since: Moment,
     /// Since when it uses that list.
     pub(super) since: Moment,
     /// Since when it has had those voters, without starting over.
@@ -138,6 +145,7 @@ impl Lists {
             it.served_under = Some(at);
         }
         if !machine.leases().is_some_and(|leases| leases.is_active(clock)) {
+            it.active_since = now;
             return false;
         }
         let (branch, file) = (known.branch, &hosts.get(host).file);
@@ -238,6 +246,10 @@ impl Lists {
         }
         let is_adopted = !has_started && changes_cluster && new.list.is_committed();
         self.adoptions.extend(it.last.filter(|_| is_adopted).map(|old| (host, old, at)));
+        if old.is_some_and(|old| !old.list.is_committed()) {
+            it.blank_until = now;
+        }
+        it.previous = it.last.filter(|_| !has_started && !it.has_left);
         (it.last, it.runs, it.since, it.has_left) = (Some(at), true, now, false);
     }
 
@@ -265,6 +277,37 @@ impl Lists {
     pub(super) fn of(&self, host: HostId) -> Option<&Known> {
         let it = self.hosts.get(host.index()).filter(|it| it.runs)?;
         Some(&self.known[it.last?])
+    }
+
+    /// The list that a running daemon has gone over from, as a member.
+    pub(super) fn previous(&self, host: HostId) -> Option<&Known> {
+        Some(&self.known[self.get(host).previous?])
+    }
+
+    /// The list with this name in the headers of messages.
+    pub(super) fn named(&self, name: u64) -> Option<&NodeList> {
+        self.known.iter().map(|known| &known.list).rfind(|list| list.name() == name)
+    }
+
+    /// Whether `to` has surely received heartbeats of `host` under one list since `from`, and could answer them.
+    pub(super) fn sends_to(&self, hosts: &Hosts, host: HostId, to: HostId, from: Moment) -> bool {
+        let (it, steady) = (self.get(host), hosts.steady(from));
+        it.since <= from
+            && !it.has_left
+            && self.of(host).is_some_and(|known| known.voters.contains(to))
+            && steady.contains(host)
+            && steady.contains(to)
+            && hosts.link(host, to).was(Link::Clear, from)
+    }
+
+    /// Whether no operator has replaced a host's stored list since its daemon started.
+    pub(super) fn owns_stored_list(&self, host: HostId, disk: &Disk) -> bool {
+        self.get(host).list_replacements == disk.typed.get::<host::Files>().list_replacements
+    }
+
+    /// Whether a list's cluster began with any address of this file.
+    pub(super) fn is_rival(&self, known: &Known, file: &Config) -> bool {
+        self.branches[known.branch].file.as_ref().is_some_and(|its| share_addresses(file, its))
     }
 
     /// The list under which a host has its addresses.

@@ -8,6 +8,7 @@ mod address_checks;
 mod adoption;
 mod announced;
 mod assumptions;
+mod backoff;
 mod beacons;
 mod claims;
 mod client_link;
@@ -22,6 +23,9 @@ mod history;
 mod hooks;
 mod host_set;
 mod lapses;
+mod list_changes;
+mod list_progress;
+mod list_reports;
 mod lists;
 mod losses;
 mod maintenance;
@@ -33,6 +37,7 @@ mod paths;
 mod pauses;
 mod placement;
 mod protection;
+mod protocol;
 mod reachable;
 mod recovery;
 mod reloads;
@@ -45,9 +50,12 @@ mod status;
 #[cfg(test)]
 mod tests;
 mod timeline;
+mod times;
+mod tolerances;
 mod units;
+mod wire;
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::rc::Rc;
 
 use standin_base::time::Duration;
@@ -70,6 +78,14 @@ pub(super) const PROMISES: &[Promise] = &[
     ("no-split-brain", "one-holder", "docs/reference/leases.md, Guarantees"),
     ("served-by-majority", "availability", "docs/reference/leases.md, Guarantees"),
     ("force-is-refused", "forced-quorum", "docs/reference/standin-command.md, `force-quorum`"),
+    ("survivors-vote", "forced-quorum", "docs/reference/standin-command.md, `force-quorum`"),
+    ("list-change-follows-rules", "list-changes", "docs/development/lease-protocol.md, Membership changes"),
+    ("list-change-proceeds", "list-progress", "docs/guides/maintenance.md, What happens during a change"),
+    ("list-is-stored", "list-progress", "docs/guides/maintenance.md, Avoid a second cluster"),
+    ("grant-limit-is-stored", "list-progress", "docs/development/lease-protocol.md, Special cases"),
+    ("list-warnings-are-true", "list-reports", "docs/reference/log-events.md, Warnings"),
+    ("quorum-status-is-true", "list-reports", "docs/reference/standin-command.md, `status`"),
+    ("retries-back-off", "backoff", "docs/development/lease-protocol.md, Times"),
     ("adoption-follows-rules", "adoption", "docs/development/lease-protocol.md, Adopting a committed list"),
     ("joining-node-waits", "adoption", "docs/guides/maintenance.md, Avoid a second cluster"),
     ("remedy-is-needed", "recovery", "docs/development/lease-protocol.md, Adopting a committed list"),
@@ -110,6 +126,20 @@ pub(super) const PROMISES: &[Promise] = &[
     ("survivors-run-node-lost", "losses", "docs/guides/addresses.md, When another node is lost"),
     ("serial-rises", "serials", "docs/development/serials.md, What is promised"),
     ("holder-has-serial", "serials", "docs/development/serials.md, Where it appears"),
+    ("times-follow-file", "protocol", "docs/development/lease-protocol.md, Times"),
+    ("start-is-silent", "protocol", "docs/development/lease-protocol.md, Start-up silence"),
+    (
+        "lease-rests-on-grants",
+        "protocol",
+        "docs/development/lease-protocol.md, Granting and renewing a lease",
+    ),
+    ("expiry-is-confirmed", "protocol", "docs/development/lease-protocol.md, Lease expiry"),
+    ("leader-is-elected", "protocol", "docs/development/lease-protocol.md, Election"),
+    ("calm-cluster-is-quiet", "tolerances", "docs/development/lease-protocol.md, Messages"),
+    ("tolerated-fault-is-harmless", "tolerances", "docs/guides/network.md, Failover time"),
+    ("failover-is-timely", "tolerances", "docs/guides/network.md, Failover time"),
+    ("status-shows-timing", "tolerances", "docs/guides/network.md, Failover time"),
+    ("logged-drift-is-true", "clocks", "docs/reference/leases.md, Limits"),
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("hooks-run-in-order", "hooks", "docs/guides/addresses.md, Hooks"),
     ("hooks-keep-their-limit", "hooks", "docs/guides/addresses.md, Hooks"),
@@ -123,6 +153,13 @@ pub(super) const PROMISES: &[Promise] = &[
     ("second-cluster-waits", "beacons", "docs/development/beacons.md, Other clusters"),
     ("dead-port-fails-over", "beacons", "docs/development/beacons.md, Dead ports"),
     ("working-port-is-kept", "beacons", "docs/development/beacons.md, Dead ports"),
+    ("beacon-is-true", "beacons", "docs/development/beacons.md, The frame"),
+    ("beacon-is-answered", "beacons", "docs/development/beacons.md, The frame"),
+    ("beacons-are-regular", "beacons", "docs/development/beacons.md, The frame"),
+    ("beacons-are-bounded", "beacons", "docs/development/beacons.md, The frame"),
+    ("status-follows-beacons", "beacons", "docs/reference/standin-command.md, `status`"),
+    ("pair-waits", "beacons", "docs/development/beacons.md, A pair"),
+    ("pair-takes-over", "beacons", "docs/development/beacons.md, A pair"),
     ("served-is-verified", "claims", "docs/development/claims.md, Guarantees"),
     ("claim-converges", "claims", "docs/development/claims.md, Guarantees"),
     ("refused-claim-moves", "claims", "docs/development/claims.md, Guarantees"),
@@ -162,6 +199,12 @@ impl Coverage {
 trait Rule: Default {
     const NAME: &'static str;
     const PROMISE: &'static str;
+    const READS_WIRE: bool = false;
+
+    /// A daemon sends a lease message. Called only with `READS_WIRE`; a violation is reported at the next tick.
+    fn sent(&mut self, seen: &Observer, sent: &wire::Sent<'_>) -> Verdict {
+        Ok(())
+    }
 
     /// A host, a kernel or a network has changed.
     fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
@@ -232,11 +275,19 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
         RuleChecker::<units::Units>::boxed(&observer, false),
         RuleChecker::<overload::Overload>::boxed(&observer, false),
+        RuleChecker::<list_changes::ListChanges>::boxed(&observer, false),
+        RuleChecker::<list_progress::ListProgress>::boxed(&observer, false),
+        RuleChecker::<list_reports::ListReports>::boxed(&observer, false),
+        RuleChecker::<backoff::Backoff>::boxed(&observer, false),
+        RuleChecker::<protocol::Protocol>::boxed(&observer, false),
+        RuleChecker::<tolerances::Tolerances>::boxed(&observer, false),
     ]
 }
 
 struct RuleChecker<R> {
-    rule: R,
+    rule: Rc<RefCell<R>>,
+    /// The first violation in a message.
+    on_wire: Rc<OnceCell<Violation>>,
     observer: Rc<RefCell<Observer>>,
     /// Checkers are called in order, and the first one updates the observer.
     is_first: bool,
@@ -245,7 +296,16 @@ struct RuleChecker<R> {
 
 impl<R: Rule + 'static> RuleChecker<R> {
     fn boxed<M: Simulated>(observer: &Rc<RefCell<Observer>>, is_first: bool) -> Box<dyn Checker<M>> {
-        Box::new(Self { rule: R::default(), observer: observer.clone(), is_first, due: Moment::START + TICK })
+        let (rule, on_wire) = (Rc::new(RefCell::new(R::default())), Rc::new(OnceCell::new()));
+        if R::READS_WIRE {
+            let (rule, on_wire) = (Rc::clone(&rule), Rc::clone(&on_wire));
+            observer.borrow_mut().readers.push(Box::new(move |seen, sent| {
+                if let Err(violation) = rule.borrow_mut().sent(seen, sent) {
+                    on_wire.get_or_init(|| violation);
+                }
+            }));
+        }
+        Box::new(Self { rule, on_wire, observer: observer.clone(), is_first, due: Moment::START + TICK })
     }
 
     fn update(&self, update: impl FnOnce(&mut Observer)) {
@@ -268,13 +328,17 @@ impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
         match news {
             News::Changed => {
                 self.update(|observer| observer.refresh(world));
-                self.rule.changed(&self.observer.borrow(), world)
+                self.rule.borrow_mut().changed(&self.observer.borrow(), world)
             }
             News::Notice(host, notice) => {
                 self.update(|observer| observer.notice(world, *host, notice));
-                self.rule.notice(&self.observer.borrow(), world, *host, notice)
+                self.rule.borrow_mut().notice(&self.observer.borrow(), world, *host, notice)
             }
-            News::Started(_) | News::Exited(..) | News::Spins(..) | News::Meddled(..) => Ok(()),
+            News::Started(_) => {
+                wire::connect(&self.observer, world);
+                Ok(())
+            }
+            News::Exited(..) | News::Spins(..) | News::Meddled(..) => Ok(()),
         }
     }
 
@@ -289,29 +353,31 @@ impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
     fn look(&mut self, world: &World<M>) -> Verdict {
         self.due = world.now() + TICK;
         self.update(|observer| observer.tick(world));
-        self.rule.tick(&self.observer.borrow(), world)
+        self.on_wire.get().cloned().map_or(Ok(()), Err)?;
+        self.rule.borrow_mut().tick(&self.observer.borrow(), world)
     }
 
     fn end(&mut self, world: &World<M>, settled: bool) -> Verdict {
         self.update(|observer| observer.refresh(world));
-        if settled { self.rule.healed(&self.observer.borrow(), world) } else { Ok(()) }
+        self.on_wire.get().cloned().map_or(Ok(()), Err)?;
+        if settled { self.rule.borrow_mut().healed(&self.observer.borrow(), world) } else { Ok(()) }
     }
 
     fn looked(&self) -> u64 {
-        self.rule.looked()
+        self.rule.borrow().looked()
     }
 
     fn exceptions(&self) -> Vec<&'static str> {
-        self.rule.exceptions().into_iter().map(Assumption::clause).collect()
+        self.rule.borrow().exceptions().into_iter().map(Assumption::clause).collect()
     }
 
     fn broken_assumptions(&self) -> Vec<&'static str> {
         let mut broken = self.observer.borrow().assumptions.broken.clone();
-        broken.extend(self.rule.exceptions());
+        broken.extend(self.rule.borrow().exceptions());
         broken.iter().filter(|_| self.is_first).map(|one| one.clause()).collect()
     }
 
     fn coverage(&self) -> Vec<(&'static str, Duration, Duration)> {
-        self.rule.coverage().into_iter().map(|(name, it)| (name, it.checked, it.applied)).collect()
+        self.rule.borrow().coverage().into_iter().map(|(name, it)| (name, it.checked, it.applied)).collect()
     }
 }

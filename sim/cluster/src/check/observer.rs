@@ -173,7 +173,6 @@ impl Hosts {
 }
 
 /// Everything that the rules share.
-#[derive(Debug)]
 pub(super) struct Observer {
     pub(super) layout: Rc<Layout>,
     pub(super) hosts: Hosts,
@@ -193,6 +192,8 @@ pub(super) struct Observer {
     pub(super) stepped: Moment,
     /// How many have been.
     pub(super) steps: u64,
+    /// The rules that read messages, until they are connected to the world.
+    pub(super) readers: Vec<super::wire::Reader>,
     numbering: Numbering,
     network_revision: u64,
     /// The sum of the kernels' changes, the hosts that are awake and the number of addresses, when `holders` was updated.
@@ -218,7 +219,7 @@ impl Observer {
             lists_changed: Moment::START,
             stepped: Moment::START,
             steps: 0,
-
+            readers: Vec::new(),
             network_revision: 0,
             kernels: Default::default(),
         }

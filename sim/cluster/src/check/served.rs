@@ -100,7 +100,11 @@ fn quorum_by_list(seen: &Observer, server: HostId, steady: HostSet, from: Moment
 fn waiting(seen: &Observer, steady: HostSet, from: Moment) -> HostSet {
     steady.filter(|host| {
         let (it, Some(own)) = (seen.hosts.get(host), seen.lists.of(host)) else { return false };
-        seen.lists.active(from).chain(seen.lists.formerly_active(from)).any(|(other, its)| {
+        let was_blank = !own.list.is_committed() || seen.lists.get(host).blank_until > from;
+        let former = seen.lists.formerly_active(from).filter(|(other, its)| {
+            was_blank && it.nodes.value.contains(*other) || seen.lists.is_rival(its, &it.file)
+        });
+        seen.lists.active(from).chain(former).any(|(other, its)| {
             !its.continues(own)
                 && (own.nodes.contains(other) || its.nodes.contains(host))
                 && !seen.hosts.link(host, other).was(Link::Severed, from)

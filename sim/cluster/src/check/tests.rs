@@ -38,7 +38,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
             "status-matches-kernels",
         ),
         ("no-cluster-identity", "membership/repaired_host_brings_an_old_list", "adoption-follows-rules"),
-        ("proposal-counts-at-a-start", "membership/restart_activates_no_proposal", "status-matches-kernels"),
+        ("proposal-counts-at-a-start", "membership/restart_activates_no_proposal", "list-is-stored"),
         ("pair-keeps-its-incarnation", "pairs/host_boots_with_an_earlier_time", out),
         ("long-messages-by-udp-only", "network/election_where_fragments_are_dropped", out),
         ("booting-partner-stays", "pairs/host_that_boots_unheard_yields", "address-stays"),

@@ -9,6 +9,7 @@ pub(super) const LINK: &str = "fail-link";
 /// The sequences whose bugs beacons would hide. The network mostly drops them meanwhile.
 pub(super) const DROPPED_DURING: [&str; 5] =
     ["split-pair", "boot-deaf", "mix-fences", "remove-nodes", "second-cluster"];
+const RIVAL: &str = "second-cluster";
 const STREAM: u64 = 1_091;
 
 /// Perhaps makes [`fail_link`] the first or second sequence of a run; always if no other sequence is wanted.
@@ -21,7 +22,55 @@ pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
         it.begin(LINK, rng);
         fail_link(it);
         it.end();
+    } else if wanted.len() > 1 && it.config().beacons && !it.config().addresses.is_empty() {
+        let mut rng = Rng::new(seed, STREAM + 100);
+        if wanted.contains(&LINK) && it.layout.interfaces.len() > 1 && rng.chance(400_000) {
+            it.begin(LINK, rng);
+            fail_interface(it);
+            it.end();
+        } else if wanted.contains(&RIVAL)
+            && it.steps.is_empty()
+            && !it.spares().is_empty()
+            && rng.chance(300_000)
+        {
+            it.begin(RIVAL, rng);
+            rival_cluster(it);
+            it.end();
+        }
     }
+}
+
+/// Beacons fail on one of a host's two interfaces, and then its heartbeats may fail too.
+fn fail_interface(it: &mut Script<'_>) {
+    it.wait(3_500, 5_000);
+    let host = it.node();
+    it.during(&format!("beacons-drop {host} eth1"), |it| {
+        it.wait(5_000, 7_000);
+        if it.chance(50) {
+            it.apart(&[host], |it| it.wait(500, 3_000));
+        }
+    });
+}
+
+/// Spare hosts found a cluster with the same addresses. It waits, and may take over while the first one has no power.
+fn rival_cluster(it: &mut Script<'_>) {
+    it.say("beacons-pass all");
+    it.wait(3_000, 5_000);
+    let (nodes, rivals) = (it.nodes.clone(), it.some(&it.spares(), 1, 3));
+    let file = it.naming(&rivals);
+    for &host in &rivals {
+        it.edit(host, &file, None);
+        it.boot(host);
+    }
+    it.wait(3_500, 5_000);
+    let lost = if it.chance(60) { nodes } else { vec![it.node()] };
+    it.each("power-off", &lost);
+    it.wait(2_000, 6_000);
+    lost.into_iter().for_each(|host| it.boot(host));
+    it.wait(3_500, 5_000);
+    it.each("power-off", &rivals);
+    it.each("delete-node-list", &rivals);
+    rivals.into_iter().for_each(|host| it.edit(host, &["original".to_owned()], None));
 }
 
 /// Perhaps begins the run of a pair with the situations that each part of its rule is for.

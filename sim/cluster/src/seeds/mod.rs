@@ -31,6 +31,7 @@ mod stalls;
 #[cfg(test)]
 mod tests;
 mod timings;
+mod tolerances;
 
 use std::ops::Range;
 
@@ -67,7 +68,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 69] = [
+const SEQUENCES: [Sequence; 70] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -185,6 +186,7 @@ const SEQUENCES: [Sequence; 69] = [
     sequence(beacons::LINK, |_| 0, beacons::fail_link),
     sequence("lose-uplink", |_| 0, operations::lose_uplink),
     sequence(overload::NAME, |_| 0, overload::overload),
+    sequence(tolerances::NAME, |_| 0, tolerances::single_faults),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -225,6 +227,7 @@ pub(super) fn draw_sequences(
     claims::draw_busy_provider(&mut script, rng.clone().bits(), &allowed);
     first::draw_defeated_fence(&mut script, rng.clone().bits(), &allowed);
     overload::draw(&mut script, rng.clone().bits(), &allowed);
+    tolerances::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

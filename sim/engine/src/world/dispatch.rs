@@ -247,6 +247,9 @@ impl<M: Machine> World<M> {
 
     /// Does what a machine asked for, in order.
     fn execute(&mut self, host: HostId) {
+        if let (Some(reader), (_, datagrams @ [_, ..])) = (self.tap.0.get(), self.outbox.pending()) {
+            reader(self, host, datagrams);
+        }
         let mut effects = self.outbox.take();
         let mut noticed = false;
         let mut next_end = None;

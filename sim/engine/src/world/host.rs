@@ -185,6 +185,12 @@ impl<M: Machine> Host<M> {
         self.is_scheduled() && self.message_cost == Duration::ZERO
     }
 
+    /// Whether its daemon has been stopped by a signal.
+    #[doc(hidden, alias = "internal")]
+    pub fn is_stopped(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| process.pace == Pace::Stopped)
+    }
+
     /// The CPU time that its daemon needs for each message.
     #[doc(hidden, alias = "internal")]
     pub const fn message_cost(&self) -> Duration {

@@ -40,6 +40,7 @@ pub mod schedule;
 pub mod scripted_connection;
 pub mod scripts;
 mod supervisor;
+mod tap;
 mod tcp;
 pub mod time;
 
@@ -256,6 +257,7 @@ pub struct World<M: Machine> {
     seed: u64,
     translator: Rc<dyn Translator<M>>,
     model: Option<Rc<dyn host_model::HostModel<M>>>,
+    tap: tap::Tap<M>,
     schedule: Schedule<Event>,
     hosts: Vec<Host<M>>,
     /// The first so many hosts run daemons.
@@ -320,6 +322,7 @@ impl<M: Machine> World<M> {
             seed,
             translator,
             model: None,
+            tap: tap::Tap::default(),
             schedule: Schedule::new(),
             hosts: Vec::new(),
             members: 0,

@@ -1,0 +1,130 @@
+//! What a mutant has to survive: seeds, scenarios and the model checker. No step compares a hash or a snapshot.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::Command;
+
+use nix::libc::{SIGABRT, SIGXCPU};
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike as _;
+
+use super::outcome::{Outcome, Verdict};
+use super::sample::Mutant;
+use super::tree::{MODEL_CHECKER, SIMULATOR, Tree};
+use crate::failure::Failure;
+use crate::package::tools::output;
+use crate::shell_status;
+
+/// The work is fixed, so that every machine finds the same mutants. It takes about one CPU minute.
+const ROUNDS: u64 = 14;
+const SEEDS_PER_STEP: u64 = 5;
+const SCENARIOS_PER_STEP: usize = 10;
+/// Seeds that no planted bug has been tuned on.
+const FIRST_SEED: u64 = 98_000_000;
+const MODELS: [&str; 2] = ["pair_rule::no_fault_gives", "states::no_undone_lapse"];
+/// Ends a step that loops: 20 CPU seconds, and 4 GiB.
+const LIMITS: &str = r#"ulimit -c 0; ulimit -St 20; ulimit -Sv 4194304; exec "$0" "$@""#;
+
+pub(super) fn run(tree: &Tree, mutant: Option<&Mutant>, directory: &Path) -> Result<Outcome, Failure> {
+    let (copy, log) = (directory.join("program"), directory.join("last-step.log"));
+    let mut outcome = Outcome { verdict: Verdict::Survived, seconds: 0.0, detail: String::new() };
+    let models = MODELS.map(|name| vec![name.to_owned()]).into();
+    'trial: for (program, steps) in [(SIMULATOR, simulations(&tree.root)?), (MODEL_CHECKER, models)] {
+        if !tree.build(mutant, &program, &copy)? {
+            return Ok(Outcome { verdict: Verdict::Unviable, ..outcome });
+        }
+        for step in steps {
+            let (file, before) = (File::create(&log)?, children_seconds()?);
+            let mut command = Command::new("sh");
+            command
+                .args(["-c", LIMITS])
+                .arg(&copy)
+                .args(&step)
+                .current_dir(&tree.root)
+                .env("RUST_BACKTRACE", "0");
+            let status = shell_status(command.stderr(file.try_clone()?).stdout(file).status()?);
+            outcome.seconds += children_seconds()? - before;
+            let printed = String::from_utf8_lossy(&fs::read(&log)?).into_owned();
+            (outcome.verdict, outcome.detail) = judge(status, &printed)
+                .ok_or_else(|| format!("a step ended with status {status}: see {}", log.display()))?;
+            if outcome.verdict != Verdict::Survived {
+                break 'trial;
+            }
+        }
+    }
+    fs::remove_file(copy)?;
+    Ok(outcome)
+}
+
+/// The simulator's command lines, in small steps, since a trial ends with the first that fails.
+fn simulations(root: &Path) -> Result<Vec<Vec<String>>, Failure> {
+    let line =
+        |fixed: &str, more: &[&str]| fixed.split(' ').chain(more.iter().copied()).map(String::from).collect();
+    let seeds = |round: u64| {
+        let from = FIRST_SEED + round * SEEDS_PER_STEP;
+        let sim = format!("sim --protocol cluster --jobs 1 --seeds {SEEDS_PER_STEP} --from {from}");
+        [line(&sim, &[]), line(&sim, &["--nodes", "2", "--set", "nodes=n0 n1"])]
+    };
+    let grep = ["grep", "-lE", "^([^#]*; *)?protocol cluster", "scenarios/*.scn"];
+    let files = output(Command::new("git").args(grep).current_dir(root))?;
+    let files: Vec<_> = files.lines().collect();
+    let scenarios = files.chunks(SCENARIOS_PER_STEP).map(|files| line("scenario run --no-trace", files));
+    Ok(seeds(0).into_iter().chain(scenarios).chain((1..ROUNDS).flat_map(seeds)).collect())
+}
+
+/// The verdict of one step, and its evidence. None if the step itself went wrong, or was interrupted.
+fn judge(status: i32, printed: &str) -> Option<(Verdict, String)> {
+    let mut scenario = String::new();
+    for line in printed.lines().map(str::trim).filter(|_| status != 0) {
+        if let Some((name, _)) = line.split_once(".scn").filter(|_| line.starts_with("scenarios/")) {
+            scenario = format!("{name}.scn: ");
+        }
+        let is_seed = line.starts_with("seed ") && line.contains(" failed: ");
+        let is_scenario = ["safety: ", "liveness: ", "crash"].iter().any(|kind| line.starts_with(kind));
+        if let Some(path) = line.strip_prefix("left: Some(") {
+            return Some((Verdict::Found, format!("model checker: {path:.160}")));
+        } else if is_seed || is_scenario || line.contains("panicked at core/") {
+            return Some((Verdict::Found, format!("{scenario}{line:.160}")));
+        }
+    }
+    match status {
+        0 => Some((Verdict::Survived, String::new())),
+        // The model checker's tests also count states, and look for planted bugs. That is no violation.
+        101 if printed.contains("panicked at tests/simulation/") => Some((Verdict::Survived, String::new())),
+        _ if status == 128 + SIGXCPU => Some((Verdict::Hung, "a step ran out of time".into())),
+        _ if status == 128 + SIGABRT => Some((Verdict::Hung, "a step ran out of memory or stack".into())),
+        _ => None,
+    }
+}
+
+fn children_seconds() -> Result<f64, Failure> {
+    let usage = getrusage(UsageWho::RUSAGE_CHILDREN)?;
+    Ok((usage.user_time() + usage.system_time()).num_milliseconds() as f64 / 1e3)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_failed_check_finds_a_mutant() {
+        for (status, printed, verdict) in [
+            (1, "seed 7 failed: safety: no-split-brain: …", Some(Verdict::Found)),
+            (101, "panicked at tests/simulation/a.rs\n  left: Some(\"two hosts\")", Some(Verdict::Found)),
+            (101, "panicked at core/leases/src/check.rs", Some(Verdict::Found)),
+            (101, "panicked at tests/simulation/a.rs\nonly 9 states", Some(Verdict::Survived)),
+            (0, "passed", Some(Verdict::Survived)),
+            (128 + SIGXCPU, "", Some(Verdict::Hung)),
+            (1, "the run (+) differs from the snapshot (-)", None),
+            (130, "", None),
+        ] {
+            assert_eq!(judge(status, printed).map(|(verdict, _)| verdict), verdict, "{printed}");
+        }
+    }
+
+    #[test]
+    fn the_evidence_names_the_scenario() {
+        let printed = "scenarios/a.scn: Title\npassed\n\nscenarios/b.scn\nliveness: expect: line 4\n";
+        assert_eq!(judge(2, printed).unwrap().1, "scenarios/b.scn: liveness: expect: line 4");
+    }
+}
