@@ -83,10 +83,12 @@ fn better_informed(seen: &Observer, host: HostId, from: Moment) -> Option<HostId
     let own = seen.lists.of(host)?;
     (own.voters & seen.hosts.running).iter().find(|&other| {
         seen.lists.of(other).is_some_and(|its| {
+            // Without an identity, only a daemon that has listed the host recognises it.
+            let knows_host = || seen.lists.previous(other).unwrap_or(its).nodes.contains(host);
             !std::ptr::eq(its, own)
                 && its.list.is_committed()
                 && own.list.is_committed()
-                && its.list.is_of_same_cluster(&own.list)
+                && (its.list.is_of_same_cluster(&own.list) || own.is_upgraded_by(its) && knows_host())
                 && its.list.made >= own.list.made
                 && !is_copy(&its.list, &own.list)
         }) && seen.lists.get(other).since <= from

@@ -44,6 +44,11 @@ impl Known {
         let is_first = self.list.founded().is_none() || other.list.founded().is_none();
         self.branch == other.branch && (is_first || self.list.is_of_same_cluster(&other.list))
     }
+
+    /// Whether this list was stored in format 1, without an identity, so that a later one counts as its cluster's.
+    pub(super) fn is_upgraded_by(&self, other: &Self) -> bool {
+        self.list.is_committed() && self.list.founded().is_none() && other.list.made > self.list.made
+    }
 }
 
 #[derive(Debug)]
@@ -228,7 +233,8 @@ impl Lists {
         let is_replaced =
             has_started && std::mem::replace(&mut it.list_replacements, replacements) != replacements;
         let old = it.last.map(|old| &self.known[old]);
-        let changes_cluster = old.is_none_or(|old| !old.list.is_of_same_cluster(&new.list));
+        let changes_cluster =
+            old.is_none_or(|old| !old.list.is_of_same_cluster(&new.list) && !old.is_upgraded_by(new));
         if is_replaced
             || !new.list.is_committed()
             || changes_cluster && old.is_some_and(|old| old.list.is_committed())

@@ -49,8 +49,8 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
     }
     assert_eq!(families.len(), FAMILIES.len() + SEQUENCES.len(), "{families:?}");
     let missing: Vec<_> = verbs::VERBS.iter().filter(|verb| !words.contains(**verb)).collect();
-    // To a daemon, `service-hang` is `check-hang` or nothing. Only scenarios have the lists of earlier releases.
-    assert_eq!(missing, [&"downgrade-node-list", &"list-connections", &"service-hang"]);
+    // To a daemon, `service-hang` is `check-hang` or nothing.
+    assert_eq!(missing, [&"list-connections", &"service-hang"]);
 }
 
 #[test]
