@@ -88,10 +88,12 @@ impl Leases {
             self.renew_lease(now, out);
         } else if incarnation > self.incarnation
             && (!self.lease.is_held()
-                || self.voters.one_suffices() && !self.plants.has(Plant::PairKeepsItsIncarnation))
+                || (number == 0 || self.voters.one_suffices())
+                    && !self.plants.has(Plant::PairKeepsItsIncarnation))
         {
             // The peer knows a later incarnation of this node: the time of day was set back before this start. A node of a
-            // pair has a lease even so.
+            // pair has a lease even so, and any other may have one from peers that have restarted. It gives that up only
+            // for a denial, since a grant may have been meant for a clone.
             self.retry_soon(now);
             self.incarnation = incarnation.saturating_add(self.incarnation_gap());
             self.start_incarnation(out);

@@ -46,7 +46,7 @@ plants! {
     NoClusterIdentity "no-cluster-identity",
     /// A proposal is stored like a committed list, and is made although its voters are down.
     ProposalCountsAtAStart "proposal-counts-at-a-start",
-    /// A node of a pair ignores that its partner knows a later incarnation of it.
+    /// A lease holder, such as a node of a pair, ignores that a peer knows a later incarnation of it.
     PairKeepsItsIncarnation "pair-keeps-its-incarnation",
     /// A message that needs IP fragments is not sent by TCP too.
     LongMessagesByUdpOnly "long-messages-by-udp-only",
