@@ -1,6 +1,8 @@
 //! The rules of the lease protocol, judged by what each daemon sends and by its own clock. A broken rule shows here at
 //! once, while the split brain that it permits needs rare faults.
 
+mod duties;
+
 use std::collections::VecDeque;
 
 use standin_base::time::{Duration, Instant};
@@ -12,6 +14,7 @@ use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use self::duties::Duties;
 use super::host_set::HostSet;
 use super::observer::{Daemon, Observer};
 use super::times::{Times, USUAL_LIMIT, with_margin};
@@ -47,6 +50,8 @@ struct Heartbeat {
     /// The latest end of a lease that rests on it.
     lease_end: Instant,
     hears: Members,
+    reaches: Members,
+    is_leased: bool,
     is_granted: bool,
 }
 
@@ -71,6 +76,8 @@ struct Peer {
     query: Option<Query>,
     /// How long the peer's grants can support this daemon's lease.
     supports_until: Instant,
+    /// If its latest granted heartbeat had a lease: when that arrived, and the nodes that it reached.
+    reaches: Option<(Instant, Members)>,
 }
 
 #[derive(Clone, Default)]
@@ -93,6 +100,7 @@ struct Node {
     bound_until: Instant,
     /// Its last campaign, with the pre-votes and the votes.
     campaign: Option<(Term, [HostSet; 2])>,
+    duties: Duties,
 }
 
 #[derive(Default)]
@@ -141,7 +149,7 @@ impl Rule for Protocol {
             node.list = Some((sent.envelope.voters, sent.clock));
             node.change_list(seen, sent);
         }
-        let verdict = node.send(seen, sent, to);
+        let verdict = node.check_duties(sent).and(node.send(seen, sent, to));
         if node.list.is_some_and(|(_, since)| since == sent.clock) {
             // The message may have been decided under the previous list.
             node.change_list(seen, sent);
@@ -168,7 +176,7 @@ impl Node {
         let voters = entries.filter(|(_, entry)| entry.votes);
         self.voters = voters.map(|(member, entry)| (member, seen.layout.host_at(entry.address))).collect();
         (self.term, self.campaign, self.retries_quickly) = (Term::default(), None, false);
-        self.lease_end = sent.daemon.lease_end();
+        (self.lease_end, self.duties) = (sent.daemon.lease_end(), Duties::default());
         for peer in &mut self.peers {
             (peer.grant_ends.0, peer.denied_until, peer.refused) = (Instant::START, Instant::START, None);
         }
@@ -248,6 +256,8 @@ impl Node {
             requested,
             lease_end: sent.clock + if is_exact { times.lease } else { requested },
             hears: report.hears,
+            reaches: report.reaches,
+            is_leased: report.leased,
             is_granted: false,
         });
         let Some(last) = last.filter(|last| before == times && last.id.1 + 1 == number) else {
@@ -296,12 +306,15 @@ impl Node {
     fn grant(&mut self, seen: &Observer, sent: &Sent<'_>, to: &mut Self, id: (u64, u64)) -> Verdict {
         let peer = &mut self.peers[sent.to.index()];
         let is_new = id > peer.granted;
-        peer.granted = peer.granted.max(id);
+        (peer.granted, peer.reaches) = (peer.granted.max(id), peer.reaches.filter(|_| id == peer.granted));
         let Some(heartbeat) = to.heartbeats.iter_mut().rfind(|it| it.id == id) else {
             peer.grant_ends.1 = sent.clock + Duration::from_secs(30);
             return Ok(());
         };
         heartbeat.is_granted = true;
+        if is_new && heartbeat.is_leased {
+            peer.reaches = Some((sent.clock, heartbeat.reaches));
+        }
         let support = &mut to.peers[sent.host.index()].supports_until;
         *support = heartbeat.lease_end.max(*support);
         to.retries_quickly = (3..=QUICK_RETRIES_MAX).contains(&to.voters.len())
@@ -401,6 +414,9 @@ impl Node {
                 known.is_none_or(|(_, [pre_votes, _])| self.is_quorum(|host| pre_votes.contains(host)));
             return require(has_won, ELECTION, sent, "requests votes without a majority of pre-votes");
         }
+        let is_leased =
+            sent.daemon.lease_end().is_some() || self.heartbeats.back().is_some_and(|it| it.is_leased);
+        require(is_leased, ELECTION, sent, "campaigns without a lease")?;
         require(sent.clock >= self.bound_until, ELECTION, sent, "campaigns while its vote is valid")
     }
 

@@ -1,5 +1,6 @@
 //! Sequences that mislead a leader or an election. A plan is drawn before its run, so those that need the leader guess it.
 
+use standin_base::rng::Rng;
 use standin_cluster::Fence;
 
 use super::script::{Script, joined, without};
@@ -8,6 +9,8 @@ pub(super) const EXCLUDE: &str = "exclude-node";
 pub(super) const SLOW_CANDIDATE: &str = "slow-candidate";
 pub(super) const MISS_RESTART: &str = "miss-restart";
 pub(super) const LATE_STREAM: &str = "late-stream";
+pub(super) const SLOW_EXPIRY: &str = "slow-expiry";
+const STREAM: u64 = 1_271;
 
 /// One of five nodes does not receive from another, and no node is better connected. Two hosts fail during the exclusion.
 pub(super) fn exclude_node(it: &mut Script<'_>) {
@@ -46,6 +49,31 @@ pub(super) fn slow_candidate(it: &mut Script<'_>) {
         it.wait(4_500, 6_000);
     });
     it.each("power-on", spare);
+}
+
+/// Each node in turn is cut off from one other, and then from all while answers take about as long as they are valid.
+pub(super) fn slow_expiry(it: &mut Script<'_>) {
+    for host in it.nodes.clone() {
+        let other = it.pick(&without(&it.nodes, &[host]));
+        it.during(&format!("cut private {host} | {other}"), |it| it.wait(900, 1_800));
+        it.wait(500, 1_000);
+        let latency = it.rng.between(45, 75);
+        it.during(&format!("weather private {other} latency {latency}ms jitter 10ms"), |it| {
+            it.apart(&[host], |it| it.wait(1_000, 2_000));
+        });
+        it.wait(1_000, 2_000);
+    }
+}
+
+/// Perhaps begins a run that has no sequence yet with [`slow_expiry`].
+pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
+    let mut rng = Rng::new(seed, STREAM);
+    let is_drawn = wanted.len() == 1 || it.steps.is_empty() && rng.chance(200_000);
+    if wanted.contains(&SLOW_EXPIRY) && is_drawn && it.nodes.len() > 2 {
+        it.begin(SLOW_EXPIRY, rng);
+        slow_expiry(it);
+        it.end();
+    }
 }
 
 /// Each node in turn sleeps for less than a lease, while another is drained and restarts.

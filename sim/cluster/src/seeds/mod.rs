@@ -69,7 +69,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 71] = [
+const SEQUENCES: [Sequence; 72] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -189,6 +189,7 @@ const SEQUENCES: [Sequence; 71] = [
     sequence(overload::NAME, |_| 0, overload::overload),
     sequence(tolerances::NAME, |_| 0, tolerances::single_faults),
     sequence(old_lists::NAME, |_| 0, old_lists::upgrade),
+    sequence(leaders::SLOW_EXPIRY, |_| 0, leaders::slow_expiry),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -231,6 +232,7 @@ pub(super) fn draw_sequences(
     overload::draw(&mut script, rng.clone().bits(), &allowed);
     tolerances::draw(&mut script, rng.clone().bits(), &allowed);
     old_lists::draw(&mut script, rng.clone().bits(), &allowed);
+    leaders::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());
