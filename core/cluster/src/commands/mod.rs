@@ -31,6 +31,9 @@ use crate::transport::wire::{Command, Message};
 
 /// How long another node may take to answer.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a received command waits for a stream to its sender.
+const DEFERRED_FOR: Duration = Duration::from_secs(3);
+const NO_STREAM: &str = "has no TCP connection with this node";
 
 /// The requests that have not been answered yet.
 #[derive(Clone, Debug, Default)]
@@ -39,6 +42,12 @@ pub(crate) struct Commands {
     last_id: u64,
     /// By the id sent along: the client, the node that was asked, the timeout and the deadline.
     forwarded: BTreeMap<u64, (RequestId, IpAddr, Duration, Instant)>,
+    /// Those among them that wait for a stream to their node, which opens up to two seconds after a partition has healed.
+    #[cfg_attr(feature = "serde", serde(default))]
+    unsent: BTreeMap<u64, Command>,
+    /// Other nodes' commands that wait for a stream for the result: the sender, its id, and the deadline.
+    #[cfg_attr(feature = "serde", serde(default))]
+    deferred: Vec<(IpAddr, u64, Command, Instant)>,
     /// Moves to this node, with their deadlines.
     moves: Vec<(IpAddr, Requester, Instant)>,
     forcing: Forcing,
@@ -64,20 +73,52 @@ impl Commands {
             } else {
                 Duration::ZERO
             };
+        let is_ready = transport.streams().is_ready(to);
         let problem = match transport.streams().release(to) {
             _ if !peer.up => "is lost",
             Release::Previous => "runs the previous release: run the command there",
             _ if self.forwarded.len() >= WAITING_MAX => "has too many requests waiting",
-            _ if !transport.send(cx, to, &Message::Command { id, command }) => {
-                "has no TCP connection with this node"
-            }
+            _ if !is_ready && transport.blocked_streams().iter().any(|stream| stream.to == to) => NO_STREAM,
             Release::Current | Release::Unknown => {
+                if is_ready {
+                    transport.send(cx, to, &Message::Command { id, command });
+                } else {
+                    self.unsent.insert(id, command);
+                }
                 self.last_id = id;
                 self.forwarded.insert(id, (client, to, timeout, cx.now + timeout));
                 return Ok(());
             }
         };
         Err(format!("node {node} ({to}) {problem}"))
+    }
+
+    /// Keeps another node's command until its result can be sent.
+    pub(crate) fn defer(&mut self, now: Instant, from: IpAddr, id: u64, command: Command) {
+        self.deferred.retain(|(.., deadline)| now < *deadline);
+        if self.deferred.len() < WAITING_MAX {
+            self.deferred.push((from, id, command, now + DEFERRED_FOR));
+        }
+    }
+
+    /// Sends the commands that have waited for a stream to a peer, and returns the peer's own, which can be answered now.
+    pub(crate) fn stream_ready(
+        &mut self,
+        cx: &mut Context<'_>,
+        peer: IpAddr,
+        transport: &mut Transport,
+    ) -> Vec<(Requester, Command)> {
+        let now = cx.now;
+        for (&id, _) in
+            self.forwarded.iter().filter(|(_, (_, to, _, deadline))| *to == peer && now < *deadline)
+        {
+            if let Some(command) = self.unsent.remove(&id) {
+                transport.send(cx, peer, &Message::Command { id, command });
+            }
+        }
+        self.deferred.retain(|(.., deadline)| now < *deadline);
+        let own = self.deferred.extract_if(.., |(from, ..)| *from == peer);
+        own.map(|(from, id, command, _)| (Requester::Peer(from, id), command)).collect()
     }
 
     pub(crate) fn result_received(
@@ -88,7 +129,9 @@ impl Commands {
         error: Option<String>,
         transport: &mut Transport,
     ) {
-        if let Some(&(client, ..)) = self.forwarded.get(&id).filter(|(_, asked, ..)| *asked == from) {
+        if let Some(&(client, ..)) = self.forwarded.get(&id).filter(|(_, asked, ..)| *asked == from)
+            && !self.unsent.contains_key(&id)
+        {
             self.forwarded.remove(&id);
             transport.reply(cx, Requester::Client(client), error.map_or(Ok(()), Err));
         }
@@ -103,8 +146,10 @@ impl Commands {
         let is_lost = |node: IpAddr| peers.get(node).is_none_or(|peer| !peer.up);
         let late = self.forwarded.extract_if(.., |_, (_, asked, _, until)| now >= *until || is_lost(*asked));
         let late: Vec<_> = late.collect();
-        for (_, (client, asked, timeout, deadline)) in late {
+        for (id, (client, asked, timeout, deadline)) in late {
+            let is_unsent = self.unsent.remove(&id).is_some();
             let reason = match now >= deadline {
+                true if is_unsent => format!("node {asked} {NO_STREAM}"),
                 true => format!("node {asked} has not answered within {timeout}"),
                 false => format!("node {asked} was lost before it answered"),
             };

@@ -28,6 +28,9 @@ impl Node {
                 self.clients.share_registered(cx, peer, &mut self.transport, &self.addresses);
                 self.clients.share_clients(cx, peer, &self.settings, &self.peers, &mut self.transport);
                 self.addresses.share_serials(cx, peer, &mut self.transport);
+                for (requester, command) in self.commands.stream_ready(cx, peer, &mut self.transport) {
+                    self.execute(cx, requester, command);
+                }
             }
             Event::Received(remote, message) => self.message_received(cx, remote, message),
             Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
@@ -48,6 +51,9 @@ impl Node {
             }
             wire::Message::Lease { misses_udp, datagram } => {
                 self.lease_by_stream(cx, remote, misses_udp, &datagram);
+            }
+            wire::Message::Command { id, command } if !self.transport.streams().is_ready(from) => {
+                self.commands.defer(cx.now, from, id, command);
             }
             wire::Message::Command { id, command } => self.execute(cx, Requester::Peer(from, id), command),
             wire::Message::CommandResult { id, error } => {

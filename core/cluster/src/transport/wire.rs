@@ -151,6 +151,7 @@ pub(crate) struct AddressSerial {
 
 /// An operator's request, as the node that carries it out gets it.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Command {
     Drain { state: Maintenance, seconds: Option<u32> },
     Undrain { state: Maintenance },
