@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use standin_sim::check::OF_EVERY_RUN;
@@ -72,14 +73,7 @@ fn every_promise_of_the_source_has_a_check_and_a_page_that_explains_it() {
 }
 
 fn check_promises<K: Kit>() {
-    let mut source = String::new();
-    for file in fs::read_dir(root().join("sim").join(K::NAME).join("src/check")).unwrap() {
-        let path = file.unwrap().path();
-        // A checker with submodules names its invariants in its own file.
-        if path.is_file() {
-            source += &fs::read_to_string(path).unwrap();
-        }
-    }
+    let mut source = read_all(&root().join("sim").join(K::NAME).join("src/check"));
     source.retain(|c| !c.is_whitespace());
     let raised = source.split("Violation::").skip(1).filter_map(|call| {
         let call = call.strip_prefix("safety(\"").or_else(|| call.strip_prefix("liveness(\""))?;
@@ -98,4 +92,12 @@ fn check_promises<K: Kit>() {
         });
         assert!(found, "{promise}: {place}");
     }
+}
+
+/// The text of a file, or of all files below a directory.
+fn read_all(path: &Path) -> String {
+    if path.is_file() {
+        return fs::read_to_string(path).unwrap();
+    }
+    fs::read_dir(path).unwrap().map(|entry| read_all(&entry.unwrap().path())).collect()
 }

@@ -12,7 +12,7 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::super::host;
-use super::super::provider::{CALL, Call, ProviderFault, has_claim, queue_time, spacing_time};
+use super::super::provider::{CALL, Call, ProviderFault, claimed, has_claim, queue_time, spacing_time};
 use super::address_checks::Demands;
 use super::observer::{Daemon, Holders, Observer};
 use super::{Rule, Verdict};
@@ -67,6 +67,10 @@ pub(super) struct Claims {
     services: SortedMap<HostId, Service>,
     /// How often each start of a daemon has given an address up since it verified it, or was reloaded.
     given_up: BTreeMap<(HostId, u32, IpAddr), u32>,
+    /// The verified claims that have ended since the last tick, and since when each had been verified.
+    ended: Vec<(HostId, IpAddr, Moment)>,
+    /// When each host last lost a lease.
+    lease_lost: SortedMap<HostId, Moment>,
     /// When a status is compared next, and how many have been.
     due: Moment,
     compared: usize,
@@ -254,6 +258,38 @@ impl Claims {
         }
     }
 
+    /// In an undisturbed cluster with room for the call, `release` follows at once, unless a pair's other node is silent.
+    fn check_releases(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        for (host, address, verified) in std::mem::take(&mut self.ended) {
+            let Some(from) = seen.horizon(world.now()) else { continue };
+            let Some((nodes, file)) = seen.agreed(from) else { continue };
+            let calls = || host::provider(world).calls.iter().filter(|call| call.host == host);
+            let has_room = claimed(file).count() <= file.claims.at_once as usize
+                && calls().all(|call| call.ends < from || has_claim(file, call.address));
+            let is_plain = nodes.contains(host)
+                && (nodes - seen.hosts.steady(from)).is_empty()
+                && seen.lists_changed <= from
+                && self.lease_lost.get(&host).is_none_or(|lost| *lost < from)
+                && has_claim(file, address);
+            let is_alone = nodes.len() == 1 && file.nodes.len() == 2;
+            let is_called = calls().any(|call| {
+                (call.address, call.action) == (address, ClaimAction::Release) && call.started >= verified
+            });
+            if is_plain && has_room && is_called == is_alone {
+                let how = if is_called {
+                    "with `release`, although its partner is silent"
+                } else {
+                    "without `release`"
+                };
+                return Err(Violation::safety(
+                    "claim-is-released",
+                    format!("{host} has given {address} up {how}"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// A daemon has lost one address, or all.
     fn check_takes(&self, host: HostId, lost: Option<IpAddr>) -> Verdict {
         let is_orphan = |call: &&Call| {
@@ -288,12 +324,22 @@ impl Rule for Claims {
                 let tenure =
                     Tenure { life: world.host(host).lives, began: now, since: now, ..Tenure::default() };
                 self.tenures.insert((host, address), tenure);
+                self.ended.retain(|it| (it.0, it.1) != (host, address));
             }
             Notice::Released { address } | Notice::AddressFenced { address } => {
                 self.tenures.remove(&(host, address));
                 self.check_takes(host, Some(address))?;
             }
-            Notice::LeaseLost => self.check_takes(host, None)?,
+            Notice::Releasing { address } => {
+                let tenure = self
+                    .tenure(world, host, address)
+                    .filter(|it| it.is_verified && !is_assigned(world, host, address));
+                self.ended.extend(tenure.map(|it| (host, address, it.since)));
+            }
+            Notice::LeaseLost => {
+                self.lease_lost.insert(host, now);
+                self.check_takes(host, None)?;
+            }
             Notice::Claimed { address, .. } => {
                 self.given_up.remove(&(host, world.host(host).lives, address));
             }
@@ -318,6 +364,7 @@ impl Rule for Claims {
 
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.follow_calls(world)?;
+        self.check_releases(seen, world)?;
         let Some(from) = seen.horizon(world.now()).filter(|_| !self.tenures.is_empty()) else {
             return Ok(());
         };

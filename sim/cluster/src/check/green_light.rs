@@ -13,6 +13,7 @@ use standin_sim_engine::world::fault::{Fault, Target};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use super::assumptions::Assumption;
 use super::host_set::HostSet;
 use super::observer::{Daemon, Holders, Observer};
 use super::timeline::{Lingering, Since, before};
@@ -182,7 +183,13 @@ impl GreenLight {
         let servers = nodes.filter(|host| !it.file.witnesses.contains(&seen.layout.address(host)));
         let limit = seen.hosts.reaction() + NOTICED + provider::recovery_time(&it.file);
         let is_reached = reachability(world);
-        for victim in nodes.iter().take(VICTIMS_MAX) {
+        // A second cluster breaks the assumption `node-list`. It may begin to serve once a node of its list falls silent.
+        let rivals =
+            (seen.hosts.running - nodes).filter(|_| seen.assumptions.broken.contains(&Assumption::NodeList));
+        let holds_rival_back = |node| {
+            rivals.iter().filter_map(|rival| seen.lists.of(rival)).any(|list| list.voters.contains(node))
+        };
+        for victim in nodes.iter().take(VICTIMS_MAX).filter(|node| !holds_rival_back(*node)) {
             let is_promised = |address: &IpAddr| {
                 let rest = servers
                     .without(victim)

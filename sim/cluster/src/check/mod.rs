@@ -23,6 +23,7 @@ mod history;
 mod hooks;
 mod host_set;
 mod lapses;
+mod lease_log;
 mod list_changes;
 mod list_progress;
 mod list_reports;
@@ -139,6 +140,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("tolerated-fault-is-harmless", "tolerances", "docs/guides/network.md, Failover time"),
     ("failover-is-timely", "tolerances", "docs/guides/network.md, Failover time"),
     ("status-shows-timing", "tolerances", "docs/guides/network.md, Failover time"),
+    ("lease-changes-are-logged", "lease-log", "docs/reference/log-events.md, Warnings"),
     ("logged-drift-is-true", "clocks", "docs/reference/leases.md, Limits"),
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("hooks-run-in-order", "hooks", "docs/guides/addresses.md, Hooks"),
@@ -166,6 +168,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("slow-move-is-awaited", "claims", "docs/development/claims.md, Guarantees"),
     ("unknown-moves-nothing", "claims", "docs/development/claims.md, Guarantees"),
     ("take-needs-lease", "claims", "docs/development/claims.md, Guarantees"),
+    ("claim-is-released", "claims", "docs/development/claims.md, Guarantees"),
     ("calls-are-bounded", "claims", "docs/development/claims.md, Guarantees"),
     ("unit-needs-address", "units", "docs/guides/services.md, What happens when"),
     ("holder-runs-units", "units", "docs/guides/services.md, What happens when"),
@@ -281,6 +284,7 @@ pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<backoff::Backoff>::boxed(&observer, false),
         RuleChecker::<protocol::Protocol>::boxed(&observer, false),
         RuleChecker::<tolerances::Tolerances>::boxed(&observer, false),
+        RuleChecker::<lease_log::LeaseLog>::boxed(&observer, false),
     ]
 }
 

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
-use standin_cluster::Notice;
+use standin_cluster::{Notice, Warning};
 use standin_leases::Members;
 use standin_leases::message::Message;
 use standin_sim_engine::check::Violation;
@@ -91,8 +91,8 @@ fn check_status(
     stall: Option<(HostId, Moment, Duration)>,
 ) -> Verdict {
     let Some((daemon, now)) = daemon(world, host) else { return Ok(()) };
-    let (it, times, shown) =
-        (seen.hosts.get(host), Times::of(daemon), daemon.status(now).timing.unwrap_or_default());
+    let status = daemon.status(now);
+    let (it, times, shown) = (seen.hosts.get(host), Times::of(daemon), status.timing.unwrap_or_default());
     let millis = |span: Duration| (span.0 / 1_000) as u32;
     let least = stall
         .filter(|(who, since, _)| {
@@ -103,6 +103,7 @@ fn check_status(
     let is_true = shown.lease_ms == millis(times.lease)
         && shown.tolerated_round_trip_ms == millis(times.tolerated_round_trip())
         && (it.has_kernel_fence || shown.tolerated_stall_ms == millis(times.tolerated_stall()))
+        && !status.warnings.iter().any(|warning| matches!(warning, Warning::TimingPending { .. }))
         && (least..=most).contains(&shown.longest_stall_ms);
     if is_true {
         return Ok(());
