@@ -133,6 +133,10 @@ impl DeadPorts {
             } else if self.absent.get(&link.name).is_some_and(|nodes| nodes.contains(&at)) {
                 contact.misses = 0;
             } else if !contact.is_lost() {
+                // A repeated burst starts with one miss.
+                if contact.misses <= 1 {
+                    contact.burst_began = now;
+                }
                 contact.misses += step;
                 // Either kind of frame may be the one that a switch drops.
                 let to = contact.mac.filter(|_| !contact.misses.is_multiple_of(4));
@@ -152,6 +156,16 @@ impl Contact {
 impl Link {
     pub(super) fn lost(&self) -> impl Iterator<Item = IpAddr> {
         self.contacts.iter().filter(|(_, contact)| contact.is_lost()).map(|(at, _)| *at)
+    }
+
+    /// Whether this link reaches a node that another has lost. Links ping at different times, so a reply from before the
+    /// other's burst proves nothing.
+    fn reaches_loss_of(&self, other: &Self) -> bool {
+        other.contacts.iter().filter(|(_, lost)| lost.is_lost()).any(|(at, lost)| {
+            self.contacts.get(at).is_some_and(|it| {
+                it.misses == 0 && (it.path_checks > 0 || it.replied > Some(lost.burst_began))
+            })
+        })
     }
 
     /// Whether the gateway is known not to answer. It is asked for as long as the link `is_suspect`.
@@ -219,7 +233,10 @@ impl Beacons {
             }
             let outnumbers = |at: IpAddr| ports.verdicts.get(&at).is_some_and(|verdict| verdict.side > side);
             let has_better_port = || {
-                let mut working = links.iter().zip(&sides).filter(|(_, side)| **side > 1);
+                let mut working = links
+                    .iter()
+                    .zip(&sides)
+                    .filter(|(other, side)| **side > 1 && other.reaches_loss_of(link));
                 working.any(|(other, _)| parts.local.are_alternatives(&link.name, &other.name))
             };
             let is_alone = side == 1 && link.lost().next().is_some();

@@ -45,7 +45,10 @@ pub(super) struct Contact {
     pub(super) path_checks: u8,
     /// Unanswered pings in a row.
     pub(super) misses: u8,
-    /// A reply has ended such a row since the last check.
+    /// When the last burst of pings began.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) burst_began: Instant,
+    /// Since the last check, its first reply has arrived, a reply has ended a burst or a loss, or the carrier has returned.
     pub(super) has_returned: bool,
 }
 
@@ -119,7 +122,7 @@ impl Link {
     pub(super) fn set_up(&mut self, is_up: bool) {
         if core::mem::replace(&mut self.is_up, is_up) != is_up {
             (self.pinged, self.is_cut_off) = (None, false);
-            self.contacts.values_mut().for_each(|contact| contact.misses = 0);
+            self.contacts.values_mut().for_each(|it| (it.misses, it.has_returned) = (0, is_up));
         }
     }
 
@@ -199,7 +202,7 @@ impl Link {
         let grant = if from.sender.is_paired { from.grant } else { from.grant + BROADCAST_EVERY };
         (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), grant);
         if from.flags.contains(Flags::REPLY) {
-            contact.has_returned |= contact.misses > 0;
+            contact.has_returned |= contact.misses > 0 || contact.replied.is_none();
             (contact.replied, contact.misses) = (Some(cx.now), 0);
             if !is_late && !from.flags.contains(Flags::LATE) {
                 contact.confirmed = Some(cx.now);
