@@ -89,7 +89,9 @@ impl GrantLimit {
 
     /// Whether there is no long timing to agree on, and nothing to store.
     pub(super) fn is_idle(&self, allowance: Duration) -> bool {
-        self.wanted.max(self.active) == Duration::ZERO && allowance == self.stored_allowance
+        self.wanted.max(self.active) == Duration::ZERO
+            && allowance == self.stored_allowance
+            && self.retry_at.is_none()
     }
 
     pub(super) fn advertised(&self) -> Advertised {
@@ -103,7 +105,10 @@ impl GrantLimit {
         if (limit < self.active || allowance < self.stored_allowance) && !covers(limit) {
             (limit, allowance) = (limit.max(self.active), allowance.max(self.stored_allowance));
         }
-        if may_write && (limit, allowance) != (self.active, self.stored_allowance) {
+        // A lower limit is active before it is stored, so only `retry_at` shows that the disk still has the old one.
+        if may_write
+            && (self.retry_at.is_some() || (limit, allowance) != (self.active, self.stored_allowance))
+        {
             self.active = self.active.min(limit);
             self.stored_allowance = self.stored_allowance.min(allowance);
             self.writing = Some((limit, allowance));
