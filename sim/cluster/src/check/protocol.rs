@@ -266,8 +266,10 @@ impl Node {
         let fits = is_exact || (Times::at_least(sent.daemon).requested..times.requested).contains(&requested);
         require(fits, TIMES, sent, "requests a grant that does not fit its timing and fence")?;
         if let Some(at) = last.at.filter(|at| seen.hosts.get(sent.host).daemon.was(Daemon::Running, *at)) {
-            let is_retry =
-                self.retries_quickly && !last.is_granted && report.leased && last.id.0 == report.life;
+            // Heartbeats of one instant renew the lease equally.
+            let mut latest = self.heartbeats.iter().rev().take_while(|it| it.clock >= last.clock);
+            let is_granted = latest.any(|it| it.is_granted);
+            let is_retry = self.retries_quickly && !is_granted && report.leased && last.id.0 == report.life;
             let interval = if is_retry { times.retry } else { times.longest_interval() };
             // Its clock may have jumped just now.
             let gap = sent.clock.since(last.clock).min(sent.at.since(at));
