@@ -35,6 +35,8 @@ const CHECK_EVERY: Duration = Duration::from_millis(150);
 const RUNNING_WITHIN: Duration = Duration::from_millis(350);
 /// A new path counts as up for its first second, so it has proven itself only after so many checks.
 const PATH_CHECKS: u8 = 12;
+/// A lost node gets only one ping a second, so it may have returned unnoticed this long after its burst began.
+const LOSS_IS_OLD: Duration = Duration::from_secs(3);
 /// The pause between two probes of a gateway.
 const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
@@ -135,11 +137,15 @@ impl DeadPorts {
             } else if !contact.is_lost() {
                 // A repeated burst starts with one miss.
                 if contact.misses <= 1 {
-                    contact.burst_began = now;
+                    (contact.burst_began, contact.rechecks) = (now, 0);
                 }
                 contact.misses += step;
                 // Either kind of frame may be the one that a switch drops.
                 let to = contact.mac.filter(|_| !contact.misses.is_multiple_of(4));
+                link.send(cx, to, ping, &[]);
+            } else if contact.rechecks > 0 {
+                contact.rechecks -= 1;
+                let to = contact.mac.filter(|_| !contact.rechecks.is_multiple_of(4));
                 link.send(cx, to, ping, &[]);
             }
         }
@@ -150,6 +156,10 @@ impl DeadPorts {
 impl Contact {
     pub(super) const fn is_lost(&self) -> bool {
         self.misses >= BURST
+    }
+
+    const fn is_in_burst(&self) -> bool {
+        if self.is_lost() { self.rechecks > 0 } else { self.misses > 0 }
     }
 }
 
@@ -166,6 +176,16 @@ impl Link {
                 it.misses == 0 && (it.path_checks > 0 || it.replied > Some(lost.burst_began))
             })
         })
+    }
+
+    /// Repeats the bursts of old losses when this side becomes the smaller one. Returns whether a loss is confirmed.
+    fn confirm_losses(&mut self, now: Instant, is_outnumbered: bool) -> bool {
+        let was_outnumbered = core::mem::replace(&mut self.is_outnumbered, is_outnumbered);
+        if is_outnumbered && !was_outnumbered && !self.is_cut_off {
+            let old = self.contacts.values_mut().filter(|it| now.since(it.burst_began) > LOSS_IS_OLD);
+            old.filter(|it| it.rechecks == 0).for_each(|it| it.rechecks = BURST);
+        }
+        self.is_cut_off || self.contacts.values().any(|it| it.is_lost() && it.rechecks == 0)
     }
 
     /// Whether the gateway is known not to answer. It is asked for as long as the link `is_suspect`.
@@ -222,7 +242,7 @@ impl Beacons {
             links.iter_mut().map(|link| ports.ping_overdue(cx, link, &ping, parts)).collect();
         let is_up = |at: &IpAddr| parts.peers.get(*at).is_some_and(|peer| peer.up);
         let mut contacts = links.iter().flat_map(|link| link.contacts.iter());
-        ports.is_bursting = contacts.any(|(at, contact)| (1..BURST).contains(&contact.misses) && is_up(at));
+        ports.is_bursting = contacts.any(|(at, contact)| contact.is_in_burst() && is_up(at));
 
         let mut losses = SortedMap::<u32, u16>::new();
         for (at, &side) in sides.iter().enumerate() {
@@ -240,12 +260,14 @@ impl Beacons {
                 working.any(|(other, _)| parts.local.are_alternatives(&link.name, &other.name))
             };
             let is_alone = side == 1 && link.lost().next().is_some();
-            let is_suspect = link.lost().filter(is_up).any(outnumbers)
-                || is_alone && (link.is_cut_off || has_better_port());
+            let is_outnumbered = link.lost().filter(is_up).any(outnumbers);
+            let is_suspect = is_outnumbered || is_alone && (link.is_cut_off || has_better_port());
             let plants = parts.settings.plants;
             let lacks_gateway =
                 links[at].lacks_gateway(cx, is_suspect) || plants.has(Plant::GatewayIsIgnored);
-            links[at].is_cut_off = is_suspect && lacks_gateway && !plants.has(Plant::DeadPortIsKept);
+            let is_confirmed = links[at].confirm_losses(cx.now, is_outnumbered);
+            links[at].is_cut_off =
+                is_suspect && is_confirmed && lacks_gateway && !plants.has(Plant::DeadPortIsKept);
         }
         let entries = losses.iter().filter(|(_, side)| **side > 1).take(LOSSES_MAX);
         ports.losses =

@@ -48,6 +48,9 @@ pub(super) struct Contact {
     /// When the last burst of pings began.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) burst_began: Instant,
+    /// The pings that are still to confirm an old loss.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) rechecks: u8,
     /// Since the last check, its first reply has arrived, a reply has ended a burst or a loss, or the carrier has returned.
     pub(super) has_returned: bool,
 }
@@ -96,6 +99,8 @@ pub(super) struct Link {
     pub(super) pinged: Option<Instant>,
     /// A round is to be broadcast as soon as the spacing allows.
     pub(super) is_urgent: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) is_outnumbered: bool,
     pub(super) is_cut_off: bool,
     pub(super) gateway: Gateway,
 }
