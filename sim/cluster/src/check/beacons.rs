@@ -155,7 +155,8 @@ impl Beacons {
         notice: &Notice,
     ) -> Verdict {
         self.follow_clones(seen, world);
-        let now = Some(world.now());
+        let (now, grant) = (Some(world.now()), &mut self.logged[host.index()].grant);
+        *grant = seen.hosts.get(host).longest_grant.max(*grant);
         if let Notice::Acquiring { address, .. } = notice {
             Wire { seen, world, logged: &self.logged }.check_acquisition(host, *address)?;
             self.logged[host.index()].acquiring = now;
@@ -166,6 +167,8 @@ impl Beacons {
             self.logged[host.index()].lease_since = now.filter(|_| matches!(notice, Notice::LeaseAcquired));
         } else if matches!(notice, Notice::OtherCluster { .. }) {
             self.logged[host.index()].other_cluster = now;
+        } else if matches!(notice, Notice::Reloaded { .. }) {
+            self.logged[host.index()].reloaded = now;
         }
         Ok(())
     }

@@ -47,7 +47,7 @@ impl<M: Simulated> Wire<'_, M> {
         says(is_true, "flag `hears its partner`")?;
         let is_apart =
             seen.hosts.are_apart(host, other, earlier(at, seen.hosts.longest_grant([host, other])));
-        says(it.to.is_none() || !is_apart, "destination")
+        says(it.to.is_none() || !is_apart || !self.echoes(other), "destination")
     }
 
     /// Each node replies to a ping, and a holder answers at once if its address is asked for.
@@ -194,7 +194,9 @@ impl<M: Simulated> Wire<'_, M> {
                 && self.is_steady(other, quiet)
                 && self.logged[other.index()].acquiring <= Some(quiet)
                 && !self.world.host(other).has_jobs()
-                && matches!(seen.client_link.passage(host, other).value, Passage::Clear | Passage::Closed)
+                && seen.hosts.running.iter().all(|third| {
+                    matches!(seen.client_link.passage(other, third).value, Passage::Clear | Passage::Closed)
+                })
         };
         if !seen.hosts.are_well
             || !seen.client_link.is_prompt(quiet)
@@ -205,7 +207,10 @@ impl<M: Simulated> Wire<'_, M> {
         let mut listings = self.listings(host, port, self.ago(PERIOD.times(2)));
         let last = listings.next();
         let is_like = |one: &Round, other: &Round| {
-            one.sections.iter().map(|it| (it.0, &it.2)).eq(other.sections.iter().map(|it| (it.0, &it.2)))
+            // An address loses its age while its claim is repeated.
+            let [one, other] = [one, other]
+                .map(|round| round.sections.iter().map(|(mark, age, all)| (mark, age.0 > 0, all)));
+            one.eq(other)
         };
         if last.is_some_and(|last| !listings.all(|it| is_like(it, last)))
             || seen.hosts.long_timing > Duration::ZERO

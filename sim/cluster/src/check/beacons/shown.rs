@@ -172,7 +172,7 @@ impl<M: Simulated> Wire<'_, M> {
                     && seen.hosts.get(other).started + PERIOD < seen.hosts.link(host, other).since;
                 shows(is_shown || !is_known, host, format_args!("omits that {other} serves {address}"))?;
             }
-            let from = self.ago(at_most(grant));
+            let from = self.ago(at_most(grant.max(self.logged[other.index()].grant)));
             for one in status.addresses.iter().filter(|it| it.node == Some(node.number)) {
                 let is_heard = seen.hosts.get(other).started >= from
                     || !self.is_steady(host, from)

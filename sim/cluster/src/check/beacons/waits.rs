@@ -63,8 +63,8 @@ impl<M: Simulated> Wire<'_, M> {
         }
         let Some(other) = self.partner(host, last) else { return Ok(()) };
         let from = self.ago(here.longest_grant + REPEAT);
-        let lacks_consent =
-            seen.hosts.are_apart(host, other, from) || seen.hosts.get(other).daemon.was(Daemon::Down, from);
+        let lacks_consent = seen.hosts.are_apart(host, other, from) && self.echoes(other)
+            || seen.hosts.get(other).daemon.was(Daemon::Down, from);
         if !lacks_consent || before().any(|it| !it.has(PAIRED) || it.grant != last.grant) {
             return Ok(());
         }
@@ -170,7 +170,9 @@ impl<M: Simulated> Wire<'_, M> {
         let grant =
             stated.filter(|_| seen.client_link.has_carrier(other, 0)).unwrap_or(longest).max(it.grant);
         let free = earlier(it.at, at_most(grant) + TAKEOVER + SLACK);
-        if since > free || free < self.ago(KEPT) {
+        // After any reload a node asks for its open addresses again, and only then gives notice.
+        let asks = self.logged[host.index()].reloaded > Some(earlier(it.at, NOTICE.times(3)));
+        if asks || since > free || free < self.ago(KEPT) {
             return Ok(());
         }
         let unheld = file.addresses.iter().map(|one| one.address).filter(|one| !it.marks(Mark::Held, *one));

@@ -28,6 +28,9 @@ pub(super) const RIVAL_SILENCE: Duration = Duration::from_secs(2);
 pub(super) struct Logged {
     pub(super) lease_since: Option<Moment>,
     pub(super) acquiring: Option<Moment>,
+    pub(super) reloaded: Option<Moment>,
+    /// The longest grant of any of the host's daemons, whose beacons count beyond a restart.
+    pub(super) grant: Duration,
     /// When it last had a clone.
     pub(super) cloned: Option<Moment>,
     pub(super) other_cluster: Option<Moment>,
@@ -95,6 +98,11 @@ impl<M: Simulated> Wire<'_, M> {
         self.is_unique(other).then_some(other)
     }
 
+    /// Whether a partner follows the rule of a pair. Otherwise it sends no echoes, and any of its heartbeats may be consent.
+    pub(super) fn echoes(&self, partner: HostId) -> bool {
+        self.sent(partner, self.ago(PERIOD.times(2))).all(|it| it.has(PAIRED))
+    }
+
     /// Whether all recent beacons with a host's node address are its own, and it sends no others.
     pub(super) fn is_unique(&self, host: HostId) -> bool {
         self.world.clone_of(host).or(self.world.original_of(host)).is_none()
@@ -151,7 +159,8 @@ impl<M: Simulated> Wire<'_, M> {
     pub(super) fn rival(&self, host: HostId, own: &Round, address: IpAddr, until: Moment) -> Option<&Round> {
         let (nodes, from) = (self.seen.lists.of(host)?.nodes, self.ago(RIVAL_SILENCE.times(2)));
         let counts = |it: &Round| {
-            let mut asked = self.listings(host, own.port, earlier(it.at, PERIOD));
+            let mut asked =
+                self.listings(host, own.port, earlier(it.at, PERIOD)).filter(|one| one.at <= own.at);
             it.list_name != own.list_name
                 && it.marks(Mark::Held, address)
                 && it.at > self.ago(at_least(it.grant.min(own.grant) + RIVAL_SILENCE))
