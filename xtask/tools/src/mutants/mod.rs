@@ -28,7 +28,7 @@ pub struct Args {
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// The size of the sample. A mutant that does not compile is replaced.
-    #[arg(long, default_value_t = 40, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, default_value_t = sample::DEFAULT_COUNT, value_parser = clap::value_parser!(u16).range(1..))]
     count: u16,
     /// Leave out the sample of this seed. May be repeated.
     #[arg(long, value_name = "SEED")]
@@ -39,7 +39,7 @@ pub struct Args {
     /// Instead of a sample, try the mutants whose names contain this text. May be repeated.
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["seed", "count", "except"])]
     only: Vec<String>,
-    /// Print the mutants without trying them.
+    /// Print the mutants without trying them, including those that would not compile.
     #[arg(long)]
     list: bool,
 }
@@ -62,13 +62,16 @@ fn measure(root: &Path, args: &Args) -> Result<(), Failure> {
         named.map(|one| vec![one]).collect()
     };
     let slots = slots.iter().skip(args.shard.0 - 1).step_by(args.shard.1);
+    if slots.len() == 0 {
+        return Err(Failure(USAGE, "no mutant is left: check --count, --except and --shard".into()));
+    }
     if args.list {
         slots.for_each(|slot| println!("{}", slot[0].name));
         return Ok(());
     }
     println!("{} of {} mutants; results and logs are in {}", slots.len(), all.len(), tree.results.display());
     let baseline = outcome_of(&tree, None)?;
-    if baseline.verdict != Verdict::Survived {
+    if baseline.verdict != Verdict::Survived || !baseline.detail.is_empty() {
         return Err(format!("the code fails without a mutation: {}", baseline.detail).into());
     }
     println!("the unchanged code passes in {:.1} CPU seconds", baseline.seconds);

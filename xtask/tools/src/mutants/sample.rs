@@ -25,11 +25,12 @@ const SCOPE: [&str; 11] = [
     "--exclude={compat,serde_as,external}.rs",
     // These are parts of the tests: planted bugs, assertions, and the model checker's view of a state.
     "--exclude={planted,check,relative}.rs",
-    r"--exclude-re=::(check|shift)\b",
+    r"--exclude-re=::(check|shift|renumber)\b",
     "--no-config",
     "--no-shuffle",
 ];
 
+pub(super) const DEFAULT_COUNT: u16 = 40;
 /// So many replacements for each mutant of a sample are left out with it.
 const REPLACEMENTS: usize = 3;
 
@@ -90,7 +91,7 @@ pub(super) fn draw<'a>(all: &'a [Mutant], seed: u64, count: usize, except: &[u64
     };
     let taken: BTreeSet<u64> = except
         .iter()
-        .flat_map(|seed| shuffled(*seed).take(count * (1 + REPLACEMENTS)))
+        .flat_map(|seed| shuffled(*seed).take(count.max(DEFAULT_COUNT.into()) * (1 + REPLACEMENTS)))
         .map(|one| one.id)
         .collect();
     let order: Vec<_> = shuffled(seed).filter(|one| !taken.contains(&one.id)).collect();

@@ -10,8 +10,15 @@ use crate::failure::{Failure, at};
 use crate::package::tools::output;
 
 /// Saved results count only while these are unchanged.
-const INPUTS: [&str; 6] =
-    ["Cargo.lock", "core", "sim", "scenarios", "tests/simulation/leases", "xtask/tools/src/mutants"];
+const INPUTS: [&str; 7] = [
+    "Cargo.lock",
+    "Cargo.toml",
+    "core",
+    "sim",
+    "scenarios",
+    "tests/simulation/leases",
+    "xtask/tools/src/mutants",
+];
 
 /// A program to build: the test that cargo is asked for, and the program's name.
 pub(super) struct Program(&'static str, &'static str);
@@ -20,7 +27,8 @@ pub(super) const SIMULATOR: Program = Program("program", "standin-sim-cluster");
 pub(super) const MODEL_CHECKER: Program = Program("leases", "leases");
 
 pub(super) struct Tree {
-    pub(super) root: PathBuf,
+    root: PathBuf,
+    /// Also holds a copy of `scenarios`.
     pub(super) results: PathBuf,
     directory: PathBuf,
     /// The files that git tracks, with their uncommitted changes.
@@ -40,6 +48,13 @@ impl Tree {
             git(if is_clean { &["rev-parse", "HEAD"] } else { &["stash", "create"] })?.trim().to_owned();
         let inputs = git(&[&["ls-tree", &commit][..], &INPUTS].concat())?;
         let results = directory.join(format!("results/{:016x}", hash(0, inputs.as_bytes())));
+        if !results.exists() {
+            // An edit during a run must not reach its scenarios.
+            let new = results.with_extension("new");
+            let copy = r#"mkdir -p "$1" && git archive "$0" scenarios | tar -xC "$1""#;
+            output(Command::new("sh").args(["-c", copy, &commit]).arg(&new).current_dir(root))?;
+            fs::rename(new, &results).map_err(at(&results))?;
+        }
         Ok(Self { root: root.into(), results, directory, commit })
     }
 

@@ -16,12 +16,17 @@ use crate::package::tools::output;
 use crate::shell_status;
 
 /// The work is fixed, so that every machine finds the same mutants. It takes about one CPU minute.
-const ROUNDS: u64 = 14;
+const ROUNDS: u64 = 12;
 const SEEDS_PER_STEP: u64 = 5;
 const SCENARIOS_PER_STEP: usize = 10;
 /// Seeds that no planted bug has been tuned on.
 const FIRST_SEED: u64 = 98_000_000;
-const MODELS: [&str; 2] = ["pair_rule::no_fault_gives", "states::no_undone_lapse"];
+const MODELS: [&str; 4] = [
+    "pair_rule::no_fault_gives",
+    "states::no_undone_lapse",
+    "lost_disks_are_safe_while",
+    "membership::changes_of_the_nodes",
+];
 /// Ends a step that loops: 20 CPU seconds, and 4 GiB.
 const LIMITS: &str = r#"ulimit -c 0; ulimit -St 20; ulimit -Sv 4194304; exec "$0" "$@""#;
 
@@ -29,7 +34,7 @@ pub(super) fn run(tree: &Tree, mutant: Option<&Mutant>, directory: &Path) -> Res
     let (copy, log) = (directory.join("program"), directory.join("last-step.log"));
     let mut outcome = Outcome { verdict: Verdict::Survived, seconds: 0.0, detail: String::new() };
     let models = MODELS.map(|name| vec![name.to_owned()]).into();
-    'trial: for (program, steps) in [(SIMULATOR, simulations(&tree.root)?), (MODEL_CHECKER, models)] {
+    'trial: for (program, steps) in [(SIMULATOR, simulations(&tree.results)?), (MODEL_CHECKER, models)] {
         if !tree.build(mutant, &program, &copy)? {
             return Ok(Outcome { verdict: Verdict::Unviable, ..outcome });
         }
@@ -40,14 +45,17 @@ pub(super) fn run(tree: &Tree, mutant: Option<&Mutant>, directory: &Path) -> Res
                 .args(["-c", LIMITS])
                 .arg(&copy)
                 .args(&step)
-                .current_dir(&tree.root)
+                .current_dir(&tree.results)
                 .env("RUST_BACKTRACE", "0");
             let status = shell_status(command.stderr(file.try_clone()?).stdout(file).status()?);
             outcome.seconds += children_seconds()? - before;
             let printed = String::from_utf8_lossy(&fs::read(&log)?).into_owned();
-            (outcome.verdict, outcome.detail) = judge(status, &printed)
+            let (verdict, detail) = judge(status, &printed)
                 .ok_or_else(|| format!("a step ended with status {status}: see {}", log.display()))?;
-            if outcome.verdict != Verdict::Survived {
+            if !detail.is_empty() {
+                outcome = Outcome { verdict, detail, ..outcome };
+            }
+            if verdict != Verdict::Survived {
                 break 'trial;
             }
         }
@@ -65,9 +73,10 @@ fn simulations(root: &Path) -> Result<Vec<Vec<String>>, Failure> {
         let sim = format!("sim --protocol cluster --jobs 1 --seeds {SEEDS_PER_STEP} --from {from}");
         [line(&sim, &[]), line(&sim, &["--nodes", "2", "--set", "nodes=n0 n1"])]
     };
-    let grep = ["grep", "-lE", "^([^#]*; *)?protocol cluster", "scenarios/*.scn"];
-    let files = output(Command::new("git").args(grep).current_dir(root))?;
-    let files: Vec<_> = files.lines().collect();
+    let grep = ["-rlE", "--include=*.scn", "^([^#]*; *)?protocol cluster", "scenarios"];
+    let files = output(Command::new("grep").args(grep).current_dir(root))?;
+    let mut files: Vec<_> = files.lines().collect();
+    files.sort_unstable();
     let scenarios = files.chunks(SCENARIOS_PER_STEP).map(|files| line("scenario run --no-trace", files));
     Ok(seeds(0).into_iter().chain(scenarios).chain((1..ROUNDS).flat_map(seeds)).collect())
 }
@@ -88,9 +97,12 @@ fn judge(status: i32, printed: &str) -> Option<(Verdict, String)> {
         }
     }
     match status {
+        0 if printed.contains("running 0 tests") => None,
         0 => Some((Verdict::Survived, String::new())),
         // The model checker's tests also count states, and look for planted bugs. That is no violation.
-        101 if printed.contains("panicked at tests/simulation/") => Some((Verdict::Survived, String::new())),
+        101 if printed.contains("panicked at tests/simulation/") => {
+            Some((Verdict::Survived, "a test of the model checker failed".into()))
+        }
         _ if status == 128 + SIGXCPU => Some((Verdict::Hung, "a step ran out of time".into())),
         _ if status == 128 + SIGABRT => Some((Verdict::Hung, "a step ran out of memory or stack".into())),
         _ => None,
@@ -116,6 +128,7 @@ mod tests {
             (0, "passed", Some(Verdict::Survived)),
             (128 + SIGXCPU, "", Some(Verdict::Hung)),
             (1, "the run (+) differs from the snapshot (-)", None),
+            (0, "running 0 tests", None),
             (130, "", None),
         ] {
             assert_eq!(judge(status, printed).map(|(verdict, _)| verdict), verdict, "{printed}");
