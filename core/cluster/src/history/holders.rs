@@ -154,6 +154,7 @@ impl Moves {
             self.observe_holder(now, address, overview, transport);
         } else if !is_local && !is_served(after, address) && self.history.holder(address) == Some(peer) {
             // Without a lease this node cannot know who serves, only that it has lost sight of the holder.
+            self.retract_unless_released(now, address, overview);
             self.with_history(now, overview, |history, evidence| {
                 history.observe(now, (address, None), false, evidence);
             });
@@ -252,6 +253,9 @@ impl Moves {
         {
             self.arrivals.insert(address, (holder, now));
         }
+        if !is_credulous && holder != self.history.holder(address) {
+            self.retract_unless_released(now, address, overview);
+        }
         self.with_history(now, overview, |history, evidence| {
             history.observe(arrived, (address, holder), is_local, evidence);
         });
@@ -260,6 +264,16 @@ impl Moves {
             if let Some(since) = self.outages.take_lapse(now, address) {
                 self.history.backdate(address, overview.quorum.me(), (since, &Obstacle::NoQuorum));
             }
+        }
+    }
+
+    /// An address has left its holder. Unless that peer has reported the release, its last report may have been delayed.
+    fn retract_unless_released(&mut self, now: Instant, address: IpAddr, overview: &Overview<'_>) {
+        let holder = self.history.holder(address).and_then(|holder| overview.peers.by_member(holder));
+        if let Some((_, peer)) = holder.filter(|(_, peer)| !peer.up || peer.serves(address)) {
+            self.with_history(now, overview, |history, evidence| {
+                history.retract(now, (address, peer.member), evidence);
+            });
         }
     }
 

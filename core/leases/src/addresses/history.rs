@@ -254,8 +254,8 @@ impl History {
         let held = self.holders.iter().filter(|(_, holder)| **holder == Some(node));
         let held: Vec<IpAddr> = held.map(|(address, _)| *address).collect();
         for address in &held {
-            // The last heartbeat may have been a late one of the peer's previous daemon.
-            if matches!(cause, Obstacle::Lost { .. }) && self.retract(now, (*address, node), evidence) {
+            // The last heartbeat may have been a late one of the peer's previous incarnation.
+            if self.retract(now, (*address, node), evidence) {
                 continue;
             }
             self.observe(now, (*address, None), false, evidence);
