@@ -69,7 +69,8 @@ fn wrong_step(old: &NodeList, new: &NodeList) -> Option<&'static str> {
 }
 
 /// Why the files do not permit a leader to go from `old` to `new`.
-fn lacking_consent(seen: &Observer, leader: HostId, old: &NodeList, new: &NodeList) -> Option<&'static str> {
+fn lacking_consent(seen: &Observer, sent: &Sent<'_>, old: &NodeList, new: &NodeList) -> Option<&'static str> {
+    let (leader, configured) = (sent.host, &sent.daemon.config().nodes);
     let (it, from) = (seen.hosts.get(leader), seen.horizon(seen.hosts.now)?);
     (old.founded().is_some() && it.daemon.was(Daemon::Running, from) && it.nodes.since < seen.hosts.now)
         .then_some(())?;
@@ -83,6 +84,8 @@ fn lacking_consent(seen: &Observer, leader: HostId, old: &NodeList, new: &NodeLi
     };
     let objectors = old.voter_addresses().filter(|node| objects(*node)).count();
     Some(match () {
+        // The same input has completed a reload, which the observer has yet to see.
+        () if *configured != it.file.nodes && new.matches(configured) => return None,
         () if !new.matches(&it.file.nodes) => "does not lead to the nodes of its file",
         () if it.file.nodes.iter().any(|node| old.find(*node).is_some() && objects(*node))
             && seen.lists.get(leader).since <= from =>
@@ -164,7 +167,7 @@ impl Rule for ListChanges {
                     Some("follows the last too soon")
                 }
                 () if last.is_some_and(|(last, _)| last.made == new.made) => Some("reuses a version"),
-                () => wrong_step(old, new).or_else(|| lacking_consent(seen, host, old, new)),
+                () => wrong_step(old, new).or_else(|| lacking_consent(seen, sent, old, new)),
             };
             return why.map_or(Ok(()), |why| violation(format!("{host} has proposed a list that {why}")));
         }
