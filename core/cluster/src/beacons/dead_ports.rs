@@ -37,6 +37,8 @@ const RUNNING_WITHIN: Duration = Duration::from_millis(350);
 const PATH_CHECKS: u8 = 12;
 /// A lost node gets only one ping a second, so it may have returned unnoticed this long after its burst began.
 const LOSS_IS_OLD: Duration = Duration::from_secs(3);
+/// A reply to the previous regular ping is younger than this.
+const PREVIOUS_REPLY: Duration = Duration::from_millis(1_500);
 /// The pause between two probes of a gateway.
 const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
@@ -131,7 +133,8 @@ impl DeadPorts {
             } else if !verdict.is_some_and(|verdict| was_reached || verdict.is_inherited) {
                 contact.misses = 0;
             } else if contact.misses == 0 && now.since(pinged) < BURST_EVERY {
-                side += u16::from(was_reached);
+                // The reply may be on its way. After a stall or a restart, the last one is too old to assume that.
+                side += u16::from(contact.replied.is_some_and(|at| now.since(at) < PREVIOUS_REPLY));
             } else if self.absent.get(&link.name).is_some_and(|nodes| nodes.contains(&at)) {
                 contact.misses = 0;
             } else if !contact.is_lost() {
@@ -178,14 +181,13 @@ impl Link {
         })
     }
 
-    /// Repeats the bursts of old losses when this side becomes the smaller one. Returns whether a loss is confirmed.
-    fn confirm_losses(&mut self, now: Instant, is_outnumbered: bool) -> bool {
+    /// Repeats the bursts of old losses when this side becomes the smaller one.
+    fn recheck_old_losses(&mut self, now: Instant, is_outnumbered: bool) {
         let was_outnumbered = core::mem::replace(&mut self.is_outnumbered, is_outnumbered);
         if is_outnumbered && !was_outnumbered && !self.is_cut_off {
             let old = self.contacts.values_mut().filter(|it| now.since(it.burst_began) > LOSS_IS_OLD);
             old.filter(|it| it.rechecks == 0).for_each(|it| it.rechecks = BURST);
         }
-        self.is_cut_off || self.contacts.values().any(|it| it.is_lost() && it.rechecks == 0)
     }
 
     /// Whether the gateway is known not to answer. It is asked for as long as the link `is_suspect`.
@@ -261,12 +263,16 @@ impl Beacons {
             };
             let is_alone = side == 1 && link.lost().next().is_some();
             let is_outnumbered = link.lost().filter(is_up).any(outnumbers);
-            let is_suspect = is_outnumbered || is_alone && (link.is_cut_off || has_better_port());
-            let plants = parts.settings.plants;
-            let lacks_gateway =
-                links[at].lacks_gateway(cx, is_suspect) || plants.has(Plant::GatewayIsIgnored);
-            let is_confirmed = links[at].confirm_losses(cx.now, is_outnumbered);
-            links[at].is_cut_off =
+            let is_isolated = is_alone && (link.is_cut_off || has_better_port());
+            let is_suspect = is_outnumbered || is_isolated;
+            let (link, plants) = (&mut *links[at], parts.settings.plants);
+            let lacks_gateway = link.lacks_gateway(cx, is_suspect) || plants.has(Plant::GatewayIsIgnored);
+            link.recheck_old_losses(cx.now, is_outnumbered);
+            let is_confirmed = link.is_cut_off
+                || link.contacts.iter().any(|(at, it)| {
+                    it.is_lost() && it.rechecks == 0 && (is_isolated || is_up(at) && outnumbers(*at))
+                });
+            link.is_cut_off =
                 is_suspect && is_confirmed && lacks_gateway && !plants.has(Plant::DeadPortIsKept);
         }
         let entries = losses.iter().filter(|(_, side)| **side > 1).take(LOSSES_MAX);
