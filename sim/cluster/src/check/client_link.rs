@@ -153,7 +153,7 @@ impl ClientLink {
 
     /// Whether a host may count itself as cut off: it reaches no gateway, and has lost a host that may still reach a third.
     /// With `may_judge_alone` it is enough that it reaches nobody.
-    pub(super) fn may_be_cut_off(&self, host: HostId, may_judge_alone: bool) -> bool {
+    pub(super) fn may_be_cut_off(&self, host: HostId, may_judge_alone: impl FnOnce() -> bool) -> bool {
         let port = |host: HostId| self.ports[host.index()].value;
         let others =
             || (0..self.ports.len() as u32).map(HostId).filter(|it| *it != host && port(*it).is_present);
@@ -163,8 +163,16 @@ impl ClientLink {
         !port(host).reaches_gateway
             && (others().any(|other| is_lost(other) && has_company(other))
                 || port(host).dropped == Dropped::FirstInterface
-                || may_judge_alone && others().all(is_lost))
+                || others().all(is_lost) && may_judge_alone())
     }
+}
+
+/// Whether a daemon counts itself as cut off. It pings once a second, and so may have missed a short recovery.
+pub(super) fn is_still_cut_off(world: &World<impl Simulated>, host: HostId) -> bool {
+    let Some(status) = host::status(world, host) else { return false };
+    let mut own =
+        status.nodes.iter().filter(|it| it.number == status.this_node).flat_map(|it| &it.interfaces);
+    own.any(|it| it.problem.as_ref().is_some_and(|problem| problem.contains("cut off")))
 }
 
 /// The longest time that a frame takes between two hosts, beyond that of the wire.

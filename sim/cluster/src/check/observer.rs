@@ -15,7 +15,7 @@ use super::super::host;
 use super::super::host::systemd::UnitEvent;
 use super::super::settings::{Layout, long_timing};
 use super::assumptions::Assumptions;
-use super::client_link::ClientLink;
+use super::client_link::{ClientLink, is_still_cut_off};
 use super::eligibility::Eligibility;
 use super::host_set::{HostSet, Numbering};
 use super::lists::Lists;
@@ -332,12 +332,17 @@ impl Observer {
 
     fn refresh_assumptions(&mut self, world: &World<impl Simulated>) {
         if self.client_link.refresh(&self.layout, &self.hosts, world) {
+            let from = self.horizon(world.now()).unwrap_or_default();
             for (host, it) in world.members().zip(&mut self.hosts.all) {
                 let known = &mut it.eligibility.reach.may_be_cut_off;
                 // It stays cut off until it reaches a host, and compares an interface with one that has a heartbeat path.
-                let may_judge_alone = known.value
-                    || self.layout.interfaces.len() > 1 && !it.file.additional_addresses.is_empty();
-                known.set(world.now(), self.client_link.may_be_cut_off(host, may_judge_alone));
+                let may_judge_alone = || {
+                    !known.was(false, from)
+                        || self.layout.interfaces.len() > 1 && !it.file.additional_addresses.is_empty()
+                        || is_still_cut_off(world, host)
+                };
+                let may_be_cut_off = self.client_link.may_be_cut_off(host, may_judge_alone);
+                known.set(world.now(), may_be_cut_off);
             }
         }
         let mut assumptions = std::mem::take(&mut self.assumptions);

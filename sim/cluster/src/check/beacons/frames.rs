@@ -10,7 +10,7 @@ use standin_sim_engine::world::time::Moment;
 use super::super::Verdict;
 use super::super::client_link::{NOTICE, Passage};
 use super::super::observer::{Daemon, Holders};
-use super::wire::{PERIOD, REPEAT, SLACK, Wire, at_least, at_most, earlier};
+use super::wire::{PERIOD, REPEAT, RIVAL_SILENCE, SLACK, Wire, at_least, at_most, earlier};
 use super::{ANSWERED, BOUNDED, BROADCAST, REGULAR, TRUE, require};
 use crate::beacons::capture::{HEARS_PARTNER, LATE, Mark, PAIRED, PING, REPLY, Round};
 use crate::daemon::{RunsCluster as _, Simulated, daemon};
@@ -185,6 +185,13 @@ impl<M: Simulated> Wire<'_, M> {
         Ok(())
     }
 
+    /// Whether the last beacon of a cluster that is gone may still have counted at `at`. Nodes ask again before it expires.
+    fn may_miss_rival(&self, at: Moment) -> bool {
+        let (seen, grant) = (self.seen, self.logged.iter().map(|it| it.grant).max().unwrap_or_default());
+        let lists = self.world.members().map(|host| seen.lists.get(host).since);
+        at <= lists.fold(seen.changed.max(seen.stepped), Moment::max) + at_most(grant + RIVAL_SILENCE)
+    }
+
     /// While nothing happens, a node sends one broadcast a second and its replies, and in a pair a round with each heartbeat.
     fn check_rate(&self, host: HostId, port: usize) -> Verdict {
         let (seen, quiet, from) = (self.seen, self.ago(QUIET), self.ago(at_least(BROADCAST)));
@@ -206,6 +213,9 @@ impl<M: Simulated> Wire<'_, M> {
         }
         let mut listings = self.listings(host, port, self.ago(PERIOD.times(2)));
         let last = listings.next();
+        if last.is_some_and(|it| it.marked(Mark::Asked).next().is_some()) && self.may_miss_rival(from) {
+            return Ok(());
+        }
         let is_like = |one: &Round, other: &Round| {
             // An address loses its age while its claim is repeated.
             let [one, other] = [one, other]
