@@ -29,8 +29,10 @@ fn least_interval(seen: &Observer, sent: &Sent<'_>) -> Option<(Duration, u32)> {
     (seen.hosts.long_timing == Duration::ZERO).then_some(())?;
     let is_alone = seen.horizon(sent.at).and_then(|from| before(from, GIVEN_UP)).is_some_and(|from| {
         let is_gone = |other| {
-            seen.hosts.link(sent.host, other).was(Link::Severed, from)
-                || seen.hosts.get(other).daemon.was(Daemon::Down, from)
+            // A clone may answer in its place.
+            (seen.hosts.link(sent.host, other).was(Link::Severed, from)
+                || seen.hosts.get(other).daemon.was(Daemon::Down, from))
+                && !seen.assumptions.on(other).votes_twice.applies(from)
         };
         it.daemon.was(Daemon::Running, from)
             && it.loaded.max(seen.lists.get(sent.host).since) <= from
