@@ -9,6 +9,7 @@ use standin_leases::Members;
 use standin_leases::message::Message;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
+use standin_sim_engine::world::datagrams::DatagramFault;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::network::Weather;
 use standin_sim_engine::world::time::Moment;
@@ -28,6 +29,8 @@ const ROUND_TRIP: Duration = Duration(500);
 const CONFIRMATION: Duration = Duration::from_millis(55);
 /// From then until the next holder begins to acquire an address.
 const ASSIGNMENT: Duration = Duration::from_millis(50);
+/// How late the copy of a duplicated datagram may be.
+const LATE_COPY: Duration = Duration::from_secs(1);
 /// Changes cause bursts of messages, which are over within so many ticks.
 const BUSY_TICKS_MAX: u32 = 6;
 
@@ -171,7 +174,10 @@ impl Calm {
             .iter()
             .find(|host| is_lost(*host))
             .filter(|_| self.hosts.iter().all(|it| it.1 == 0))?;
-        let due = world.now() + with_margin(self.times.requested) + CONFIRMATION;
+        // A pair counts from the last heartbeat that arrives, even if that renews no grant.
+        let echoes = self.nodes.len() == 2 && world.host(host).datagram_fault() == Some(DatagramFault::Twice);
+        let silent_from = world.now() + if echoes { LATE_COPY } else { Duration::ZERO };
+        let due = silent_from + with_margin(self.times.requested) + CONFIRMATION;
         Some(Failover {
             host,
             since: world.now(),
