@@ -500,7 +500,10 @@ impl Membership {
         (self.accepted, self.proposal) = (None, None);
         let Some(me) = list.find(self.me) else { return self.leave(now, &list, leases, out) };
         let same_voters = list.voter_addresses().eq(self.list.voter_addresses());
+        // The partner has removed this node and added it again, while it may have been serving alone.
+        let missed_removal = self.is_pair && self.list.is_voter(self.me) && !list.is_voter(self.me);
         let start_over = adoption != Adoption::Later
+            || missed_removal
             || self.is_removed()
             || self.is_other_generation(&list)
             || !list.has_same_numbers(&self.list);
