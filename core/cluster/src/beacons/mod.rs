@@ -113,6 +113,10 @@ impl Beacons {
         let (now, leases, own) = (cx.now, quorum.leases(), header(parts, quorum).sender);
         let partner = leases.partner().and_then(|it| quorum.membership().list().get(it)).map(|it| it.address);
         if partner != self.partner_address() {
+            // A partner that misses the end of the pair goes on serving alone.
+            if self.partner_address().is_some_and(|at| parts.peers.get(at).is_none_or(|peer| !peer.up)) {
+                self.rivals.reopen(now);
+            }
             self.partner = partner.map(|it| Partner::new(own.address, it, parts.settings.plants));
             (self.followed.config, self.followed.places) = (None, None);
         }

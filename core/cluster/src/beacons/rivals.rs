@@ -105,7 +105,7 @@ impl Rivals {
         if self.has_heard(now) { self.reopen(now) } else { self.ask(now) }
     }
 
-    fn reopen(&mut self, now: Instant) {
+    pub(super) fn reopen(&mut self, now: Instant) {
         self.open.extend(core::mem::take(&mut self.settled).into_iter().map(|address| (address, None)));
         self.ask(now);
     }
