@@ -220,6 +220,11 @@ impl Moves {
         let unheard = overview.beacons.unheard_holder(now, address, overview.peers);
         let peer = || claims.max_by_key(rank).map(|peer| peer.member).or(unheard);
         let holder = is_local.then_some(overview.quorum.me()).or_else(peer).filter(|_| !is_claiming);
+        // A report that seems outdated counts once the next heartbeat repeats it, and no change shows that.
+        let may_repeat = |peer: &Peer| peer.serves(address) && !is_revoked(peer);
+        if holder.is_none() && overview.peers.iter().any(|(_, peer)| may_repeat(peer)) {
+            self.unconfirmed.insert(address);
+        }
         // A pair withdraws its revocations when it reunites. The same report then counts again, and no change shows that.
         let partner = leases.partner().and_then(|partner| overview.peers.by_member(partner));
         if holder.is_none() && partner.is_some_and(|(_, peer)| peer.serves(address) && is_revoked(peer)) {
