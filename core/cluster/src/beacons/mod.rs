@@ -157,8 +157,11 @@ impl Beacons {
             self.rivals.invalidate();
         }
         let is_rival = |it: &Sender| is_rival(&own, it, partner, parts.peers);
-        let changed = self.rivals.is_due(now)
-            && self.rivals.poll(cx, is_rival, !self.links.is_empty(), parts.peers, quorum);
+        // After a reload the first link may still be opening, and the leader would act on an offer at once.
+        // A pair listens first in any case.
+        let may_acquire = partner.is_none() && leases.lease_end().is_some();
+        let can_ask = !self.links.is_empty() || may_acquire && self.failures.len() < self.requested.len();
+        let changed = self.rivals.is_due(now) && self.rivals.poll(cx, is_rival, can_ask, parts.peers, quorum);
         self.frames_outdated |= changed;
         Changed::OFFERS.and(Changed::STATUS).when(changed)
     }
