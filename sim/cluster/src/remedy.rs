@@ -40,7 +40,7 @@ pub(crate) fn next(layout: &Layout, world: &mut World<impl Simulated>) -> Option
     let unnamed = statuses.iter().map(|(host, _)| *host).filter(|host| !is_named(host));
     let stops: Vec<_> = unnamed.map(|host| Verb::Stop(Whom::Hosts(Target::One(host)))).collect();
     let (step, verbs) = if stops.is_empty() {
-        let is_witness = |host: HostId| layout.files[host.index()].witnesses.contains(&layout.address(host));
+        let is_witness = |host: HostId| layout.files[host.index()].only_votes(layout.address(host));
         let asking: Vec<_> =
             statuses.iter().filter(|(host, status)| status.quorum_lost && !is_witness(*host)).collect();
         // Any of them must do, so runs differ in which one it is.
