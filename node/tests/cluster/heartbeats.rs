@@ -5,19 +5,15 @@ use std::net::{Ipv4Addr, UdpSocket};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
+use serde_json::json;
 use standin_testbed::test_network::http_get;
 use standin_testbed::{Client, Network, Observer, Testbed, assert_in_time};
 
 use super::common::bed::{assert_unless_stalled, log, shows, status, wait};
 use super::{
-    LIMIT, LONG_LEASES, STANDIN, hosts, nodes_line, prefer, section, shell, wait_until_healthy, write,
+    LIMIT, LONG_LEASES, STANDIN, hosts, nodes_line, prefer, section, shell, status_shows, wait_until_healthy,
+    write,
 };
-
-#[track_caller]
-fn status_shows(bed: &Testbed, node: usize, test: impl Fn(&Value) -> bool) {
-    wait(LIMIT, || test(&status(bed, node)), || format!("{:#}\n{}", status(bed, node), log(bed, node)));
-}
 
 fn lost_leases(bed: &Testbed) -> usize {
     (0..bed.len()).map(|node| log(bed, node).matches("lease-lost").count()).sum()

@@ -4,17 +4,13 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use serde_json::{Value, json};
+use standin_testbed::Network;
 use standin_testbed::test_network::http_get;
-use standin_testbed::{Network, Testbed};
 
 use super::common::bed::{assert_unless_stalled, log, shows};
-use super::{ALL, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, write};
+use super::{ALL, LONG_LEASES, NODES, hosts, nodes_line, prefer, section, standin, write};
 
 const METRICS: &str = "127.0.0.1:4380";
-
-fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
-    bed.shell(node, &format!("{STANDIN} {arguments} 2>&1")).unwrap().out
-}
 
 #[test]
 fn a_restart_is_no_warning_and_a_lost_quorum_is_an_outage_of_its_true_length() {

@@ -15,7 +15,7 @@ use standin_testbed::{Client, CommandOutput, Network, Testbed, assert_in_time};
 use super::common::bed::{assert_unless_stalled, log, served_by_any, shows, wait};
 use super::{
     ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, reload_by_signal, section, shell,
-    wait_out_start_up, wait_until_healthy, write,
+    standin, wait_out_start_up, wait_until_healthy, write,
 };
 
 /// In the text and the output of commands.
@@ -25,10 +25,6 @@ const MARKUP: &str = "<b>&x";
 
 /// A directory as the nodes see it; outside it is `log`.
 const SHARED: &str = "/var/log/ctdb";
-
-fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
-    bed.shell(node, &format!("{STANDIN} {arguments} 2>&1")).unwrap().out
-}
 
 fn replay(file: &Path, arguments: &[&str]) -> CommandOutput {
     let directory = file.parent().unwrap();

@@ -48,6 +48,7 @@ use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use serde_json::Value;
 use standin_testbed::{Client, Network, Observer, Options, Testbed, test_has, usable};
 
 use self::common::bed::{
@@ -127,6 +128,17 @@ fn shell(bed: &Testbed, node: usize, script: &str) -> String {
     let said = bed.shell(node, script).unwrap();
     assert!(said.ok(), "{script}: {said:?}");
     said.out
+}
+
+/// What `standin` prints on a node, including errors.
+fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
+    bed.shell(node, &format!("{STANDIN} {arguments} 2>&1")).unwrap().out
+}
+
+/// Waits until the status on a node meets a condition.
+#[track_caller]
+fn status_shows(bed: &Testbed, node: usize, test: impl Fn(&Value) -> bool) {
+    wait(LIMIT, || test(&status(bed, node)), || format!("{:#}\n{}", status(bed, node), log(bed, node)));
 }
 
 /// Whether the first two addresses, which are a group, are where they prefer to be.

@@ -5,8 +5,10 @@ use std::fs;
 use serde_json::Value;
 use standin_testbed::{Network, Testbed};
 
-use super::common::bed::{log, wait};
-use super::{ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, write};
+use super::common::bed::log;
+use super::{
+    ALL, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, status_shows, write,
+};
 
 /// One address that prefers node 0 and returns there at once. Node 2 is a witness.
 fn cluster(name: &str) -> Option<Testbed> {
@@ -19,14 +21,8 @@ fn cluster(name: &str) -> Option<Testbed> {
         &(nodes_line(&ALL) + LONG_LEASES + &witness + &section(&bed.addresses()[0]) + &prefer(0) + rest),
     );
     bed.start_all().unwrap();
-    ALL.iter().for_each(|node| shows(&bed, *node, |it| it["well"] == true && holder(it) == 0));
+    ALL.iter().for_each(|node| status_shows(&bed, *node, |it| it["well"] == true && holder(it) == 0));
     Some(bed)
-}
-
-/// Waits until the status on a node meets a condition.
-fn shows(bed: &Testbed, node: usize, condition: impl Fn(&Value) -> bool) {
-    let status = || bed.shell(node, &format!("{STANDIN} status --json")).unwrap().out;
-    wait(LIMIT, || serde_json::from_str(&status()).is_ok_and(|status| condition(&status)), status);
 }
 
 fn holder(status: &Value) -> &Value {
@@ -48,7 +44,7 @@ fn a_pause_keeps_an_address_on_a_failing_host_and_commands_give_reasons() {
     let address = bed.addresses()[0];
     assert!(standin(&bed, 2, "pause --for 1h").contains("paused for 60 min"));
     shell(&bed, 0, "touch /run/sick");
-    shows(&bed, 1, |it| it["nodes"][0]["healthy"] == false);
+    status_shows(&bed, 1, |it| it["nodes"][0]["healthy"] == false);
     let status = bed.shell(1, &format!("{STANDIN} status --json")).unwrap().out;
     let status: Value = serde_json::from_str(&status).unwrap();
     assert!(holder(&status) == 0 && bed.addresses_on(0).unwrap() == [address], "{status}");
@@ -56,7 +52,7 @@ fn a_pause_keeps_an_address_on_a_failing_host_and_commands_give_reasons() {
     fails(&bed, 1, &format!("move {address} 0"), (1, "check web is down"));
     fails(&bed, 1, &format!("move {address} 2"), (1, "is a witness"));
     assert!(standin(&bed, 1, "resume").contains("is unhealthy"));
-    shows(&bed, 2, |it| it["paused"] == false && holder(it) == 1);
+    status_shows(&bed, 2, |it| it["paused"] == false && holder(it) == 1);
     assert!(log(&bed, 0).contains("the pause is over"));
 
     // A stopped daemon is not one that is gone, and without it there is no quorum for a pause.
@@ -65,7 +61,7 @@ fn a_pause_keeps_an_address_on_a_failing_host_and_commands_give_reasons() {
     bed.pause(0, true).unwrap();
     fails(&bed, 0, "pause", (69, "the daemon is hung: its process"));
     // The lease ends before the hung node counts as lost. Until then a move is refused because of its check.
-    shows(&bed, 1, |it| it["majority"] == false && it["nodes"][0]["healthy"] != false);
+    status_shows(&bed, 1, |it| it["majority"] == false && it["nodes"][0]["healthy"] != false);
     fails(&bed, 1, "pause", (1, "this node has no quorum"));
     fails(&bed, 1, &format!("move {address} 0"), (1, "this node has no quorum"));
     bed.pause(0, false).unwrap();
@@ -82,11 +78,13 @@ fn a_persistent_drain_outlasts_a_restart_and_a_failed_write_is_reported() {
     assert!(standin(&bed, 1, "drain 0 --persist").contains("also across restarts") && mark.exists());
     bed.stop(0).unwrap();
     bed.start(0).unwrap();
-    shows(&bed, 0, |it| it["majority"] == true && it["nodes"][0]["drained"] == true && holder(it) == 1);
+    status_shows(&bed, 0, |it| {
+        it["majority"] == true && it["nodes"][0]["drained"] == true && holder(it) == 1
+    });
     let log = log(&bed, 0);
     let (_, since_start) = log.rsplit_once("stays drained until").expect("it is logged");
     assert!(!since_start.contains(" taking "), "{since_start}");
     standin(&bed, 2, "undrain 0");
     assert!(!mark.exists());
-    shows(&bed, 1, |it| it["nodes"][0]["drain_persists"].is_null() && holder(it) == 0);
+    status_shows(&bed, 1, |it| it["nodes"][0]["drain_persists"].is_null() && holder(it) == 0);
 }

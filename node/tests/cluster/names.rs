@@ -2,29 +2,17 @@
 
 use std::fs;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use standin_testbed::test_network::http_get;
 use standin_testbed::{Network, Testbed};
 
-use super::common::bed::{log, wait};
-use super::{ALL, LIMIT, NODES, STANDIN, hosts, shell, write};
+use super::common::bed::{log, shows, status, wait};
+use super::{ALL, LIMIT, NODES, STANDIN, hosts, shell, standin, write};
 
 const METRICS: &str = "127.0.0.1:4380";
 
-fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
-    shell(bed, node, &format!("{STANDIN} {arguments} 2>&1 || true"))
-}
-
-fn status(bed: &Testbed, node: usize) -> Value {
-    serde_json::from_str(&standin(bed, node, "status --json")).unwrap_or_default()
-}
-
 fn wait_until_healthy(bed: &Testbed) {
     wait(LIMIT, || ALL.iter().all(|node| status(bed, *node)["well"] == true), || standin(bed, 0, "status"));
-}
-
-fn wait_for(text: &str, read: impl Fn() -> String) {
-    wait(LIMIT, || read().contains(text), || format!("no {text:?} in {}", read()));
 }
 
 #[test]
@@ -59,9 +47,7 @@ fn names_and_fragments_arrive_by_reload_and_move_nothing() {
         fs::create_dir(etc.join("standin.d")).unwrap();
         fs::write(etc.join("standin.d/web.toml"), range("web2")).unwrap();
         fs::write(etc.join("standin.toml"), &named).unwrap();
-        wait_for("standin.toml has changed on this host and was not reloaded", || {
-            standin(&bed, node, "status")
-        });
+        shows(|| standin(&bed, node, "status"), "standin.toml has changed on this host and was not reloaded");
         // A script may test the status between the edit and its reload.
         let tested = || bed.shell(node, &format!("{STANDIN} status")).unwrap();
         wait(LIMIT, || tested().ok(), || tested().out);
@@ -77,16 +63,16 @@ fn names_and_fragments_arrive_by_reload_and_move_nothing() {
         (&json!(1), &json!("web2"))
     );
     let metrics = || bed.inside(0, || http_get(METRICS, "/metrics")).unwrap();
-    wait_for(&format!("standin_node_heard{{node=\"{second}\",node_name=\"web2\"}} 1"), metrics);
+    shows(metrics, &format!("standin_node_heard{{node=\"{second}\",node_name=\"web2\"}} 1"));
 
     // A comment is no change. A fragment with an error is one, and its reload changes nothing.
     fs::write(&fragment, format!("# mail\n{}", range("web2"))).unwrap();
     assert_eq!(status(&bed, 0)["troubles"], json!([]));
     fs::write(&fragment, range("wbe1")).unwrap();
-    wait_for("standin_problem{kind=\"not_reloaded\"} 1", metrics);
+    shows(metrics, "standin_problem{kind=\"not_reloaded\"} 1");
     shell(&bed, 0, &format!("{STANDIN} status; test $? = 1"));
     shell(&bed, 0, "kill -HUP $(cat /run/standin/standind.pid)");
-    wait_for("standin.d/web.toml:4:10: no node has the name `wbe1`", || log(&bed, 0));
+    shows(|| log(&bed, 0), "standin.d/web.toml:4:10: no node has the name `wbe1`");
     assert!(
         standin(&bed, 0, "status --nagios")
             .contains("web.toml has changed on this host and was not reloaded: a reload would fail")
@@ -97,10 +83,10 @@ fn names_and_fragments_arrive_by_reload_and_move_nothing() {
 
     assert!(standin(&bed, 0, "drain wbe2").contains("did you mean web2?"));
     assert!(standin(&bed, 0, "drain WEB2").contains(&format!("Node web2 ({second}) is drained")));
-    wait_for("down web2", || shell(&bed, 1, "cat /run/hooks || true"));
-    wait_for(&format!("node web2 ({second}) was drained"), || standin(&bed, 0, "why 10.78.1.1"));
+    shows(|| shell(&bed, 1, "cat /run/hooks || true"), "down web2");
+    shows(|| standin(&bed, 0, "why 10.78.1.1"), &format!("node web2 ({second}) was drained"));
     bed.power_off(1).unwrap();
-    wait_for("web1 lost web2", || shell(&bed, 0, "cat /run/hooks || true"));
-    wait_for(&format!("node-dead node web2 ({second}) "), || log(&bed, 0));
+    shows(|| shell(&bed, 0, "cat /run/hooks || true"), "web1 lost web2");
+    shows(|| log(&bed, 0), &format!("node-dead node web2 ({second}) "));
     assert!(!log(&bed, 2).contains("may serve"));
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use standin_testbed::samba::{Failover, Samba, SmbClient, has_samba};
 use standin_testbed::{Network, Options, Program, Testbed, has_ctdb, test_has, usable};
 
-use crate::common::bed::{unique, wait};
+use crate::common::bed::{others, unique, wait};
 use crate::{ALL, FILE, LIMIT, STANDIN, write};
 
 const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
@@ -104,10 +104,6 @@ impl<'a> Contest<'a> {
 fn contests(samba: &Samba, victim: usize) -> [Contest<'_>; 2] {
     let [lost, second, third] = [0, 1, 2].map(|step| floating_address(samba, (victim + step) % ALL.len()));
     [Contest::start(samba, "moves", [lost, second]), Contest::start(samba, "stays", [second, third])]
-}
-
-fn others(node: usize) -> Vec<usize> {
-    ALL.into_iter().filter(|other| *other != node).collect()
 }
 
 #[test]
