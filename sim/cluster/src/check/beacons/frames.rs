@@ -20,6 +20,8 @@ use crate::{host, provider};
 const HEARTBEAT: Duration = Duration::from_millis(115);
 /// By then a burst of pings has ended.
 const QUIET: Duration = Duration::from_millis(3_500);
+/// A node that a burst leaves on the smaller side needs this much longer to repeat the bursts of its old losses.
+const RECHECK: Duration = Duration::from_millis(1_500);
 
 impl<M: Simulated> Wire<'_, M> {
     /// Checks the header of a steady daemon's round.
@@ -124,7 +126,10 @@ impl<M: Simulated> Wire<'_, M> {
         if let Some(last) = last {
             self.check_marks(host, last)?;
         }
-        if seen.changed.max(seen.stepped) <= self.ago(QUIET) { self.check_rate(host, port) } else { Ok(()) }
+        let reaches = |other| self.works(host, port) && seen.client_link.connects(host, other, from);
+        let reaches_all = seen.hosts.running.without(host).iter().all(reaches);
+        let quiet = self.ago(if reaches_all { QUIET } else { QUIET + RECHECK });
+        if seen.changed.max(seen.stepped) <= quiet { self.check_rate(host, port) } else { Ok(()) }
     }
 
     fn check_marks(&self, host: HostId, it: &Round) -> Verdict {
