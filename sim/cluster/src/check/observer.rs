@@ -165,10 +165,13 @@ impl Hosts {
 
     /// The time in which the cluster gets over a fault.
     pub(super) fn reaction(&self) -> Duration {
+        REACTION + self.unit_delay + self.grant_extension().times(2)
+    }
+
+    /// What a long timing or the kernel fence adds to a grant, and so to a start-up silence.
+    pub(super) fn grant_extension(&self) -> Duration {
         let is_slow = self.all.iter().any(|host| host.has_kernel_fence || host.had_kernel_fence);
-        REACTION
-            + self.unit_delay
-            + (self.long_timing + if is_slow { KERNEL_FENCE } else { Duration::ZERO }).times(2)
+        self.long_timing + if is_slow { KERNEL_FENCE } else { Duration::ZERO }
     }
 }
 

@@ -143,7 +143,9 @@ impl Rule for Served {
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let allowance = seen.hosts.reaction() + EXCLUSION;
         let Some(from) = before(world.now(), allowance) else { return Ok(()) };
-        let connected = seen.hosts.steady(from);
+        // A node cannot vote during its start-up silence.
+        let silence = seen.hosts.grant_extension();
+        let connected = seen.hosts.steady(from).filter(|host| seen.hosts.get(host).started + silence <= from);
         let waiting = waiting(seen, connected, from);
         // A node that waits passes that on to the others with its list.
         let voters = |host: HostId| seen.lists.of(host).map(|known| known.voters);
