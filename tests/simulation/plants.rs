@@ -81,7 +81,7 @@ const CLUSTER_SEEDS: [(&str, u64); 68] = [
     ("clone-is-believed", 44),
     ("consent-binds-nobody", 230),
     ("dead-port-is-kept", 947),
-    ("early-query-waits", 1076),
+    ("early-query-waits", 4),
     ("failed-fence-is-trusted", 1083),
     ("failed-write-is-acknowledged", 199),
     ("first-move-of-a-group-wins", 57),
@@ -121,12 +121,12 @@ const CLUSTER_SEEDS: [(&str, u64); 68] = [
     ("refused-claim-is-kept", 194),
     ("returning-node-revives-pause", 659),
     ("rival-ignores-the-verdict", 1304),
-    ("serial-is-used-unconfirmed", 550),
+    ("serial-is-used-unconfirmed", 62),
     ("serial-reserve-is-reused", 2),
     ("silence-counts-as-loss", 82),
     ("silent-node-gets-a-vote", 73),
     ("stop-counts-as-loss", 132),
-    ("stop-releases-at-once", 334),
+    ("stop-releases-at-once", 85),
     ("stored-drain-is-ignored", 39),
     ("stuck-lists-wait", 71),
     ("take-counts-as-verified", 40),
@@ -137,7 +137,7 @@ const CLUSTER_SEEDS: [(&str, u64); 68] = [
     ("unreachable-address-is-kept", 43),
     ("unrelated-cluster-silences", 187),
     ("wants-block-nothing", 423),
-    ("weights-are-ignored", 298),
+    ("weights-are-ignored", 173),
 ];
 
 /// Whether a seed breaks a promise with a planted bug, and none without it.
