@@ -3,7 +3,7 @@
 use standin_core::time::Duration;
 use standin_sim_cluster::ClusterKit;
 use standin_sim_ctdb::CtdbKit;
-use standin_sim_engine::campaign::{check_determinism, run_seed};
+use standin_sim_engine::campaign::{check_determinism, prepare, run_seed};
 use standin_sim_engine::kit::Kit;
 use standin_sim_engine::outcome::{Outcome, Verdict};
 use standin_sim_engine::plan::Overrides;
@@ -46,6 +46,14 @@ fn cluster_seeds_pass() {
 #[test]
 fn cluster_seeds_pass_and_repeat() {
     passes_and_repeats::<ClusterKit>(10, &[]);
+}
+
+#[test]
+fn a_sparse_cluster_seed_is_long_and_passes() {
+    let sparse = Overrides { sparse: true, nodes: Some(3), ..Overrides::default() };
+    let (_, plan) = prepare::<ClusterKit>(1, &sparse).expect("nothing is set");
+    assert!(plan.heal_at.0 >= Duration::from_secs(600).as_micros(), "{plan}");
+    passed(1, &run_seed::<ClusterKit>(1, &sparse, false).expect("nothing is set"));
 }
 
 fn passes_when_dense<K: Kit>(seeds: u64) {

@@ -41,7 +41,7 @@ pub fn prepare<K: Kit>(seed: u64, overrides: &Overrides) -> Result<(K, Plan<K::A
 pub(crate) type Drawn<K> = (K, Plan<<K as Kit>::Action>, Vec<Aim>);
 
 fn draw<K: Kit>(seed: u64, overrides: &Overrides) -> Result<Drawn<K>, WrongSetting> {
-    draw_as::<K>(seed, overrides, overrides.dense || K::ALWAYS_DENSE)
+    draw_as::<K>(seed, overrides, overrides.dense || K::ALWAYS_DENSE && !overrides.sparse)
 }
 
 /// Draws a dense or a sparse seed, whichever the kit runs by default.

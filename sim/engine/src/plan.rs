@@ -120,6 +120,8 @@ pub struct Overrides {
     pub plant: Option<String>,
     /// A short run with many faults, some of them aimed at events and at writes to disks.
     pub dense: bool,
+    /// A long run with faults minutes apart, even if the kit runs dense seeds by default. `dense` takes precedence.
+    pub sparse: bool,
 }
 
 impl Overrides {

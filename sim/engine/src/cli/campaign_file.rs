@@ -223,9 +223,9 @@ impl ProtocolResult {
 
 /// What was fixed of every seed, whether an option said so or a file that it named.
 fn options(overrides: &Overrides, check_determinism: bool) -> Value {
-    let Overrides { nodes, hours, families, faults, settings, tuned, plant, dense } = overrides;
+    let Overrides { nodes, hours, families, faults, settings, tuned, plant, dense, sparse } = overrides;
     let settings: Vec<_> = settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    json!({
+    let mut options = json!({
         "nodes": nodes,
         "healed_after_us": hours.map(Duration::as_micros),
         "families": families,
@@ -235,7 +235,12 @@ fn options(overrides: &Overrides, check_determinism: bool) -> Value {
         "dense": dense,
         "plant": plant,
         "check_determinism": check_determinism,
-    })
+    });
+    // Otherwise absent, so that the options equal those in the shards of earlier releases.
+    if *sparse {
+        options["sparse"] = true.into();
+    }
+    options
 }
 
 /// How `commit` begins if it is not known. The hash of the program follows.

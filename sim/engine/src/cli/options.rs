@@ -77,9 +77,12 @@ pub struct Sim {
           allow_hyphen_values = true)]
     pub(crate) faults: Option<Faults>,
     /// Short runs with many faults, some of them right after an event or during a write to a disk. A protocol
-    /// may also choose smaller clusters and shorter timeouts. Some protocols always run dense seeds.
+    /// may also choose smaller clusters and shorter timeouts. For some protocols this is the default.
     #[arg(long, help_heading = "Faults")]
     pub(crate) dense: bool,
+    /// Long runs with faults minutes apart, also for a protocol whose seeds are dense by default.
+    #[arg(long, help_heading = "Faults", conflicts_with = "dense")]
+    pub(crate) sparse: bool,
     /// Also print the settings, all measured times, and the counts of checks, faults and events.
     #[arg(long, short, help_heading = "Output")]
     pub(crate) verbose: bool,
@@ -197,7 +200,7 @@ impl Sim {
         {
             return Err(Refusal::unknown("--plant", plant, "planted bug", &plants));
         }
-        let known = families::<K>(self.dense);
+        let known = families::<K>(self);
         let (mut families, mut count) = (None, None);
         match self.faults.as_ref().map(|faults| &faults.choice) {
             None => {}
@@ -223,6 +226,7 @@ impl Sim {
             tuned: self.tuned,
             plant: self.plant.clone(),
             dense: self.dense,
+            sparse: self.sparse,
         })
     }
 
@@ -279,6 +283,7 @@ impl Sim {
         say("--trace-json", self.trace_json.as_ref().map(|file| file.display().to_string()));
         words.extend(self.tuned.then(|| "--tuned".to_owned()));
         words.extend(self.dense.then(|| "--dense".to_owned()));
+        words.extend(self.sparse.then(|| "--sparse".to_owned()));
         words.extend(self.view.words());
         words.extend(self.check_determinism.then(|| "--check-determinism".to_owned()));
         words.join(" ")
@@ -286,11 +291,11 @@ impl Sim {
 }
 
 /// Every family of faults a run of this protocol may meet.
-pub(crate) fn families<K: Kit>(is_dense: bool) -> Vec<&'static str> {
+pub(crate) fn families<K: Kit>(args: &Sim) -> Vec<&'static str> {
     let general = general_names().into_iter().filter(|name| !K::SPARED.contains(name));
     let dense = K::SEQUENCES.iter().copied().chain(Trigger::ALL.map(Trigger::family));
     let dense = dense.chain(K::RECOVERS_WITHIN.map(|_| crate::plan::minority::FAMILY));
-    let dense = dense.filter(|_| is_dense || K::ALWAYS_DENSE);
+    let dense = dense.filter(|_| args.dense || K::ALWAYS_DENSE && !args.sparse);
     general.chain(K::families().iter().map(|family| family.name)).chain(dense).collect()
 }
 

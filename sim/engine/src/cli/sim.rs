@@ -73,7 +73,7 @@ fn participants(protocols: &[Protocol], args: &Sim) -> Result<Vec<Participant>, 
 /// Does what `sim` was asked for, with one protocol.
 pub(super) fn alone<K: Kit>(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     if args.lists_families() {
-        print(&families::<K>(args.dense).iter().map(|name| format!("{name}\n")).collect::<String>());
+        print(&families::<K>(args).iter().map(|name| format!("{name}\n")).collect::<String>());
         return Ok(0);
     }
     let campaign_only = [("--jobs", args.jobs.is_some()), ("--minutes", args.minutes.is_some())];

@@ -121,7 +121,7 @@ fn header<K: Kit>(paint: Paint, kit: &K, plan: &Plan<K::Action>, args: &Sim) -> 
             ("hosts", setup.nodes.to_string()),
             ("settings", or(settings.join(" "), "defaults")),
             ("families", or(plan.families.join(" "), "none")),
-            ("", format!("{} of {} are enabled", plan.families.len(), families::<K>(args.dense).len())),
+            ("", format!("{} of {} are enabled", plan.families.len(), families::<K>(args).len())),
         ]);
     }
     text += &facts(&rows);
