@@ -1,4 +1,4 @@
-//! `--compare`: the README's table. Standin, keepalived and ctdbd, each with its defaults and tuned.
+//! `--compare`: the README's table. Standin, keepalived and ctdbd, each with its defaults and tuned, and Pacemaker.
 
 use std::time::Duration;
 
@@ -6,22 +6,23 @@ use standin_testbed::{Options, Program, has_keepalived};
 
 use super::situations::{Figure, Row, Setup, Situation, measure};
 use super::tables::with_range;
-use super::{Args, side_by_side};
+use super::{Args, pacemaker, side_by_side};
 use crate::failure::Failure;
 
 /// The rows of the table.
-const ROWS: [(&str, Situation, Figure); 5] = [
+const ROWS: [(&str, Situation, Figure); 6] = [
     ("downtime: a host loses power", Situation::Power, Figure::Outage),
     ("downtime: a cable to the clients is pulled", Situation::Cable, Figure::Outage),
     ("downtime: a daemon is stopped", Situation::CleanStop, Figure::Outage),
     ("split brain: heartbeats are cut for 60 s", Situation::Part, Figure::Twice),
+    ("downtime: during that partition", Situation::Part, Figure::Outage),
     ("downtime: after that partition heals", Situation::Part, Figure::Back),
 ];
 
 /// Addresses fail back, as they do with the other programs, so that each run hits a host that serves some.
 const FAIL_BACK: &str = "[placement]\nreturn-home = true\nreturn-home-after = \"2s\"";
 
-/// Measures all six clusters at once and prints the table; 1 if one could not be measured to the end.
+/// Measures all clusters at once and prints the table; 1 if one could not be measured to the end.
 pub(super) fn run(args: &Args, options: &Options) -> Result<i32, Failure> {
     has_keepalived()?;
     let running = |program| Options { programs: vec![program; options.programs.len()], ..options.clone() };
@@ -41,15 +42,18 @@ pub(super) fn run(args: &Args, options: &Options) -> Result<i32, Failure> {
     ];
     let mut situations = ROWS.map(|(_, situation, _)| situation).to_vec();
     situations.dedup();
-    let measured = side_by_side(columns.len(), Duration::from_secs(1), |place| {
-        let (_, options, setup) = &columns[place];
+    let pacemakers = pacemaker::configurations();
+    let measured = side_by_side(columns.len() + pacemakers.len(), Duration::from_secs(1), |place| {
         let (name, mut rows) = (format!("{}-{place}", args.name), Vec::new());
-        (measure(&situations, args.runs, &name, options, *setup, &mut rows), rows)
+        if let Some((label, options, setup)) = columns.get(place) {
+            return (measure(&situations, args.runs, &name, options, *setup, &mut rows), *label, rows);
+        }
+        let ((label, fencing), runs) = (pacemakers[place - columns.len()], situations.repeat(args.runs));
+        (pacemaker::measure(runs, &name, options.programs.len(), fencing, &mut rows), label, rows)
     });
-    let columns: Vec<_> =
-        columns.iter().zip(&measured).map(|((label, ..), (_, rows))| (*label, rows.as_slice())).collect();
+    let columns: Vec<_> = measured.iter().map(|(_, label, rows)| (*label, rows.as_slice())).collect();
     print!("\nseconds, median (least to most) of {} runs\n\n{}", args.runs, table(&columns));
-    Ok(Failure::print_all(measured.iter().filter_map(|(done, _)| done.as_ref().err())))
+    Ok(Failure::print_all(measured.iter().filter_map(|(done, ..)| done.as_ref().err())))
 }
 
 /// A Markdown table with a column for each cluster.
@@ -74,7 +78,7 @@ mod tests {
     #[test]
     fn a_cell_has_the_figure_of_its_row_or_says_that_there_is_none() {
         let rows = [
-            (Situation::Part, Figure::Outage, vec![9.0]),
+            (Situation::Part, Figure::TwiceAtEnd, vec![9.0]),
             (Situation::Part, Figure::Twice, vec![58.0, 60.0, 59.0]),
         ];
         let text = table(&[("one", &rows), ("other", &[])]);

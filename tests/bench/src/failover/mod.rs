@@ -2,7 +2,7 @@
 //!
 //! Reading order: `situations` (what happens, and what is measured of it), `tables`; `address_counts` (the same few
 //! figures for clusters of ten to thousands of addresses), `address_table`; `by_file` (published and rehearsed files);
-//! `network_restarts`; `comparison` (the README's table); `pair` (two hosts).
+//! `network_restarts`; `comparison` (the README's table); `pair` (two hosts); `pacemaker` (for both).
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -24,6 +24,7 @@ mod address_table;
 mod by_file;
 mod comparison;
 mod network_restarts;
+mod pacemaker;
 mod pair;
 mod situations;
 mod tables;
@@ -57,11 +58,12 @@ pub(crate) struct Args {
     /// standind with what is imported from them.
     #[arg(long, requires = "beside", conflicts_with_all = ["situation", "runs"])]
     published: bool,
-    /// Print the README's table: standind with a standin.toml, keepalived and ctdbd, each with its defaults and tuned.
+    /// Print the README's table: standind with a standin.toml, keepalived and ctdbd, each with its defaults and tuned,
+    /// and Pacemaker if it is installed.
     #[arg(long, conflicts_with_all = ["beside", "rehearsed", "network_restarts", "leases", "situation", "program",
                                       "strict", "ctdbd", "lock", "tunable"])]
     compare: bool,
-    /// Measure two hosts beside keepalived: a power loss, cut heartbeats, and with a witness a dead switch port.
+    /// Measure two hosts beside keepalived and Pacemaker: a power loss, cut heartbeats, and with a witness a dead switch port.
     #[arg(long, conflicts_with_all = ["beside", "compare", "rehearsed", "network_restarts", "leases", "situation", "program",
           "strict", "ctdbd", "lock", "tunable", "nodes", "public"])]
     pair: bool,

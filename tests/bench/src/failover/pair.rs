@@ -1,4 +1,4 @@
-//! `--pair`: two hosts with one address beside keepalived, and a dead switch port in a pair with a witness.
+//! `--pair`: two hosts with one address beside keepalived and Pacemaker, and a dead switch port in a pair with a witness.
 
 use std::io::{self, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Error, Network, Observer, Options, Program, Testbed, has_keepalived};
 
-use super::situations::{CUT, FORM, phase, worst_outage};
+use super::situations::{CUT, FORM, Figure, Situation, phase, worst_outage};
 use super::tables::{seconds, with_range};
-use super::{Args, staggered};
+use super::{Args, pacemaker, staggered};
 
 const ASK_EVERY: Duration = Duration::from_millis(5);
 const SETTLE: Duration = Duration::from_secs(5);
@@ -24,9 +24,16 @@ pub(super) fn table(args: &Args, standind: &Program) -> Result<String, Error> {
         ("keepalived", &Program::Keepalived { advert_ms: 1_000 }, None),
         ("keepalived, tuned", &Program::Keepalived { advert_ms: 100 }, None),
     ];
-    let lines = staggered(rows.len() + 1, |place| {
+    let pacemakers = pacemaker::configurations();
+    let lines = staggered(rows.len() + pacemakers.len() + 1, |place| {
         let name = format!("{}-{place}", args.name);
         let Some((title, program, options)) = rows.get(place) else {
+            if let Some((title, fencing)) = pacemakers.get(place - rows.len()) {
+                return Ok(format!(
+                    "| {title} | {} | not measured |\n",
+                    pacemaker_cells(&name, *fencing, args.runs)?
+                ));
+            }
             let witness = format!("witnesses = {:?}", Network::Private.address(2));
             let downtime = Cluster::start(&name, 3, standind, Some(&witness))?.dead_port(args.runs)?;
             return Ok(format!(
@@ -44,6 +51,28 @@ pub(super) fn table(args: &Args, standind: &Program) -> Result<String, Error> {
         CUT.as_secs(),
         lines.concat()
     ))
+}
+
+fn pacemaker_cells(name: &str, fencing: bool, runs: usize) -> Result<String, Error> {
+    let mut rows = Vec::new();
+    pacemaker::measure(
+        std::iter::repeat_n(Situation::Power, runs).chain([Situation::Part]),
+        name,
+        2,
+        fencing,
+        &mut rows,
+    )?;
+    let cells = [
+        (Situation::Power, Figure::Outage),
+        (Situation::Part, Figure::Twice),
+        (Situation::Part, Figure::Outage),
+    ];
+    let cell = |key| match rows.iter().find(|row| (row.0, row.1) == key).map(|row| &row.2[..]) {
+        None => "not measured".into(),
+        Some([one]) => seconds(*one),
+        Some(all) => with_range(all),
+    };
+    Ok(cells.map(cell).join(" | "))
 }
 
 struct Cluster {

@@ -176,7 +176,7 @@ pub(super) fn measure(
         if !situation.suits(bed.program(0)) || (setup == Setup::Imported && by_ctdb) {
             continue;
         }
-        for run in 1..=runs {
+        for _ in 0..runs {
             #[expect(clippy::wildcard_enum_match_arm, reason = "all others are one fault and its undoing")]
             let figures = match situation {
                 Situation::Idle => idle(&bed)?,
@@ -185,20 +185,23 @@ pub(super) fn measure(
                 Situation::Rolling | Situation::ToCtdbd => rolling(&mut bed, &client, &observer, situation)?,
                 _ => once(&mut bed, &client, &observer, situation)?,
             };
-            let told: Vec<String> = figures
-                .iter()
-                .map(|(figure, value)| format!("{} {}", figure.words(), seconds(*value)))
-                .collect();
-            eprintln!("{} {} {run}: {}", bed.name(), name(situation), told.join("; "));
-            for (figure, value) in figures {
-                match rows.iter_mut().find(|row| row.0 == situation && row.1 == figure) {
-                    Some(row) => row.2.push(value),
-                    None => rows.push((situation, figure, vec![value])),
-                }
-            }
+            add_run(rows, bed.name(), situation, figures);
         }
     }
     Ok(())
+}
+
+/// Reports the figures of one run, and adds them to their rows.
+pub(super) fn add_run(rows: &mut Vec<Row>, bed: &str, situation: Situation, figures: Vec<(Figure, f64)>) {
+    let told: Vec<String> =
+        figures.iter().map(|(figure, value)| format!("{} {}", figure.words(), seconds(*value))).collect();
+    eprintln!("{bed} {}: {}", name(situation), told.join("; "));
+    for (figure, value) in figures {
+        match rows.iter_mut().find(|row| row.0 == situation && row.1 == figure) {
+            Some(row) => row.2.push(value),
+            None => rows.push((situation, figure, vec![value])),
+        }
+    }
 }
 
 /// One run, from all well to all well.
