@@ -5,7 +5,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::time::Moment;
 
-use super::observer::Hosts;
+use super::observer::{Hosts, Link};
 use super::timeline::Since;
 use crate::beacons::Dropped;
 use crate::daemon::Simulated;
@@ -44,6 +44,8 @@ pub(super) struct ClientLink {
     ports: Vec<Since<Port>>,
     /// A row for each host, with the hosts before it. Daemons and carriers do not count here.
     passages: Vec<Vec<Since<Passage>>>,
+    /// The heartbeat paths on this link, with a full row for each host. Those of a host without beacons count as severed.
+    paths: Vec<Vec<Link>>,
     network_revision: u64,
     /// For each host, by the position of the interface in the layout.
     carriers: Vec<[Since<bool>; 2]>,
@@ -61,6 +63,7 @@ impl ClientLink {
         Self {
             ports: vec![Since::default(); hosts],
             passages,
+            paths: vec![vec![Link::Severed; hosts]; hosts],
             faults: vec![Since::default(); hosts],
             carriers: vec![Default::default(); hosts],
             ..Self::default()
@@ -90,6 +93,10 @@ impl ClientLink {
                 reaches_gateway: beacons::reaches_gateway(layout, world, host),
             };
             differs |= known.set(now, port);
+            for (other, known) in world.members().zip(&mut self.paths[host.index()]) {
+                let path = if is_on { hosts.second_path(host, other) } else { Link::Severed };
+                differs |= std::mem::replace(known, path) != path;
+            }
         }
         for (one, row) in world.members().zip(&mut self.passages).filter(|_| differs) {
             for (other, known) in world.members().zip(row) {
@@ -158,8 +165,14 @@ impl ClientLink {
         let others =
             || (0..self.ports.len() as u32).map(HostId).filter(|it| *it != host && port(*it).is_present);
         let is_lost = |other: HostId| self.passage(host, other).value > Passage::Lossy;
-        let has_company =
-            |other: HostId| others().any(|third| self.passage(other, third).value < Passage::Closed);
+        let has_company = |other: HostId| {
+            // A host also counts those for its side that it reaches only by a heartbeat path.
+            let path = |to: HostId| self.paths[other.index()][to.index()];
+            others().any(|third| {
+                self.passage(other, third).value < Passage::Closed
+                    || path(third) < Link::Severed && path(host) != Link::Clear
+            })
+        };
         !port(host).reaches_gateway
             && (others().any(|other| is_lost(other) && has_company(other))
                 || port(host).dropped == Dropped::FirstInterface

@@ -123,6 +123,11 @@ impl Hosts {
         self.links[high].get(low).map(|(link, _)| *link).unwrap_or_default()
     }
 
+    pub(super) fn second_path(&self, one: HostId, other: HostId) -> Link {
+        let (low, high) = (one.index().min(other.index()), one.index().max(other.index()));
+        self.links[high].get(low).map_or(Link::Severed, |(_, paths)| paths.second())
+    }
+
     /// Whether two hosts have been able to talk ever since `from`.
     pub(super) fn are_linked(&self, one: HostId, other: HostId, from: Moment) -> bool {
         let link = self.link(one, other);

@@ -40,6 +40,11 @@ pub(super) struct Paths {
 }
 
 impl Paths {
+    /// The path on the clients' link.
+    pub(super) const fn second(&self) -> Link {
+        self.each[1].value
+    }
+
     /// Whether nothing has passed in some direction since `from`.
     pub(super) fn are_broken(&self, from: Moment) -> bool {
         self.is_silent.iter().any(|it| it.was(true, from))
