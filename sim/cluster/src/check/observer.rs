@@ -196,7 +196,7 @@ pub(super) struct Observer {
     pub(super) changed: Moment,
     /// When a daemon last logged a change of its node list.
     pub(super) lists_changed: Moment,
-    /// When the last fault was injected.
+    /// When the last fault was injected. Each change of a flapping link counts as one.
     pub(super) stepped: Moment,
     /// How many have been.
     pub(super) steps: u64,
@@ -238,6 +238,10 @@ impl Observer {
         (self.hosts.now, self.changed) = (world.now(), world.now());
         let revision = world.network().revision();
         let mut differs = std::mem::replace(&mut self.network_revision, revision) != revision;
+        if differs {
+            // A flapping link is cut and repaired without further steps of the plan.
+            (self.stepped, self.steps) = (world.now(), self.steps + 1);
+        }
         for host in world.members() {
             differs |= self.refresh_host(world, host);
         }
@@ -268,8 +272,9 @@ impl Observer {
 
     /// Follows a fault or an operator's action, which may leave no other trace.
     pub(super) fn stepped(&mut self, world: &World<impl Simulated>) {
+        let steps = self.steps + 1;
         self.refresh(world);
-        (self.stepped, self.steps) = (world.now(), self.steps + 1);
+        (self.stepped, self.steps) = (world.now(), steps);
         for (host, it) in world.members().zip(&mut self.hosts.all) {
             let slow = host::faults(world, host)
                 .units

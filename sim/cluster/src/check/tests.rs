@@ -385,3 +385,16 @@ fn a_unit_that_does_not_follow_its_address_is_found() {
         assert_eq!(cluster.broken_within(10), Some(promise));
     }
 }
+
+#[test]
+fn faults_that_end_or_recur_by_themselves_are_followed() {
+    for fault in [
+        "flap private n1 | n0 n2 down 1s up 6s",
+        "flap private n1 | n0 n2 down 100ms up 6s",
+        "network-restart n1 private 200ms",
+        "network-restart n1 private 330ms",
+    ] {
+        let text = format!("protocol cluster\nseed 1; nodes 3\nat 6s {fault}\nat 15s heal");
+        assert_eq!(broken_by(&text), None, "{fault}");
+    }
+}

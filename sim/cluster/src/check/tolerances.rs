@@ -62,6 +62,7 @@ struct Failover {
     since: Moment,
     due: Moment,
     is_stopped: bool,
+    is_cut_off: bool,
     has_expired: bool,
 }
 
@@ -161,8 +162,7 @@ impl Calm {
     fn failover(&self, seen: &Observer, world: &World<impl Simulated>) -> Option<Failover> {
         let is_lost = |host: HostId| {
             let (there, others) = (world.host(host), self.nodes.without(host));
-            let is_cut_off = others.iter().all(|other| seen.hosts.link(host, other).value == Link::Severed);
-            (!there.runs() || there.is_stopped() || is_cut_off && others.len() > 1)
+            (!there.runs() || there.is_stopped() || self.is_cut_off(seen, host) && others.len() > 1)
                 && (others - seen.hosts.steady(self.from)).is_empty()
                 && self.pairs().all(|(one, other)| {
                     one == host || other == host || seen.hosts.link(one, other).was(Link::Clear, self.from)
@@ -183,8 +183,13 @@ impl Calm {
             since: world.now(),
             due,
             is_stopped: world.host(host).is_stopped(),
+            is_cut_off: self.is_cut_off(seen, host),
             has_expired: false,
         })
+    }
+
+    fn is_cut_off(&self, seen: &Observer, host: HostId) -> bool {
+        self.nodes.without(host).iter().all(|other| seen.hosts.link(host, other).value == Link::Severed)
     }
 
     fn tolerates(&self, stall: Duration) -> bool {
@@ -214,10 +219,13 @@ impl Tolerances {
     }
 
     fn follow_faults(&mut self, seen: &Observer, world: &World<impl Simulated>) {
-        let Some(calm) = self.calm.as_mut().filter(|calm| calm.steps != seen.steps || self.fault.is_some())
-        else {
+        let Some(calm) = self.calm.as_mut() else { return };
+        // An interface returns from a network restart without a step of the plan.
+        let has_returned =
+            self.failover.as_ref().is_some_and(|it| it.is_cut_off && !calm.is_cut_off(seen, it.host));
+        if calm.steps == seen.steps && self.fault.is_none() && !has_returned {
             return;
-        };
+        }
         let is_next = seen.steps == calm.steps + 1;
         let (now, is_new) = (world.now(), std::mem::replace(&mut calm.steps, seen.steps) != seen.steps);
         let is_first =
@@ -227,6 +235,8 @@ impl Tolerances {
             self.stall =
                 stopped.map(|it| (it.host, it.since, seen.stepped.since(it.since))).filter(|_| is_next);
             self.failover = (is_first && seen.stepped == now).then(|| calm.failover(seen, world)).flatten();
+        } else if has_returned {
+            self.failover = None;
         }
         self.fault = match (self.fault, calm.fault(seen, world)) {
             (_, next) if is_first => next.filter(|_| seen.stepped == now),
