@@ -101,6 +101,7 @@ impl Beacons {
     /// Checks each round a tick after it was sent, when its answers are known. For the rest, the hosts take turns.
     fn check_wire(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         self.follow_clones(seen, world);
+        self.follow_lags(seen, world);
         self.ticks += 1;
         let wire = Wire { seen, world, logged: &self.logged };
         for host in seen.hosts.running.iter() {
@@ -144,6 +145,15 @@ impl Beacons {
         self.logged.resize(seen.layout.hosts.len(), Logged::default());
         for original in world.members().filter_map(|host| world.original_of(host)) {
             self.logged[original.index()].cloned = Some(world.now());
+        }
+    }
+
+    fn follow_lags(&mut self, seen: &Observer, world: &World<impl Simulated>) {
+        for host in seen.hosts.running.iter() {
+            let (daemon, wire) = (seen.hosts.get(host).daemon, Wire { seen, world, logged: &self.logged });
+            if daemon.value == Daemon::Unreliable && wire.sent(host, daemon.since).next().is_some() {
+                self.logged[host.index()].lagged = Some(world.now());
+            }
         }
     }
 

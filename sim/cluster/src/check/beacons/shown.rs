@@ -40,6 +40,7 @@ impl<M: Simulated> Wire<'_, M> {
             && self.is_steady(host, from)
             && link.is_prompt(from)
             && self.is_unique(other)
+            && self.logged[other.index()].lagged < Some(from)
     }
 
     fn check_reaches(&self, host: HostId, status: &Status, reached: &mut Reached) -> Verdict {

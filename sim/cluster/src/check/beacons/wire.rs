@@ -33,6 +33,8 @@ pub(super) struct Logged {
     pub(super) grant: Duration,
     /// When it last had a clone.
     pub(super) cloned: Option<Moment>,
+    /// When it last was unreliable without being stalled, and so may have answered old pings unawares.
+    pub(super) lagged: Option<Moment>,
     pub(super) other_cluster: Option<Moment>,
 }
 
