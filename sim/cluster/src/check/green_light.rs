@@ -10,15 +10,16 @@ use standin_sim_engine::check::Violation;
 use standin_sim_engine::kit_helpers::pass;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::{Fault, Target};
-use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::time::Moment;
 
 use super::assumptions::Assumption;
 use super::host_set::HostSet;
-use super::observer::{Daemon, Holders, Observer};
+use super::observer::{Daemon, Holders, Link, Observer};
 use super::timeline::{Lingering, Since, before};
+use super::times::Times;
 use super::{Rule, TICK, Verdict};
-use crate::daemon::Simulated;
+use crate::daemon::{RunsCluster as _, Simulated};
 use crate::options::{is_for_addresses, members_of_group, permits};
 use crate::{beacons, host, provider};
 
@@ -79,6 +80,24 @@ fn fails_on_demand(world: &World<impl Simulated>, host: HostId) -> bool {
         || faults.provider.is_some()
         || there.kernel.refuses_addresses
         || crate::compat::leases_only::refuses_addresses(&there.scripts).is_some()
+}
+
+/// Whether the majority that is left without `victim` needs a link with more delay or loss than the timing tolerates.
+fn needs_poor_link(seen: &Observer, world: &World<impl Simulated>, nodes: HostSet, victim: HostId) -> bool {
+    let is_poor = |one, other| {
+        let weather = world.network().weather(Net::Private, one, other);
+        let round_trip = (weather.latency + weather.jitter).times(2);
+        // Each tolerance applies alone.
+        let exceeds = |times: Times| match weather.loss_ppm {
+            0 => round_trip > times.tolerated_round_trip(),
+            loss => round_trip > Duration::ZERO || loss > times.harmless_loss_ppm(),
+        };
+        seen.hosts.link(one, other).value == Link::Impaired
+            && world.host(one).cluster().map(Times::of).is_some_and(exceeds)
+    };
+    let rest = (nodes & seen.hosts.running).without(victim);
+    rest.is_majority_of(nodes)
+        && !rest.iter().any(|one| rest.filter(|other| !is_poor(one, other)).is_majority_of(nodes))
 }
 
 /// Tells whether the client reaches the service behind an address.
@@ -189,7 +208,9 @@ impl GreenLight {
         let holds_rival_back = |node| {
             rivals.iter().filter_map(|rival| seen.lists.of(rival)).any(|list| list.voters.contains(node))
         };
-        for victim in nodes.iter().take(VICTIMS_MAX).filter(|node| !holds_rival_back(*node)) {
+        let may_fail =
+            |node: &HostId| !holds_rival_back(*node) && !needs_poor_link(seen, world, nodes, *node);
+        for victim in nodes.iter().take(VICTIMS_MAX).filter(may_fail) {
             let is_promised = |address: &IpAddr| {
                 let rest = servers
                     .without(victim)
