@@ -18,8 +18,8 @@ const GIVEN_UP: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Backoff {
-    /// For each host, its last heartbeat without a lease, and how many in a row have been early.
-    last: Vec<(u64, Instant, u32)>,
+    /// For each host, the number, time and digest of its last heartbeat without a lease, and how many in a row have been early.
+    last: Vec<(u64, Instant, u64, u32)>,
     looked: u64,
 }
 
@@ -38,13 +38,16 @@ fn least_interval(seen: &Observer, sent: &Sent<'_>) -> Option<(Duration, u32)> {
             && it.loaded.max(seen.lists.get(sent.host).since) <= from
             && seen.hosts.everyone().without(sent.host).iter().all(is_gone)
     });
-    let timing =
-        (is_alone || seen.lists.of(sent.host)?.voters.len() > 10).then(|| it.file.timing.timing())?;
+    let timing = (is_alone || is_large(seen, sent)).then(|| it.file.timing.timing())?;
     Some(if is_alone {
         (timing.heartbeat, IN_A_ROW_ALONE)
     } else {
         (timing.retry.times(2).min(timing.heartbeat), IN_A_ROW)
     })
+}
+
+fn is_large(seen: &Observer, sent: &Sent<'_>) -> bool {
+    seen.lists.of(sent.host).is_some_and(|list| list.voters.len() > 10)
 }
 
 impl Rule for Backoff {
@@ -54,16 +57,19 @@ impl Rule for Backoff {
 
     fn sent(&mut self, seen: &Observer, sent: &Sent<'_>) -> Verdict {
         let Message::Heartbeat { number, report, .. } = &sent.envelope.message else { return Ok(()) };
-        self.last.resize(seen.layout.hosts.len(), (0, Instant::START, 0));
-        let (last, at, early) = self.last[sent.host.index()];
+        self.last.resize(seen.layout.hosts.len(), (0, Instant::START, 0, 0));
+        let (last, at, digest, early) = self.last[sent.host.index()];
         if report.leased || last == *number {
             return Ok(());
         }
         let (least, interval) = (least_interval(seen, sent), sent.clock.since(at));
         self.looked += u64::from(least.is_some());
         let is_early = last + 1 == *number && least.is_some_and(|(least, _)| interval < least);
-        self.last[sent.host.index()] = (*number, sent.clock, if is_early { early + 1 } else { 0 });
-        if is_early && least.is_some_and(|(_, count)| early + 1 >= count) {
+        // Only a large cluster delays changes. A small one may report each address in a heartbeat of its own.
+        let is_change = digest != report.digest && !is_large(seen, sent);
+        let early = if is_early { early + u32::from(!is_change) } else { 0 };
+        self.last[sent.host.index()] = (*number, sent.clock, report.digest, early);
+        if least.is_some_and(|(_, count)| early >= count) {
             let what = format!("{} has no lease, and keeps sending heartbeats {interval} apart", sent.host);
             return Err(Violation::safety("retries-back-off", what));
         }
