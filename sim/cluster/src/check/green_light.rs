@@ -10,6 +10,7 @@ use standin_sim_engine::check::Violation;
 use standin_sim_engine::kit_helpers::pass;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::{Fault, Target};
+use standin_sim_engine::world::host::Pace;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::time::Moment;
 
@@ -29,6 +30,9 @@ const NOTICED: Duration = Duration::from_secs(3);
 const NEIGHBOUR_CACHE: Duration = Duration::from_secs(60);
 /// For how long a role's check may pass on two nodes, beyond its next result.
 const SWITCHOVER: Duration = Duration::from_secs(5);
+/// The inputs of a failover that follow each other: the last heartbeat, its expiry, two each for the pre-vote, the vote and
+/// the expiry query, the assignment, and the kernel's answer.
+const FAILOVER_INPUTS: u64 = 10;
 /// Bounds on the cost of copies: trials in a run, and lost nodes in a trial.
 const TRIALS_MAX: u32 = 3;
 const VICTIMS_MAX: usize = 7;
@@ -98,6 +102,15 @@ fn needs_poor_link(seen: &Observer, world: &World<impl Simulated>, nodes: HostSe
     let rest = (nodes & seen.hosts.running).without(victim);
     rest.is_majority_of(nodes)
         && !rest.iter().any(|one| rest.filter(|other| !is_poor(one, other)).is_majority_of(nodes))
+}
+
+/// What the slowest of these daemons can add to a failover.
+fn slowdown(world: &World<impl Simulated>, hosts: HostSet) -> Duration {
+    let delay = |host| match world.host(host).process.as_ref()?.pace {
+        Pace::Slow(delay) => Some(delay),
+        Pace::Running | Pace::Stopped => None,
+    };
+    hosts.iter().filter_map(delay).max().unwrap_or_default().times(FAILOVER_INPUTS)
 }
 
 /// Tells whether the client reaches the service behind an address.
@@ -223,6 +236,7 @@ impl GreenLight {
                     && !self.may_follow_role(seen, at, *address)
             };
             let promised = it.file.addresses.iter().map(|one| one.address).filter(is_promised).collect();
+            let limit = limit + slowdown(world, nodes.without(victim));
             if let Some(address) = lost_with(world, victim, promised, limit, it.longest_grant) {
                 let what = format!(
                     "the status on {at} is healthy and names no risk, but if {victim} lost power now, {address} would be down for over {limit}"
