@@ -311,7 +311,9 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
     for host in world.members() {
         let original = &layout.files[host.index()];
         let options = host::status(world, host).map(|it| (it.configured_fence, it.configured_port));
-        if options.is_some_and(|options| options != (original.fence, original.port)) {
+        // A daemon that still waits for its own address has no status.
+        let starting = world.host(host).cluster().map(|it| (it.config().fence, it.config().port));
+        if options.or(starting).is_some_and(|options| options != (original.fence, original.port)) {
             world.inject(&Fault::Restart(Target::One(host)));
         }
         // It may be in the middle of a graceful shutdown.
