@@ -91,10 +91,10 @@ fn needs_poor_link(seen: &Observer, world: &World<impl Simulated>, nodes: HostSe
     let is_poor = |one, other| {
         let weather = world.network().weather(Net::Private, one, other);
         let round_trip = (weather.latency + weather.jitter).times(2);
-        // Each tolerance applies alone.
-        let exceeds = |times: Times| match weather.loss_ppm {
-            0 => round_trip > times.tolerated_round_trip(),
-            loss => round_trip > Duration::ZERO || loss > times.harmless_loss_ppm(),
+        // Each tolerance applies alone, so loss and delay share one budget.
+        let exceeds = |times: Times| {
+            let loss = u64::from(weather.loss_ppm) * 100 / u64::from(2 * times.harmless_loss_ppm());
+            loss + round_trip.0 * 100 / times.tolerated_round_trip().0 > 100
         };
         seen.hosts.link(one, other).value == Link::Impaired
             && world.host(one).cluster().map(Times::of).is_some_and(exceeds)

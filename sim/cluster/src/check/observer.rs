@@ -352,7 +352,7 @@ impl Observer {
                 let may_judge_alone = || {
                     !known.was(false, from)
                         || self.layout.interfaces.len() > 1 && !it.file.additional_addresses.is_empty()
-                        || is_still_cut_off(world, host)
+                        || !known.was(false, Moment::default()) && is_still_cut_off(world, host)
                 };
                 let may_be_cut_off = self.client_link.may_be_cut_off(host, may_judge_alone);
                 known.set(world.now(), may_be_cut_off);
