@@ -231,6 +231,11 @@ impl Leases {
         report: Report,
         out: &mut Vec<Effect>,
     ) {
+        // A repeated campaign can reuse its term, so a vote may be of any age. A voter that has restarted since has
+        // forgotten it, and may have accepted addresses from the former leader.
+        if report.life < self.grants.incarnation(from) {
+            return;
+        }
         match &mut self.election.role {
             // A vote beyond the quorum still delivers the voter's report.
             Role::Leader(leader) if round == Round::Vote && leader.leads_term(term) => {
@@ -472,12 +477,28 @@ mod tests {
     use super::super::{Config, Input, Plants};
     use super::*;
 
+    fn one_of_three(me: Member, life: u64) -> Leases {
+        let (voters, timing) = ([0, 1, 2].map(Member).into(), Timing::NORMAL);
+        let config = Config { me, voters, timing, life, pairs: false, plants: Plants::default() };
+        Leases::new(config, Instant::START)
+    }
+
+    #[test]
+    fn a_vote_from_before_the_voters_restart_does_not_count() {
+        let (now, voter, out) = (Instant(2_000_000), Member(1), &mut Vec::new());
+        let mut node = one_of_three(Member(0), 1);
+        node.grants.request(now, voter, (2, 1), Timing::NORMAL.requested(), true);
+        node.campaign(now, Round::Vote, out);
+        let term = node.election.own_term().unwrap();
+        for (life, wins) in [(1, false), (2, true)] {
+            node.on_vote(now, voter, (term, Round::Vote), one_of_three(voter, life).report(now), out);
+            assert_eq!(node.term() == term, wins, "a vote of incarnation {life}");
+        }
+    }
+
     #[test]
     fn the_highest_term_does_not_overflow() {
-        let voters = [0, 1, 2].map(Member).into();
-        let (me, timing) = (Member(0), Timing::NORMAL);
-        let config = Config { me, voters, timing, life: 1, pairs: false, plants: Plants::default() };
-        let mut node = Leases::new(config, Instant::START);
+        let mut node = one_of_three(Member(0), 1);
         let mut out = Vec::new();
         let last = Term { number: u64::MAX, leader: Member(1), life: u64::MAX };
         for tenth in 1..50 {
