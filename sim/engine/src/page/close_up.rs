@@ -25,6 +25,7 @@ const STATES_MAX: u64 = 160;
 const LINES_MAX: usize = 150_000;
 
 /// Sent, from, to, text, when it was read, why it was lost, the message that it answers.
+#[cfg_attr(not(feature = "cli"), expect(unreachable_pub))]
 pub type Arrow = (Moment, HostId, HostId, usize, Option<Moment>, Option<&'static str>, Option<usize>);
 
 /// Texts are named by their places in `words`.
