@@ -70,7 +70,7 @@ groups:
           summary: "An address of {{ $labels.job }} has no eligible standby"
           description: "It will be down if its holder fails. `standin status` shows which check fails on the other hosts."
       - alert: StandinQuorumAtRisk
-        expr: max by (job) (standin_problem{kind=~"no_spare_vote|quorum_depends_on_node"}) > 0
+        expr: max by (job) (standin_problem{kind=~"no_spare_vote|quorum_depends_on_node|slow_link"}) > 0
         for: 15m
         labels:
           severity: warning

@@ -88,11 +88,12 @@ const PROBLEMS: [Named<NodeProblem>; 11] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const RISKS: [Named<Risk>; 4] = [
+const RISKS: [Named<Risk>; 5] = [
     (|it| matches!(it, Risk::NoSpareVote { .. }), "no-spare-vote"),
     (|it| matches!(it, Risk::QuorumDependsOn { .. }), "quorum-depends-on-node"),
     (|it| matches!(it, Risk::NoStandby { .. }), "no-standby"),
     (|it| matches!(it, Risk::Flapping { .. }), "flapping"),
+    (|it| matches!(it, Risk::SlowLink { .. }), "slow-link"),
 ];
 
 const WARNINGS: [Named<Warning>; 26] = [

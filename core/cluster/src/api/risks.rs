@@ -10,6 +10,7 @@ use standin_base::kinds::problems;
 
 use super::problems::name_nodes;
 use super::status::{AddressStatus, FailingCheck, NodeName, NodeStatus, Problem, Status, Warning, summarise};
+use super::timing_status::Misfit;
 
 /// For so many minutes a failover counts as recent.
 pub(crate) const RECENT_MINUTES: u64 = 10;
@@ -57,6 +58,14 @@ problems! {
             why: String,
         } => "flapping: {failovers} failovers of {} in {RECENT_MINUTES} min (last: {why}); `standin why` lists \
             the causes", summarise(addresses.iter().copied()).unwrap_or_default();
+        /// This node is so far from another that votes between them arrive too late.
+        "slow_link" SlowLink {
+            /// The round trip.
+            measured_ms: u32,
+            /// What the timing tolerates.
+            tolerated_ms: u32,
+        } => "a round trip to another node takes {measured_ms} ms, but `timing` tolerates {tolerated_ms} ms: \
+            if the leader is lost, the election can fail; choose a longer `timing`";
     }
 }
 
@@ -111,7 +120,13 @@ impl Status {
             let rest = || voting.iter().map(|node| node.number).filter(|number| *number != lost.number);
             rest().all(|one| rest().filter(|other| !cuts.contains(&(one, *other))).count() < majority)
         };
-        voting.iter().filter(is_needed).map(|node| Risk::QuorumDependsOn { node: node.name() }).collect()
+        let needed = voting.iter().filter(is_needed).map(|node| Risk::QuorumDependsOn { node: node.name() });
+        needed.chain(self.slow_link()).collect()
+    }
+
+    fn slow_link(&self) -> Option<Risk> {
+        let Misfit { stall, measured_ms, tolerated_ms } = self.timing?.misfit()?;
+        (!stall).then_some(Risk::SlowLink { measured_ms, tolerated_ms })
     }
 
     /// One risk for each check that leaves addresses of a node without a standby, and one for all other causes.

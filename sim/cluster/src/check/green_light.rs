@@ -104,6 +104,15 @@ fn needs_poor_link(seen: &Observer, world: &World<impl Simulated>, nodes: HostSe
         && !rest.iter().any(|one| rest.filter(|other| !is_poor(one, other)).is_majority_of(nodes))
 }
 
+/// Whether a host's round trips to one of these nodes are all too long, which its status must name as a risk.
+fn has_slow_link(world: &World<impl Simulated>, at: HostId, nodes: HostSet) -> bool {
+    let Some(times) = world.host(at).cluster().map(Times::of) else { return false };
+    nodes.without(at).iter().any(|other| {
+        let weather = world.network().weather(Net::Private, at, other);
+        weather.loss_ppm == 0 && weather.latency.times(2) > times.tolerated_round_trip()
+    })
+}
+
 /// What the slowest of these daemons can add to a failover.
 fn slowdown(world: &World<impl Simulated>, hosts: HostSet) -> Duration {
     let delay = |host| match world.host(host).process.as_ref()?.pace {
@@ -221,8 +230,10 @@ impl GreenLight {
         let holds_rival_back = |node| {
             rivals.iter().filter_map(|rival| seen.lists.of(rival)).any(|list| list.voters.contains(node))
         };
-        let may_fail =
-            |node: &HostId| !holds_rival_back(*node) && !needs_poor_link(seen, world, nodes, *node);
+        let sees_delay = has_slow_link(world, at, nodes & seen.hosts.running);
+        let may_fail = |node: &HostId| {
+            !holds_rival_back(*node) && (sees_delay || !needs_poor_link(seen, world, nodes, *node))
+        };
         for victim in nodes.iter().take(VICTIMS_MAX).filter(may_fail) {
             let is_promised = |address: &IpAddr| {
                 let rest = servers

@@ -118,7 +118,7 @@ fn false_alarm(
         } else if let Risk::Flapping { .. } = risk {
             seen.steps == 0
         } else {
-            matches!(risk, Risk::QuorumDependsOn { .. })
+            matches!(risk, Risk::QuorumDependsOn { .. } | Risk::SlowLink { .. })
         }
     });
     problem
