@@ -1,5 +1,6 @@
 //! `--compare`: the README's table. Standin, keepalived and ctdbd, each with its defaults and tuned, and Pacemaker.
 
+use std::thread::sleep;
 use std::time::Duration;
 
 use standin_testbed::{Options, Program, has_keepalived};
@@ -21,6 +22,9 @@ const ROWS: [(&str, Situation, Figure); 6] = [
 
 /// Addresses fail back, as they do with the other programs, so that each run hits a host that serves some.
 const FAIL_BACK: &str = "[placement]\nreturn-home = true\nreturn-home-after = \"2s\"";
+
+/// Starting Pacemaker keeps two cores busy. It waits this long per run, while the outages of under a second are measured.
+const HEAD_START: Duration = Duration::from_secs(30);
 
 /// Measures all clusters at once and prints the table; 1 if one could not be measured to the end.
 pub(super) fn run(args: &Args, options: &Options) -> Result<i32, Failure> {
@@ -48,6 +52,7 @@ pub(super) fn run(args: &Args, options: &Options) -> Result<i32, Failure> {
         if let Some((label, options, setup)) = columns.get(place) {
             return (measure(&situations, args.runs, &name, options, *setup, &mut rows), *label, rows);
         }
+        sleep(HEAD_START * args.runs as u32);
         let ((label, fencing), runs) = (pacemakers[place - columns.len()], situations.repeat(args.runs));
         (pacemaker::measure(runs, &name, options.programs.len(), fencing, &mut rows), label, rows)
     });

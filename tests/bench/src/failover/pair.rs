@@ -54,6 +54,8 @@ pub(super) fn table(args: &Args, standind: &Program) -> Result<String, Error> {
 }
 
 fn pacemaker_cells(name: &str, fencing: bool, runs: usize) -> Result<String, Error> {
+    // Its start keeps two cores busy, which would lengthen the other programs' failovers.
+    sleep(SETTLE * 2 * runs as u32);
     let mut rows = Vec::new();
     pacemaker::measure(
         std::iter::repeat_n(Situation::Power, runs).chain([Situation::Part]),
