@@ -37,6 +37,14 @@ struct Answer {
     log_at: Instant,
 }
 
+impl Answer {
+    /// Whether its sender may still serve under a lease that it has granted itself in a pair. This cluster's leases do not
+    /// wait for that one, even once the sender has joined them.
+    fn covers_own_lease(&self, now: Instant) -> bool {
+        self.holder.is_paired && now + ANSWER_LASTS < self.until
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Rivals {
@@ -161,7 +169,9 @@ impl Rivals {
         }
         let mut is_news = false;
         for known in self.open.values_mut() {
-            *known = known.filter(|answer| now < answer.until && is_rival(&answer.holder));
+            *known = known.filter(|answer| {
+                now < answer.until && is_rival(&answer.holder) || answer.covers_own_lease(now)
+            });
             if let Some(answer) =
                 known.as_mut().filter(|answer| has_lease && now >= answer.log_at.max(self.log_at))
             {
