@@ -85,7 +85,6 @@ impl Leases {
     pub(super) fn is_overtaken(&self, now: Instant, partner: Member, heartbeat: (u64, u64)) -> bool {
         self.grants.is_active(now, partner)
             && heartbeat < (self.grants.incarnation(partner), self.grants.number(partner))
-            && !self.plants.has(Plant::PairYieldsToStaleHeartbeat)
     }
 
     /// Releases all addresses if the partner holds some of them too and has the better claim. `number` is that of its

@@ -146,7 +146,7 @@ plants! {
     AbandonedListIsKept "abandoned-list-is-kept",
     /// Has no effect: the rule that it broke is gone.
     RemovedNodeKeepsItsList "removed-node-keeps-its-list",
-    /// A node of a pair yields to a delayed heartbeat from a partition that has healed.
+    /// Has no effect: breaking its rule no longer changed the result of any run.
     PairYieldsToStaleHeartbeat "pair-yields-to-stale-heartbeat",
     /// Has no effect: the rule that it broke is gone.
     UnnamedVotersAreIgnored "unnamed-voters-are-ignored",
