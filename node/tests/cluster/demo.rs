@@ -125,11 +125,13 @@ fn ctrl_c_in_the_shell_ends_only_the_command() {
 fn as_root_it_leaves_the_hosts_daemon_alone() {
     let Some(unpacked) = Unpacked::new() else { return };
     let script = r#"
-        state() { on a sh -c 'cat /etc/standin/* /run/standin/*.pid /proc/mounts; ls /run; ls /var/lib/standin | grep drain; ip -br link'; }
-        before=$(state)
+        state() { on a sh -c 'cat /etc/standin/* /run/standin/*.pid; ls /run; ls /var/lib/standin | grep drain; ip -br link'; }
+        before=$(state) mounts=$(on a cat /proc/mounts)
         on a env STANDIN_LOG=inherited NOTIFY_SOCKET=/run/inherited CTDB_SOCKET=/run/inherited standin demo --nodes 2 --shell \
             <<<'standin drain a --persist; ! on a sh -c "cat /proc/[0-9]*/environ" | grep -a inherited'
-        [[ $(state) == "$before" ]]
+        diff <(echo "$before") <(state)
+        # Inherited mounts vanish whenever another test deletes a network namespace.
+        if diff <(echo "$mounts") <(on a cat /proc/mounts) | grep '^>'; then exit 1; fi
         await 'on a standin status'
         on a standin status | grep Fence:
     "#;
