@@ -9,7 +9,7 @@
 //! | [`spread`] | the algorithms that balance addresses over nodes |
 //! | [`reconcile`] | the steps from what the kernel has to what the leases assign |
 //! | [`announce`] | when an address is announced to its neighbours |
-//! | [`dropped`] | what follows if the host's own kernel drops those announcements |
+//! | `dropped` | what follows if the host's own kernel drops those announcements |
 //! | [`history`] | which address moved where, and for which [`reason`] |
 
 pub mod announce;

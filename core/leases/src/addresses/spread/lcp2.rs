@@ -13,7 +13,7 @@
 //!
 //! All of it is exact, for the costs are sums in wrapping 32-bit numbers and those forget
 //! nothing when terms are added and taken away. Imbalances do wrap. A cost wraps only beyond
-//! [`UNWRAPPED_MAX`] addresses, and then nothing is remembered. Up to there the evening out ends
+//! `UNWRAPPED_MAX` addresses, and then nothing is remembered. Up to there the evening out ends
 //! for certain, as each move makes the sum of all costs smaller.
 
 use alloc::vec;
