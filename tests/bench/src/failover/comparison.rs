@@ -23,8 +23,9 @@ const ROWS: [(&str, Situation, Figure); 6] = [
 /// Addresses fail back, as they do with the other programs, so that each run hits a host that serves some.
 const FAIL_BACK: &str = "[placement]\nreturn-home = true\nreturn-home-after = \"2s\"";
 
-/// Starting Pacemaker keeps two cores busy. It waits this long per run, while the outages of under a second are measured.
-const HEAD_START: Duration = Duration::from_secs(30);
+/// Starting Pacemaker keeps two cores busy, which would lengthen the others' outages of under a second. So it waits this
+/// long per run: a power loss, a pulled cable and a stop take half a minute each.
+const HEAD_START: Duration = Duration::from_secs(90);
 
 /// Measures all clusters at once and prints the table; 1 if one could not be measured to the end.
 pub(super) fn run(args: &Args, options: &Options) -> Result<i32, Failure> {
