@@ -61,8 +61,11 @@ fn a_planted_duplicate_of_100_ms_fails_the_run() {
         "{err}"
     );
     let logs = Path::new(err.lines().find_map(|line| line.strip_prefix("Logs and recordings: ")).unwrap());
-    for file in ["history", "n0/1.log", "n2/1.ring"] {
-        assert!(logs.join(file).metadata().unwrap().len() > 0, "{file}");
+    // On an overloaded machine a daemon may need a second start, and only its last run leaves a recording.
+    let mut files = logs.join("n2").read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let recording = files.find(|path| path.extension() == Some("ring".as_ref())).expect("a recording");
+    for file in [logs.join("history"), logs.join("n0/1.log"), recording] {
+        assert!(file.metadata().unwrap().len() > 0, "{}", file.display());
     }
     std::fs::remove_dir_all(logs).unwrap();
 }
