@@ -41,6 +41,8 @@ pub(crate) struct Node {
     pub(crate) arguments: Vec<String>,
     /// Stock event scripts that are enabled in addition to those of its program.
     pub(crate) scripts: Vec<&'static str>,
+    /// Whether its recordings are kept, if any are.
+    pub(crate) keeps_rings: bool,
     bed: String,
     folder: PathBuf,
     /// Process 1 as the machine counts; none without power.
@@ -58,6 +60,7 @@ impl Node {
             program,
             arguments,
             scripts: Vec::new(),
+            keeps_rings: true,
             bed: bed.into(),
             folder,
             pid1: None,

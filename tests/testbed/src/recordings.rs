@@ -21,6 +21,9 @@ impl Node {
     /// The ring that the node has now, if rings are kept.
     pub(crate) fn ring(&self) -> Option<Ring> {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
+        if !self.keeps_rings {
+            return None;
+        }
         let (directory, pid1) = (PathBuf::from(std::env::var_os(RECORDINGS)?), self.pid1?);
         // A test may have put a file system there that hangs.
         let mounts = fs::read_to_string(format!("/proc/{pid1}/mounts")).ok()?;

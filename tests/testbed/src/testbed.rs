@@ -190,6 +190,13 @@ impl Testbed {
         self.note()
     }
 
+    /// Keeps none of this cluster's recordings for CI, which can replay only those of its own build.
+    pub fn discard_recordings(&mut self) {
+        for node in &mut self.nodes {
+            node.keeps_rings = false;
+        }
+    }
+
     /// Gives every node's standind further arguments, such as `--quorum`, from its next start; a ctdbd gets none.
     ///
     /// # Errors

@@ -34,6 +34,7 @@ impl Cluster {
         let mut bed =
             Testbed::up(&unique(name), &Options { programs: daemons, ..Options::new(count, &standind()) })
                 .unwrap();
+        bed.discard_recordings();
         let nodes: Vec<String> = (0..count).map(|node| Network::Private.address(node)).collect();
         let mut file = format!("nodes = {nodes:?}\n{}\n", prepare(&bed));
         file += "[placement]\nreturn-home = true\nreturn-home-after = \"1s\"\n";
