@@ -175,8 +175,14 @@ impl Guard {
         let said = recv(guard.socket.as_raw_fd(), &mut answer, MsgFlags::empty());
         if said.is_err() || answer != READY {
             guard.stop();
-            said?;
-            return Err(io::Error::other("the guard ended at once"));
+            return Err(match said {
+                Ok(_) => io::Error::other("the guard ended at once"),
+                Err(Errno::EAGAIN) => io::Error::new(
+                    io::ErrorKind::TimedOut,
+                    format!("it was not ready within {PATIENCE} s; the host may be overloaded"),
+                ),
+                Err(error) => error.into(),
+            });
         }
         Ok(guard)
     }
@@ -549,6 +555,12 @@ pub fn apply_changes(held: &mut BTreeSet<IpAddr>, changes: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_guard_that_does_not_get_ready_is_reported_as_late() {
+        let error = Guard::execute(Path::new("/bin/sh"), &["-c", "read -r line"]).err().unwrap();
+        assert_eq!(error.to_string(), "it was not ready within 2 s; the host may be overloaded");
+    }
 
     #[test]
     fn the_guard_reads_the_address_list_it_is_sent() {
