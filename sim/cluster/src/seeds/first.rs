@@ -8,6 +8,7 @@ use super::{claims, leaders, lost_lists, maintenance, membership, operations, re
 
 const STREAM: u64 = 68;
 const FENCE_STREAM: u64 = 1_068;
+const PAIR_STREAM: u64 = 1_099;
 
 /// A sequence, in how many of a hundred runs it is drawn, whether it is possible in a cluster, and its steps.
 type Row = (&'static str, u64, fn(&Script<'_>) -> bool, fn(&mut Script<'_>));
@@ -95,6 +96,22 @@ pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
         return;
     };
     if wanted.contains(name) && it.nodes.len() > 1 && is_possible(it) {
+        it.begin(name, rng);
+        write(it);
+        it.end();
+    }
+}
+
+/// Perhaps begins the run of a pair with a node that starts at a bad moment. Later in a run, other faults mostly excuse the
+/// outcome.
+pub(super) fn draw_start_in_pair(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
+    let mut rng = Rng::new(seed, PAIR_STREAM);
+    let (name, write): (_, fn(&mut Script<'_>)) = match rng.below(100) {
+        0..15 if !it.config().return_home => ("boot-deaf", operations::boot_deaf_repeatedly),
+        15..22 => ("hasty-restarts", operations::return_before_expiry),
+        _ => return,
+    };
+    if it.steps.is_empty() && it.nodes.len() == 2 && wanted.contains(&name) {
         it.begin(name, rng);
         write(it);
         it.end();

@@ -1,7 +1,6 @@
 //! Sequences that mislead a leader or an election. A plan is drawn before its run, so those that need the leader guess it.
 
 use standin_base::rng::Rng;
-use standin_cluster::Fence;
 
 use super::script::{Script, joined, without};
 
@@ -95,10 +94,7 @@ pub(super) fn miss_restart(it: &mut Script<'_>) {
 /// A pair is split for less than the kernel fence's grant, so its streams stay open. Addresses move before those deliver what
 /// was sent meanwhile.
 pub(super) fn late_stream(it: &mut Script<'_>) {
-    if it.config().fence != Some(Fence::Kernel) {
-        it.say(&joined(it.hosts().iter().map(|host| format!("edit {host} fence kernel")), " and "));
-        it.each("restart", &it.nodes.clone());
-    }
+    it.switch_to_kernel_fence();
     it.wait(21_000, 24_000);
     let host = it.node();
     it.apart(&[host], |it| it.wait(1_500, 2_800));

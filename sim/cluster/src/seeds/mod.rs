@@ -221,6 +221,7 @@ pub(super) fn draw_sequences(
     if script.steps.is_empty() {
         beacons::draw_for_pair(&mut script, rng.clone().bits(), &allowed);
     }
+    first::draw_start_in_pair(&mut script, rng.clone().bits(), &allowed);
     if script.steps.is_empty() {
         first::draw(&mut script, rng.clone().bits(), &allowed);
     }

@@ -57,6 +57,11 @@ pub(super) fn boot_deaf(it: &mut Script<'_>) {
     it.wait(1_000, 3_000);
 }
 
+/// The same three times in a row.
+pub(super) fn boot_deaf_repeatedly(it: &mut Script<'_>) {
+    (0..3).for_each(|_| boot_deaf(it));
+}
+
 /// A host boots with an earlier time of day than last time, and then has to take over.
 pub(super) fn boot_in_the_past(it: &mut Script<'_>) {
     let host = it.node();
@@ -152,6 +157,25 @@ pub(super) fn hasty_restarts(it: &mut Script<'_>) {
         it.say(&format!("start {host}"));
         it.now += Duration::from_millis(it.rng.between(silence / 2, silence));
     }
+}
+
+/// A node of a pair runs briefly during its partner's start-up silence, and is back just before it would count as gone. Only
+/// with the kernel fence does that take long enough for a leader to exclude it.
+pub(super) fn return_before_expiry(it: &mut Script<'_>) {
+    it.switch_to_kernel_fence();
+    it.wait(3_500, 5_000);
+    let hosts = sample(&mut it.rng, &it.nodes, 2);
+    it.each("stop", &hosts);
+    it.wait(1_000, 3_000);
+    it.say(&format!("start {}", hosts[0]));
+    it.wait(1_800, 3_100);
+    it.say(&format!("start {}", hosts[1]));
+    it.wait(5, 200);
+    it.say(&format!("stop {}", hosts[1]));
+    it.wait(2_600, 3_100);
+    it.say(&format!("start {}", hosts[1]));
+    // An outage counts as a failure only after the longer grants of this fence.
+    it.wait(13_000, 15_000);
 }
 
 /// A clock runs too fast or too slow, for as long as the other nodes may take to notice.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use standin_base::rng::Rng;
 use standin_base::text::{Piece, lines};
 use standin_base::time::Duration;
-use standin_cluster::{Config, TimingProfile};
+use standin_cluster::{Config, Fence, TimingProfile};
 use standin_sim_engine::kit::Kit as _;
 use standin_sim_engine::plan::fault_families::{pick, spread};
 use standin_sim_engine::plan::{Step, StepAction};
@@ -235,6 +235,14 @@ impl<'l> Script<'l> {
     pub(super) fn edit(&mut self, host: HostId, edits: &[String], then: Option<&str>) {
         let edits = edits.iter().map(|edit| format!("edit {host} {edit}"));
         self.say(&joined(edits.chain(then.map(|verb| format!("{verb} {host}"))), " and "));
+    }
+
+    /// Restarts all nodes with `fence = "kernel"`, whose grants last for seconds, unless the run began with it.
+    pub(super) fn switch_to_kernel_fence(&mut self) {
+        if self.config().fence != Some(Fence::Kernel) {
+            self.say(&joined(self.hosts().iter().map(|host| format!("edit {host} fence kernel")), " and "));
+            self.each("restart", &self.nodes.clone());
+        }
     }
 
     /// Edits the files of some hosts and has them read: at once, as a tool does, or host by host.
