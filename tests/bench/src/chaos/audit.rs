@@ -164,6 +164,16 @@ fn kernel(cluster: &Cluster, node: usize, held: &[&str], runs: bool) -> Result<(
     ensure(is_right, format!("node {node} has the processes {processes:?}"))
 }
 
+/// Whether the latest run begins with down hooks that an earlier one has lost. A run that ended before its first hook
+/// passes them on.
+fn inherits_down_hooks(cluster: &Cluster, node: usize) -> bool {
+    let runs = lock(&cluster.hosts[node].service).runs;
+    let read = |extension, earlier| cluster.read_run(node, extension, earlier);
+    let has_lost = |earlier| read("log", earlier).contains(LOST_HOOK);
+    let passes_on = |&earlier: &u32| !has_lost(earlier) && read("hooks", earlier).is_empty();
+    (1..runs).find(|earlier| !passes_on(earlier)).is_some_and(has_lost)
+}
+
 /// The hooks of the daemon's latest run come in pairs, except for `expected`: addresses, and `fit`.
 pub(super) fn hooks(cluster: &Cluster, node: usize, expected: &[&str]) -> Result<()> {
     // A hook that dies with its launcher may have written nothing.
@@ -171,9 +181,8 @@ pub(super) fn hooks(cluster: &Cluster, node: usize, expected: &[&str]) -> Result
         return Ok(());
     }
     let (text, mut up) = (cluster.read(node, "hooks"), BTreeMap::new());
-    // The down hooks that the run before has lost come first.
     let mut owed = BTreeSet::new();
-    if cluster.read_run(node, "log", true).contains(LOST_HOOK) {
+    if inherits_down_hooks(cluster, node) {
         owed.extend(ADDRESSES.iter().map(|(address, _)| *address));
     }
     for line in text.lines() {

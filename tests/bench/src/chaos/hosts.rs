@@ -329,12 +329,12 @@ impl<'a> Cluster<'a> {
 
     /// The `log` or the `hooks` of the latest run of a daemon.
     pub(super) fn read(&self, node: usize, extension: &str) -> String {
-        self.read_run(node, extension, false)
+        self.read_run(node, extension, 0)
     }
 
-    /// The same, or of the run before.
-    pub(super) fn read_run(&self, node: usize, extension: &str, previous: bool) -> String {
-        let run = lock(&self.hosts[node].service).runs.saturating_sub(previous.into());
+    /// The same of so many runs earlier.
+    pub(super) fn read_run(&self, node: usize, extension: &str, earlier: u32) -> String {
+        let run = lock(&self.hosts[node].service).runs.saturating_sub(earlier);
         let name = format!("log/{run}.{extension}");
         fs::read_to_string(self.bed().folder(node).join(name)).unwrap_or_default()
     }
