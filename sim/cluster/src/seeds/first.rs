@@ -109,6 +109,7 @@ pub(super) fn draw_start_in_pair(it: &mut Script<'_>, seed: u64, wanted: &[&str]
     let (name, write): (_, fn(&mut Script<'_>)) = match rng.below(100) {
         0..15 if !it.config().return_home => ("boot-deaf", operations::boot_deaf_repeatedly),
         15..22 => ("hasty-restarts", operations::return_before_expiry),
+        40..52 => ("quick-reboot", operations::quick_reboot),
         _ => return,
     };
     if it.steps.is_empty() && it.nodes.len() == 2 && wanted.contains(&name) {
