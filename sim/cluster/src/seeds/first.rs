@@ -106,6 +106,7 @@ pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
 /// outcome.
 pub(super) fn draw_start_in_pair(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
     let mut rng = Rng::new(seed, PAIR_STREAM);
+    // The gap between the ranges leaves the seeds that `tests/simulation/plants.rs` records with their traces.
     let (name, write): (_, fn(&mut Script<'_>)) = match rng.below(100) {
         0..15 if !it.config().return_home => ("boot-deaf", operations::boot_deaf_repeatedly),
         15..22 => ("hasty-restarts", operations::return_before_expiry),
