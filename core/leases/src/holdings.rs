@@ -95,6 +95,7 @@ impl Leases {
         // Without a lease an assignment is neither accepted nor kept for later.
         if self.external.is_active()
             || self.defers_to_foreign_list(now)
+            || self.may_have_forgotten_a_term(now)
             || !self.has_lease(now) && !self.plants.has(Plant::EarlyOrderKept)
         {
             return;
@@ -106,6 +107,15 @@ impl Leases {
         // The heartbeat is the acknowledgement.
         self.heartbeats.send_at(now);
         self.acquire_assigned(now, out);
+    }
+
+    /// Whether the previous daemon may have voted for a later leader, which still trusts the report in that vote. Any
+    /// quorum of the other voters includes one that knows that leader's term, and passes it on with its grant.
+    fn may_have_forgotten_a_term(&self, now: Instant) -> bool {
+        self.is_quarantined(now)
+            && !self.voters.one_suffices()
+            && self.lease.renewed_at(self.voters.quorum()).is_none()
+            && !self.plants.has(Plant::RestartedVoterObeys)
     }
 
     /// Acquires the assigned addresses if this node has a lease. One that is still being released is acquired again

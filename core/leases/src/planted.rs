@@ -178,4 +178,6 @@ plants! {
     OneLostBeaconBlames "one-lost-beacon-blames",
     /// A node that others have lost on a link gives its addresses up, although it reaches the gateway.
     GatewayIsIgnored "gateway-is-ignored",
+    /// A node accepts an assignment during its start-up silence, although its own vote is part of its quorum.
+    RestartedVoterObeys "restarted-voter-obeys",
 }

@@ -178,6 +178,7 @@ impl Kit for ClusterKit {
         (Plant::OneLostBeaconBlames.name(), 2_000),
         (Plant::GatewayIsIgnored.name(), 2_000),
     ];
+    const RARE_PLANTS: &'static [&'static str] = &[Plant::RestartedVoterObeys.name()];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),
         Plant::RemovedNodeIsSilent.name(),

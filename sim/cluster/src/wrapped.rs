@@ -56,6 +56,7 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
     const ASSUMPTIONS: &'static [(&'static str, &'static str)] = ClusterKit::ASSUMPTIONS;
     const LEGEND: &'static [ColumnMeaning] = ClusterKit::LEGEND;
     const PLANTS: &'static [(&'static str, u64)] = ClusterKit::PLANTS;
+    const RARE_PLANTS: &'static [&'static str] = ClusterKit::RARE_PLANTS;
     const FORMER_PLANTS: &'static [&'static str] = ClusterKit::FORMER_PLANTS;
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {

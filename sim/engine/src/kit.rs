@@ -63,6 +63,8 @@ pub trait Kit: Sized {
     const TUNING: Tuning = &[];
     /// Its planted bugs, with the seeds within which a campaign must find each.
     const PLANTS: &'static [(&'static str, u64)] = &[];
+    /// Planted bugs that need a scenario, because random seeds hardly ever find them.
+    const RARE_PLANTS: &'static [&'static str] = &[];
     /// Planted bugs of earlier releases that are still accepted, but have no effect.
     const FORMER_PLANTS: &'static [&'static str] = &[];
     /// The promises of its checkers, where they have names of their own or are explained somewhere.

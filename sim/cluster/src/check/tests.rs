@@ -77,6 +77,7 @@ fn the_checkers_alone_find_each_planted_bug_in_its_scenario() {
         ("notice-before-fence", "deaths/killed_daemons_fail_over_at_once", split),
         ("long-grants-are-forgotten", "timing/restart_waits_out_long_grants", split),
         ("long-grants-are-forgotten", "fences/restart_waits_out_kernel_fence_grants", split),
+        ("restarted-voter-obeys", "failover/restarted_voter_ignores_the_old_leader", split),
         ("clone-is-believed", "failover/clone_frees_no_address", split),
         ("failed-fence-is-trusted", "fences/defeated_fence_falls_back_on_the_guard", split),
         (

@@ -194,7 +194,8 @@ impl Sim {
 
     /// What is fixed of every plan.
     pub(crate) fn overrides<K: Kit>(&self) -> Result<Overrides, Refusal> {
-        let plants: Vec<&str> = K::PLANTS.iter().map(|(name, _)| *name).collect();
+        let plants: Vec<&str> =
+            K::PLANTS.iter().map(|(name, _)| name).chain(K::RARE_PLANTS).copied().collect();
         if let Some(plant) =
             self.plant.as_deref().filter(|plant| !plants.contains(plant) && !K::FORMER_PLANTS.contains(plant))
         {

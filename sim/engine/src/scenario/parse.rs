@@ -315,7 +315,7 @@ impl<'t, K: Kit> Reader<'t, K> {
     /// Takes the planted bug that is named, if the kit has it.
     fn plant(&mut self) {
         let Some(word) = self.plant else { return };
-        let known: Vec<_> = K::PLANTS.iter().map(|(name, _)| *name).collect();
+        let known: Vec<_> = K::PLANTS.iter().map(|(name, _)| name).chain(K::RARE_PLANTS).copied().collect();
         if known.contains(&word.text) || K::FORMER_PLANTS.contains(&word.text) {
             self.scenario.setup.plant = Some(word.text.to_owned());
         } else {
