@@ -65,6 +65,25 @@ fn a_daemon_that_a_hook_has_started_survives_its_timeout_and_may_print() {
 }
 
 #[test]
+fn a_timeout_ends_commands_in_other_sessions_but_no_daemon_in_the_background() {
+    let hooks = r#"address-up = """
+        setsid sleep 701 &
+        (setsid sleep 702 & exec sleep 601) &
+        setsid sleep 602 | cat &
+        setsid -w sh -c 'trap "" TERM; sleep 603' | cat &
+        su nobody -s /bin/sh -c 'setsid -f sleep 703; sleep 604 | cat'
+        """
+        [commands]
+        timeout = '5s'
+    "#;
+    let Some(bed) = start("sessions", hooks) else { return };
+    let running = || bed.shell(0, "pgrep -af '^sleep [67]0' | cut -d' ' -f3 | sort | xargs").unwrap().out;
+    wait(LIMIT, || running().trim() == "601 602 603 604 701 702 703", running);
+    wait(LIMIT, || !running().contains("60"), running);
+    assert_eq!(running().trim(), "701 702 703");
+}
+
+#[test]
 fn all_threads_are_confined_and_hooks_are_not() {
     const FIELDS: &str = "grep -hE \"^(Cap(Prm|Eff|Bnd)|NoNewPrivs|Seccomp):\"";
     let hook = format!("address-up = '{FIELDS} /proc/self/status >/run/events'\n");

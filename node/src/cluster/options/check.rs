@@ -38,7 +38,7 @@ pub(super) const CHECK: &[Spec] = &[
         .takes("a duration from \"100ms\" to \"60s\"")
         .default("\"3s\"")
         .says(&[
-            "A run that takes longer fails. All processes in a command's session get SIGTERM, and SIGKILL 2 s later.",
+            "A run that takes longer fails. A command's processes, except for daemons, get SIGTERM, and SIGKILL 2 s later.",
         ])
         .read(|value, parsed| {
             let range = Duration::from_millis(100)..=Duration::from_secs(60);

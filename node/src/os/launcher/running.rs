@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, PipeReader};
 use std::os::fd::AsRawFd as _;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Once};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -32,10 +33,26 @@ enum Phase {
     Running,
     /// It is not collected yet, so that its number stays its own.
     Terminating {
-        until: Instant,
+        since: Instant,
+        group: Arc<Group>,
         search: Option<JoinHandle<()>>,
     },
     Exited,
+}
+
+/// A program's process group. It gets one SIGTERM: after the search for descendants, or when that takes too long.
+struct Group {
+    leader: Pid,
+    terminated: Once,
+}
+
+impl Group {
+    fn terminate(&self) {
+        self.terminated.call_once(|| {
+            // Just after the fork it has no group yet.
+            let _ = killpg(self.leader, Signal::SIGTERM).or_else(|_| kill(self.leader, Signal::SIGTERM));
+        });
+    }
 }
 
 pub(super) struct Running {
@@ -92,6 +109,11 @@ impl Running {
 
     /// Returns the result once: at its exit or its timeout.
     pub(super) fn poll(&mut self) -> Option<Ended> {
+        if let Phase::Terminating { since, group, .. } = &self.phase
+            && since.elapsed() >= SEARCH_TIMEOUT
+        {
+            group.terminate();
+        }
         if !matches!(self.phase, Phase::Running) {
             return None;
         }
@@ -125,23 +147,28 @@ impl Running {
         Some(Ended { end, line: last_line(&self.output), output, killed_session })
     }
 
-    /// Begins to end all processes of its session. A daemon that it has started has another session.
+    /// Begins to end all its processes, except for daemons that it has started.
     pub(super) fn terminate(&mut self) {
-        if matches!(self.phase, Phase::Running) {
-            let leader = self.child.id;
-            // Just after the fork it has no group yet.
-            let _ = killpg(leader, Signal::SIGTERM).or_else(|_| kill(leader, Signal::SIGTERM));
-            let search = thread::Builder::new().spawn(move || end_session(leader)).ok();
-            self.phase = Phase::Terminating { until: Instant::now() + GRACE + SEARCH_TIMEOUT, search };
+        if !matches!(self.phase, Phase::Running) {
+            return;
         }
+        let group = Arc::new(Group { leader: self.child.id, terminated: Once::new() });
+        // A claim must end at once, and its keeper finds the descendants.
+        if matches!(self.program.kind, Kind::Claim { .. }) {
+            group.terminate();
+        }
+        let shared = Arc::clone(&group);
+        let search = thread::Builder::new().spawn(move || end_command(&shared)).ok();
+        self.phase = Phase::Terminating { since: Instant::now(), group, search };
     }
 
     /// Whether the next program of its queue may start.
     pub(super) fn is_over(&self) -> bool {
         match &self.phase {
             Phase::Running => false,
-            Phase::Terminating { until, search } => {
-                Instant::now() >= *until || search.as_ref().is_some_and(JoinHandle::is_finished)
+            Phase::Terminating { since, search, .. } => {
+                since.elapsed() >= GRACE + SEARCH_TIMEOUT
+                    || search.as_ref().is_some_and(JoinHandle::is_finished)
             }
             Phase::Exited => true,
         }
@@ -163,12 +190,16 @@ fn discard_output(pipe: PipeReader) -> io::Result<Pid> {
     Ok(Child::spawn(&cat, [pipe.into(), null.into()], true, &NEVER.lease)?.id)
 }
 
-/// Programs such as `timeout` leave the process group, which has had its SIGTERM.
-fn end_session(leader: Pid) {
-    let (until, members) = (Instant::now() + GRACE, descendants::in_session(leader.as_raw()));
-    members.iter().filter(|one| one.group != leader.as_raw()).for_each(|one| one.signal(Signal::SIGTERM));
+/// `timeout` leaves the process group, and the command of `su` also the session. They are listed before the first
+/// signal, while they still have their parents.
+fn end_command(group: &Group) {
+    let leader = group.leader.as_raw();
+    let until = Instant::now() + GRACE;
+    let members = descendants::of_command(leader, &[]);
+    group.terminate();
+    members.iter().filter(|one| one.group != leader).for_each(|one| one.signal(Signal::SIGTERM));
     while Instant::now() < until && members.iter().any(Descendant::is_alive) {
         thread::sleep(TICK);
     }
-    descendants::in_session(leader.as_raw()).iter().for_each(|one| one.signal(Signal::SIGKILL));
+    descendants::of_command(leader, &members).iter().for_each(|one| one.signal(Signal::SIGKILL));
 }
