@@ -39,7 +39,7 @@ use nix::sys::socket::{
     sockopt,
 };
 use nix::sys::time::{TimeVal, time_t};
-use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, chdir, getppid, setsid};
 use standin_core::host::Placed;
 
@@ -103,6 +103,8 @@ struct Child {
     id: Pid,
     /// Its number may be another process's by now.
     is_collected: bool,
+    /// The signal that has ended it, once it is collected.
+    ended_by: Option<Signal>,
 }
 
 impl Child {
@@ -114,7 +116,11 @@ impl Child {
 
     fn wait(&mut self) {
         while !self.is_collected {
-            self.is_collected = waitpid(self.id, None) != Err(Errno::EINTR);
+            let status = waitpid(self.id, None);
+            self.is_collected = status != Err(Errno::EINTR);
+            if let Ok(WaitStatus::Signaled(_, signal, _)) = status {
+                self.ended_by = Some(signal);
+            }
         }
     }
 }
@@ -162,7 +168,7 @@ impl Guard {
         let patience = TimeVal::new(PATIENCE, 0);
         setsockopt(&socket, sockopt::ReceiveTimeout, &patience)?;
         setsockopt(&socket, sockopt::SendTimeout, &patience)?;
-        let child = Child { id: start(&socket, theirs)?, is_collected: false };
+        let child = Child { id: start(&socket, theirs)?, is_collected: false, ended_by: None };
         let mut guard = Self {
             socket,
             child,
@@ -176,7 +182,11 @@ impl Guard {
         if said.is_err() || answer != READY {
             guard.stop();
             return Err(match said {
-                Ok(_) => io::Error::other("the guard ended at once"),
+                Ok(_) => io::Error::other(match guard.child.ended_by {
+                    // That may be the signal of `stop`.
+                    None | Some(Signal::SIGKILL) => "the guard ended at once".into(),
+                    Some(signal) => format!("the guard ended at once, by {signal}"),
+                }),
                 Err(Errno::EAGAIN) => io::Error::new(
                     io::ErrorKind::TimedOut,
                     format!("it was not ready within {PATIENCE} s; the host may be overloaded"),

@@ -13,7 +13,8 @@ use caps::Capability::{self, *};
 use nix::errno::Errno;
 use nix::libc::{self, c_int, c_long, c_ulong};
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
-use nix::unistd::{geteuid, getpid};
+use nix::sys::wait::{WaitStatus, waitpid};
+use nix::unistd::{ForkResult, fork, geteuid, getpid};
 use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule,
 };
@@ -100,7 +101,7 @@ fn confine(kept: &[Capability]) -> Vec<String> {
     let capabilities =
         drop_capabilities(kept).err().map(|error| format!("cannot drop capabilities: {error}"));
     let calls = deny_system_calls().err().map(|error| {
-        format!("the daemon and its guard can still execute programs: {error} (expected a kernel with seccomp filters)")
+        format!("the daemon and its guard can still execute programs: {error} (expected a kernel and a service that allow seccomp filters)")
     });
     capabilities.into_iter().chain(calls).collect()
 }
@@ -166,6 +167,7 @@ fn drop_in_this_thread() -> nix::Result<()> {
 fn deny_system_calls() -> Result<(), Box<dyn Error>> {
     /// Marks the calls of the x32 ABI, which a filter cannot tell from x86-64 by their architecture.
     const X32: i64 = 1 << 30;
+    probe_seccomp()?;
     let first_argument =
         |test, value| SeccompRule::new(vec![SeccompCondition::new(0, SeccompCmpArgLen::Dword, test, value)?]);
     // A new user namespace comes with all capabilities.
@@ -197,19 +199,72 @@ fn deny_system_calls() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+/// An inherited filter, such as systemd's `SystemCallFilter`, may kill the caller of `seccomp`. A child tries it first.
+fn probe_seccomp() -> Result<(), Box<dyn Error>> {
+    // SAFETY: it takes only a number.
+    if unsafe { libc::prctl(libc::PR_GET_SECCOMP) } <= 0 {
+        return Ok(());
+    }
+    // SAFETY: the child makes only system calls, and never returns.
+    let ForkResult::Parent { child } = (unsafe { fork() })? else {
+        let _ = nix::sys::prctl::set_dumpable(false);
+        // SAFETY: the kernel refuses the null pointer, and `_exit` runs no handlers of the parent.
+        unsafe {
+            libc::syscall(
+                libc::SYS_seccomp,
+                libc::SECCOMP_SET_MODE_FILTER,
+                libc::SECCOMP_FILTER_FLAG_TSYNC,
+                0_usize,
+            );
+            libc::_exit(0)
+        }
+    };
+    loop {
+        match waitpid(child, None) {
+            Err(Errno::EINTR) => {}
+            Ok(WaitStatus::Signaled(_, signal, _)) => {
+                return Err(format!("a system call filter answers `seccomp` with {signal}").into());
+            }
+            other => return Ok(other.map(drop)?),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::process::Command;
 
     use super::*;
 
+    /// Confinement cannot be undone, so a test runs again in a process of its own. True in that process.
+    fn is_own_process(test: &str) -> bool {
+        if env::var_os("CONFINE").is_some() {
+            return true;
+        }
+        let output =
+            Command::new(env::current_exe().unwrap()).arg(test).env("CONFINE", "1").output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stdout).contains(" 1 passed"), "{output:?}");
+        false
+    }
+
+    #[test]
+    fn an_inherited_filter_that_kills_causes_only_a_warning() {
+        if !is_own_process("an_inherited_filter_that_kills") {
+            return;
+        }
+        let rules = [(i64::from(libc::SYS_seccomp as i32), Vec::new())].into();
+        let architecture = env::consts::ARCH.try_into().unwrap();
+        let filter =
+            SeccompFilter::new(rules, SeccompAction::Allow, SeccompAction::KillProcess, architecture);
+        seccompiler::apply_filter(&BpfProgram::try_from(filter.unwrap()).unwrap()).unwrap();
+        let warnings = confine(&[]);
+        assert!(matches!(&warnings[..], [only] if only.contains("`seccomp` with SIGSYS")), "{warnings:?}");
+    }
+
     #[test]
     fn an_older_thread_cannot_execute_programs_either() {
-        // Confinement cannot be undone, so it gets a process of its own.
-        if env::var_os("CONFINE").is_none() {
-            let mut again = Command::new(env::current_exe().unwrap());
-            let output = again.arg("an_older_thread_cannot_execute").env("CONFINE", "1").output().unwrap();
-            return assert!(String::from_utf8_lossy(&output.stdout).contains(" 1 passed"), "{output:?}");
+        if !is_own_process("an_older_thread_cannot_execute") {
+            return;
         }
         let (go, wait) = std::sync::mpsc::channel();
         let older = thread::spawn(move || wait.recv().map(|()| Command::new("/bin/true").status()));
