@@ -73,6 +73,7 @@ fn parse_files(files: &[(&Path, &str)]) -> Result<ClusterFile, Vec<Problems>> {
     reading.parsed.file.fragments = starts.collect::<BTreeMap<usize, PathBuf>>();
     reading.documents(&documents);
     reading.parsed.apply_node_limits();
+    reading.parsed.file.recorder.fit_to(reading.parsed.file.addresses.len());
     let Reading { parsed, mut found, .. } = reading;
     let whole = too_many(&parsed.file).into_iter().chain(link_sections::conflicts(&parsed));
     found.extend(whole.map(|problem| (Kind::Wrong, problem)));

@@ -33,7 +33,7 @@ impl FixedOptions {
 /// The recorder's entry in that list.
 pub(super) fn recorder_change(ring_size: u64, wanted: RecorderOptions) -> Option<String> {
     let what = if ring_size == 0 { "turning the recorder on" } else { "changing `ring-size`" };
-    (wanted.enabled && wanted.ring_size != ring_size).then(|| format!("{what} requires a restart"))
+    (wanted.enabled && !wanted.accepts(ring_size)).then(|| format!("{what} requires a restart"))
 }
 
 /// A file names this host by another node address than the one that its daemon runs with.

@@ -379,6 +379,45 @@ fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_record
 }
 
 #[test]
+fn the_default_ring_follows_the_number_of_addresses_at_a_reload_and_a_start() {
+    let Some(bed) = hosts("toml-ring", 1) else { return };
+    let configure = |count: usize| {
+        let sections =
+            (0..count).map(|at| section(&[10, 78, 1 + (at / 250) as u8, 1 + (at % 250) as u8].into()));
+        // Without its peers the node adds none of them.
+        write(&bed, &(nodes_line(&ALL) + &sections.collect::<String>()));
+    };
+    let expect_ring = |mebibytes: u64| {
+        shows(|| standin(&bed, 0, "status --json"), "this_node");
+        assert_eq!(shell(&bed, 0, "stat -c %s /run/standin/recording").trim(), (mebibytes << 20).to_string());
+        let save = || {
+            bed.shell(0, &format!("{STANDIN} incident save --last 1m --output {SHARED}/incident")).unwrap()
+        };
+        let saved = || fs::read(bed.folder(0).join("log/incident")).unwrap_or_default();
+        shell(&bed, 0, &format!("rm -f {SHARED}/incident"));
+        let has_recording = || {
+            save();
+            parts(&saved()).next().is_some()
+        };
+        wait(LIMIT, has_recording, || format!("{:?}", save()));
+        let replayed = replay(&bed.folder(0).join("log/incident"), &[]);
+        assert!(replayed.ok() && replayed.out.contains("identical"), "{replayed:?}");
+    };
+    configure(1);
+    bed.start(0).unwrap();
+    expect_ring(3);
+    for count in [5_000, 1_000] {
+        configure(count);
+        shell(&bed, 0, &format!("{STANDIN} reload"));
+        expect_ring(8);
+    }
+    bed.stop(0).unwrap();
+    bed.start(0).unwrap();
+    expect_ring(4);
+    assert!(!log(&bed, 0).contains("recorder-stopped"), "{}", log(&bed, 0));
+}
+
+#[test]
 fn the_state_directory_of_0_3_0_opens_and_its_incident_is_listed_saved_and_told() {
     let Some(bed) = hosts("toml-old-state", 1) else { return };
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/frozen/incidents/231268b9");

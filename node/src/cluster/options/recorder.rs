@@ -18,9 +18,13 @@ pub(super) const RECORDER: &[Spec] = &[
         .read(|value, parsed| value.yes_no().map(|yes| parsed.file.recorder.enabled = yes)),
     Spec::new("ring-size")
         .takes("a size from \"256KiB\" to \"128MiB\"")
-        .default("\"3MiB\"")
+        .unset("3 MiB, and 1 MiB more for every 1,000 addresses", "\"8MiB\"")
         .says(&["The memory for the most recent inputs, in /run/standin/recording. Changing it requires a restart."])
-        .read(|value, parsed| size(value, ring::SIZES).map(|bytes| parsed.file.recorder.ring_size = bytes)),
+        .read(|value, parsed| {
+            parsed.file.recorder.ring_size = size(value, ring::SIZES)?;
+            parsed.file.recorder.has_fixed_size = true;
+            Ok(())
+        }),
     Spec::new("disk-size")
         .takes("a size from \"256KiB\" to \"1GiB\"")
         .default("\"64MiB\"")

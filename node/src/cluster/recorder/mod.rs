@@ -28,6 +28,7 @@ mod truncation;
 use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
+use std::ops::RangeInclusive;
 use std::os::unix::fs::MetadataExt as _;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -55,6 +56,9 @@ use crate::os::instance;
 use crate::os::worker::RUN_FILES;
 use crate::runtime::metrics::recorder::RecorderCounts;
 
+/// The sizes of the ring if the file sets none.
+const DEFAULT_SIZES: RangeInclusive<u64> = 3 << 20..=8 << 20;
+
 /// The options of `[recorder]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -65,11 +69,28 @@ pub struct RecorderOptions {
     pub ring_size: u64,
     /// The most bytes of all stored incidents together.
     pub disk_size: u64,
+    /// Whether the file sets `ring-size`. Otherwise the size follows the number of addresses.
+    pub(super) has_fixed_size: bool,
 }
 
 impl Default for RecorderOptions {
     fn default() -> Self {
-        Self { enabled: true, ring_size: 3 << 20, disk_size: 64 << 20 }
+        Self { enabled: true, ring_size: *DEFAULT_SIZES.start(), disk_size: 64 << 20, has_fixed_size: false }
+    }
+}
+
+impl RecorderOptions {
+    /// Sets the default size for so many addresses. A snapshot needs about 110 bytes for each, and may take an eighth of the ring.
+    pub(super) fn fit_to(&mut self, addresses: usize) {
+        if !self.has_fixed_size {
+            let size = DEFAULT_SIZES.start() + ((addresses as u64 / 1_000) << 20);
+            self.ring_size = size.min(*DEFAULT_SIZES.end());
+        }
+    }
+
+    /// Whether a ring of this size does without a restart. A default ring grows at a reload, and never shrinks.
+    pub(super) fn accepts(&self, ring_size: u64) -> bool {
+        ring_size == self.ring_size || !self.has_fixed_size && DEFAULT_SIZES.contains(&ring_size)
     }
 }
 
@@ -77,12 +98,13 @@ impl Default for RecorderOptions {
 pub(super) struct Recorder {
     /// None if it is turned off, or has failed.
     running: Option<Running>,
-    /// The options at the start.
+    /// The options with which the ring was created.
     options: RecorderOptions,
     pub(super) counts: Arc<RecorderCounts>,
 }
 
 struct Running {
+    header: Header,
     encoder: Encoder,
     /// Has the encoder's key, for other threads.
     redactor: Redactor,
@@ -146,6 +168,7 @@ impl Recorder {
         let (encoder, triggers, loaded) =
             (Encoder::new(redactor.clone()), Triggers::default(), Rc::default());
         self.running = Some(Running {
+            header,
             encoder,
             redactor,
             loaded,
@@ -223,10 +246,34 @@ impl Recorder {
             self.stop();
             RUN_FILES.submit(RING, || mapping::remove(instance::run_directory()));
         }
+        if options.ring_size > self.ring_size()
+            && options.accepts(self.ring_size())
+            && let Err(error) = self.replace_ring(options)
+        {
+            stopped(&error);
+            self.stop();
+        }
         self.running.iter().for_each(|running| running.saver.set_disk_size(options.disk_size));
         if let Some(change) = recorder_change(self.ring_size(), options) {
             LogEvent::RestartNeeded { change: change.clone() }.log(Level::Warn, &change);
         }
+    }
+
+    /// Continues in a new, empty ring. The previous saver completes its incident from the previous ring.
+    fn replace_ring(&mut self, options: RecorderOptions) -> io::Result<()> {
+        let Some(mut running) = self.running.take() else { return Ok(()) };
+        running.mapping.set_ended();
+        // Only one mapping can be watched for truncation.
+        drop(running.mapping);
+        (running.mapping, _) =
+            Mapping::create(instance::run_directory(), options.ring_size, &running.header)?;
+        let file = Arc::clone(running.mapping.file());
+        let archive = Archive::of_this_host(Some(Arc::clone(&file)));
+        running.saver = Saver::start(archive, None, options.disk_size, Arc::clone(&self.counts))?;
+        running.shadow.continue_in(file, options.ring_size).map_err(io::Error::other)?;
+        self.options = options;
+        self.running = Some(running);
+        Ok(())
     }
 
     /// The size of the ring, or 0 if nothing is recorded.

@@ -28,12 +28,19 @@ const BACKLOG_MAX: usize = 64 << 20;
 const SNAPSHOT_EVERY: Duration = Duration::from_secs(60);
 const SMALL: usize = 128 << 10;
 
+/// Frames for the thread.
+struct Batch {
+    frames: Vec<u8>,
+    /// The file and size of another ring, which has all later frames.
+    next_ring: Option<(Arc<File>, u64)>,
+}
+
 /// The heartbeat thread's end.
 pub(super) struct Shadow {
     /// The frames that the thread has not got yet.
     pub(super) batch: Vec<u8>,
     sent: Instant,
-    batches: Sender<Vec<u8>>,
+    batches: Sender<Batch>,
     /// Buffers come back, so that the thread does not take this one's allocator lock to free them.
     spare: Receiver<Vec<u8>>,
     backlog: Arc<AtomicUsize>,
@@ -74,13 +81,22 @@ impl Shadow {
             return Ok(());
         }
         self.sent = now;
+        self.send(None)
+    }
+
+    /// Later frames begin another ring. To be called between inputs; an error is final.
+    pub(super) fn continue_in(&mut self, file: Arc<File>, size: u64) -> Result<(), &'static str> {
+        self.send(Some((file, size)))
+    }
+
+    fn send(&mut self, next_ring: Option<(Arc<File>, u64)>) -> Result<(), &'static str> {
         if self.backlog.fetch_add(self.batch.len(), Ordering::Relaxed) > BACKLOG_MAX {
             return Err("the thread that takes snapshots has fallen too far behind");
         }
         let next = self.spare.try_iter().last().filter(|buffer| buffer.capacity() <= 4 * BATCH_SIZE);
-        let batch =
+        let frames =
             std::mem::replace(&mut self.batch, next.unwrap_or_else(|| Vec::with_capacity(2 * BATCH_SIZE)));
-        self.batches.send(batch).or(Err("the thread that takes snapshots has ended"))
+        self.batches.send(Batch { frames, next_ring }).or(Err("the thread that takes snapshots has ended"))
     }
 }
 
@@ -101,15 +117,22 @@ struct Follower {
 }
 
 impl Follower {
-    fn run(mut self, batches: &Receiver<Vec<u8>>, returned: &Sender<Vec<u8>>, backlog: &AtomicUsize) {
+    fn run(mut self, batches: &Receiver<Batch>, returned: &Sender<Vec<u8>>, backlog: &AtomicUsize) {
         // In a burst it has as much to do as the heartbeat thread, which must not wait for it.
         run_in_background();
         self.snapshot();
-        for mut batch in batches {
+        for Batch { frames: mut batch, next_ring } in batches {
             if let Err(problem) = self.follow(&batch) {
                 return tracing::warn!("the recorder cannot follow its own recording: {problem}");
             }
             let waiting = backlog.fetch_sub(batch.len(), Ordering::Relaxed) - batch.len();
+            if let Some((file, size)) = next_ring {
+                self.file = file;
+                self.writer = SnapshotWriter::new(size);
+                self.bytes_between = records_capacity(size) / 4;
+                self.position = 0;
+                self.next = (self.now, 0);
+            }
             // During a burst, a snapshot whose records are being overwritten would be wasted.
             if (self.now >= self.next.0 || self.position >= self.next.1)
                 && (waiting as u64) < 3 * self.bytes_between
