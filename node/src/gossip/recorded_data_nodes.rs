@@ -97,3 +97,17 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     };
     write().inspect_err(|_| drop(fs::remove_file(&temporary)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_list_of_0_4_0_opens_whole() {
+        let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/frozen/files/55affbe2/witness");
+        let members = members(&sample.join("nodes.conf")).unwrap();
+        let expected: Vec<_> = members.iter().filter_map(|it| AddressRange::parse(&it.to_string())).collect();
+        assert_eq!(expected.len(), 4);
+        assert_eq!(read(&sample.join("witness.toml")), Ok(expected));
+    }
+}

@@ -5,8 +5,8 @@ use std::fs;
 use serde_json::{Value, json};
 use standin_testbed::{Testbed, has_ctdb, test_has};
 
-use crate::common::bed::{log, standind, wait};
-use crate::{FILE, LIMIT, NODES, STANDIN, hosts, prefer, shell, transcript, write};
+use crate::common::bed::{log, shows, standind, wait};
+use crate::{FILE, LIMIT, NODES, STANDIN, hosts, prefer, shell, standin, transcript, write};
 
 #[test]
 fn the_stock_tool_prints_what_it_printed_with_the_previous_release() {
@@ -33,6 +33,55 @@ fn a_cluster_starts_from_the_state_directory_of_231268b9() {
     assert!(after.ends_with(identity_and_nodes), "{after}");
     let why = shell(&bed, 0, &format!("{STANDIN} why 10.89.1.12"));
     assert!(why.contains("1.0 s") && why.contains("was lost: last heard at 04:00:25.783"), "{why}");
+}
+
+/// One host with this node address, and with the file and the state in a directory of `tests/frozen`.
+fn restored_host(name: &str, sample: &str, address: &str) -> Option<Testbed> {
+    let bed = hosts(name, 1)?;
+    let sample = format!("{}/../tests/frozen/{sample}", env!("CARGO_MANIFEST_DIR"));
+    write(&bed, &fs::read_to_string(format!("{sample}/standin.toml")).unwrap());
+    shell(
+        &bed,
+        0,
+        &format!("ip address add {address}/24 dev eth0; cp -r '{sample}/state/.' /var/lib/standin"),
+    );
+    shell(&bed, 0, &format!("[ ! -d '{sample}/run' ] || install -D -m 600 -t /run/standin '{sample}'/run/*"));
+    Some(bed)
+}
+
+#[test]
+fn a_node_starts_with_the_history_incidents_and_deferred_hooks_of_55affbe2() {
+    let Some(bed) = restored_host("old-node", "incidents/55affbe2", "10.89.0.1") else { return };
+    bed.start(0).unwrap();
+    shows(|| standin(&bed, 0, "status --json"), "this_node");
+    shows(|| bed.shell(0, "cat /run/released").unwrap().out, "10.89.1.12");
+    assert!(standin(&bed, 0, "why 10.89.1.12").contains("private text"));
+    assert!(standin(&bed, 0, "incident list").contains("20261231T094058Z"));
+    assert!(shell(&bed, 0, "cat /var/lib/standin/nodes").contains("cluster 1798710055049205"));
+    shell(&bed, 0, "test -e /var/lib/standin/host-processes/sleep");
+}
+
+#[test]
+fn a_node_of_a_pair_of_55affbe2_starts_alone_and_drained() {
+    let Some(bed) = restored_host("old-pair", "files/55affbe2/pair", "10.89.0.1") else { return };
+    bed.start(0).unwrap();
+    shows(|| standin(&bed, 0, "status"), "drained");
+    shell(&bed, 0, &format!("{STANDIN} undrain"));
+    shows(|| shell(&bed, 0, "ip address"), "10.89.1.10");
+    assert!(shell(&bed, 0, "cat /var/lib/standin/nodes").contains("cluster 1798710078080960"));
+    assert!(!log(&bed, 0).contains("grant-limit"), "{}", log(&bed, 0));
+}
+
+#[test]
+fn an_instance_of_55affbe2_starts_with_its_state() {
+    let Some(bed) = restored_host("old-instance", "files/55affbe2/instance", "10.89.0.3") else { return };
+    shell(&bed, 0, crate::instances::PRIVATE_ETC);
+    shell(&bed, 0, &format!("install -D {FILE} /etc/standin/instances/web/standin.toml"));
+    let daemon = env!("CARGO_BIN_EXE_standind");
+    shell(&bed, 0, &format!("setsid -f {daemon} --instance web >/run/web.log 2>&1 </dev/null"));
+    shows(|| standin(&bed, 0, "--instance web status --json"), "this_node");
+    assert!(shell(&bed, 0, "cat /var/lib/standin/instances/web/nodes").contains("cluster 1798710093973679"));
+    assert!(standin(&bed, 0, "--instance web why 10.89.1.10").contains("10.89.0.2 can serve it"));
 }
 
 #[test]

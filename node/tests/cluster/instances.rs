@@ -8,7 +8,7 @@ use super::{FILE, LIMIT, STANDIN, hosts, nodes_line, section, shell, wait_until_
 
 const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
 const WITNESS: usize = 4;
-const PRIVATE_ETC: &str = "cp -a /etc /run/etc && rm -rf /run/etc/standin && mount --bind /run/etc /etc && \
+pub(super) const PRIVATE_ETC: &str = "cp -a /etc /run/etc && rm -rf /run/etc/standin && mount --bind /run/etc /etc && \
                            mkdir /etc/standin";
 
 /// What a command prints on the witness, and its exit status.

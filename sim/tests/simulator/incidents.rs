@@ -99,6 +99,17 @@ fn a_recording_of_0_3_0_keeps_its_account() {
 }
 
 #[test]
+fn a_recording_of_0_4_0_keeps_its_account() {
+    let original = String::from_utf8(sample("55affbe2/incident.txt")).unwrap();
+    let account = &original[original.find("What happened").unwrap()..original.find("\nAll 1436").unwrap()];
+    let (_, text) = replay(&sample("55affbe2/incident"), &["--other-build"]);
+    assert!(text.contains(account), "{text}");
+    let (_, text) =
+        replay(&sample("55affbe2/state/incidents/000001-20261231T094058Z.rec"), &["--other-build"]);
+    assert!(text.contains("1.001 s at 2.825, moved from 10.89.0.3 to 10.89.0.1"), "{text}");
+}
+
+#[test]
 fn its_account_is_derived_if_its_snapshots_do_not_load() {
     // Of every snapshot, of a running node only, of the configuration, and the whole state.
     for field in ["jobs", "holdings", "hooks", "cluster"] {

@@ -159,3 +159,9 @@ fn the_scenario_language_stays() {
         List::open("scenario.statements").probe(&Entries::new(), |entry| problems(entry).is_empty()),
     ]);
 }
+
+#[test]
+fn a_campaign_file_of_0_4_0_is_merged() {
+    let report = super::output("sim merge tests/frozen/files/55affbe2/campaign.json");
+    assert!(report.contains("8b8cccb89a110934"), "{report}");
+}

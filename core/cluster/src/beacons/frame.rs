@@ -207,6 +207,23 @@ mod tests {
         assert_eq!(decode(&[FROZEN, &[0; 9]].concat()).unwrap(), decode(FROZEN).unwrap());
     }
 
+    #[test]
+    fn captured_frames_of_0_4_0_are_decoded() {
+        let capture = include_bytes!("../../../../tests/frozen/files/55affbe2/pair/beacons.pcap");
+        let starts = (0..capture.len()).filter(|at| capture[*at..].starts_with(b"SBCN"));
+        let mut held = alloc::collections::BTreeSet::new();
+        for start in starts {
+            // The record's header ends with the length, and the Ethernet header has 14 bytes.
+            let length = usize::from(capture[start - 18]) - 14;
+            let (header, sections) = decode(&capture[start..][..length]).unwrap();
+            assert!(header.sender.is_paired);
+            for (_, addresses) in sections.into_iter().filter(|(mark, _)| matches!(mark, Mark::Held(_))) {
+                held.extend(addresses.into_iter().map(|address| (header.sender.address, address)));
+            }
+        }
+        assert_eq!(held, [(four(0x0a59_0001), four(0x0a59_010a))].into());
+    }
+
     /// The manual states these numbers.
     #[test]
     fn five_thousand_addresses_take_few_frames() {
