@@ -36,6 +36,11 @@ jobs:
           persist-credentials: false
       - name: Let root use the runner's checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # Ubuntu restricts them, and tests run the demo without root. A privileged container may change the host's setting.
+      - name: Allow unprivileged user namespaces
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          if [ -e "$setting" ]; then echo 0 >"$setting"; fi
       # .ci/run takes cargo-deny and Kubernetes from conda-forge.
       - uses: mamba-org/setup-micromamba@v3
         with:

@@ -100,7 +100,7 @@ jobs:
     env:
       # Each night has its own million seeds, and each kind half of them.
       FROM: ${{ needs.simulator.outputs.date }}${{ matrix.kind == 'dense' && '500000' || '000000' }}
-      DENSE: ${{ matrix.kind == 'dense' && '--dense' || '' }}
+      KIND: ${{ matrix.kind }}
       SHARD: ${{ matrix.shard }}
     steps:
       - uses: actions/download-artifact@v7
@@ -110,7 +110,7 @@ jobs:
         run: |
           chmod +x standin-sim
           # Statuses 1 to 3 are failed seeds, which `sim merge` reports.
-          ./standin-sim sim --from "$FROM" --seeds 60_000 ${DENSE:+"$DENSE"} --shard "$SHARD/4" --json "part$SHARD.json" ||
+          ./standin-sim sim --from "$FROM" --seeds 60_000 "--$KIND" --shard "$SHARD/4" --json "part$SHARD.json" ||
             (($? <= 3))
       - if: always()
         uses: actions/upload-artifact@v6
