@@ -4,7 +4,7 @@
 //! `cargo xtask scenario accept FILE`. This file lies here because `cargo insta` looks for snapshots
 //! below the folder of a test.
 //!
-//! Two packages build this file. `standin-tests` runs the main product's scenarios for `cargo xtask test`, and
+//! Two packages build this file. `standin-tests` runs a sample of each protocol's scenarios for `cargo xtask test`, and
 //! `standin-simulation` runs all others with optimisation.
 
 use std::panic::catch_unwind;
@@ -20,7 +20,7 @@ fn every_scenario_keeps_its_promises_and_its_snapshot() {
     let protocols = [Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>(), Protocol::of::<ClusterKit>()];
     std::env::set_current_dir(root()).expect("the repository is there");
     let mut files = scenarios(&[PathBuf::from(FOLDER)]).expect("scenarios can be read");
-    files.retain(|file| is_of_main_product(file) == (env!("CARGO_PKG_NAME") == "standin-tests"));
+    files.retain(|file| is_quick(file) == (env!("CARGO_PKG_NAME") == "standin-tests"));
     assert!(!files.is_empty(), "there are scenarios");
     let check = |file: &PathBuf| match snapshot(file, &protocols) {
         Ok(text) => differs(file, &text).then(|| format!("{}: not the run on record\n", file.display())),
@@ -40,10 +40,10 @@ fn root() -> &'static Path {
     folders.find(|folder| folder.join("Cargo.lock").exists()).expect("the package is in the workspace")
 }
 
-/// Whether a scenario is about a `standin.toml` cluster, or is a regression test of its leases.
-fn is_of_main_product(file: &Path) -> bool {
-    ["scenarios/cluster", "scenarios/regressions/leases"].iter().any(|folder| file.starts_with(folder))
-        || std::fs::read_to_string(file).is_ok_and(|text| text.contains("protocol cluster"))
+/// Whether a scenario is in the sample: failovers of each protocol.
+fn is_quick(file: &Path) -> bool {
+    let directories = ["cluster/failover", "cluster/pairs", "ctdb/power", "gossip/failover"];
+    directories.iter().any(|directory| file.starts_with(Path::new(FOLDER).join(directory)))
 }
 
 /// Whether a run is not the one on record. Insta prints the difference and, unless `CI` is set, keeps the

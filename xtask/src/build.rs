@@ -9,7 +9,7 @@ use crate::cargo;
 use crate::failure::{Failure, no_cargo, not_started};
 
 /// The packages and features of every debug build of the tests. Cargo merges the features of the selected packages, so
-/// any other selection would compile the libraries again. Choose among the targets instead.
+/// another selection may compile the libraries again. Choose among the targets instead.
 pub const WORKSPACE: [&str; 4] = ["--workspace", "--exclude", "standin-simulation", "--all-features"];
 
 /// Builds a program with the same libraries as the tests.
@@ -43,6 +43,8 @@ pub fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
 pub(crate) fn named_simulator(root: &Path, name: &str, profile: &str) -> Result<PathBuf, String> {
     with(root, name, &["--profile", profile, "--package", name, "--bin", name], |cargo| {
         cargo.args(OPTIMISED.map(|package| format!("--config=profile.dev.package.{package}.opt-level=0")));
+        // The report of a crash lists the callers with their lines.
+        cargo.arg("--config=profile.dev.debug='line-tables-only'");
     })
 }
 

@@ -138,7 +138,7 @@ pub(super) const STEPS: &[Step] = &[
         ..COMPUTES
     },
     Step { name: "quick", aliases: &["tests", "scenarios"], work: Work::Tests(Suite::Quick), ..LIVE },
-    Step { name: "live-units", aliases: &["tests"], work: Work::Tests(Suite::LiveUnits), ..LIVE },
+    Step { name: "units", aliases: &["tests", "live-units"], work: Work::Tests(Suite::OtherUnits), ..LIVE },
     Step { name: "tests", aliases: &["stories"], work: Work::Tests(Suite::Remaining), ..LIVE },
     Step { name: "replay", work: Work::Replay, ..COMPUTES },
     Step {

@@ -9,10 +9,38 @@ use super::output;
 use crate::build::WORKSPACE;
 use crate::cargo;
 
-/// The integration test programs of `cargo xtask test`. They need neither root nor system packages.
-const QUICK: &[&str] = &["cli", "ctdb_machine", "gossip", "machines", "program", "scenarios", "xtask"];
+/// The integration test programs that need neither root nor system packages.
+const OFFLINE: &[&str] = &["cli", "ctdb_machine", "gossip", "machines", "program", "scenarios", "xtask"];
 
-/// Parts of the names of those tests in the quick programs and libraries that do need root or a system package.
+/// Those among them that `cargo xtask test` leaves to the gate.
+const GATE_PROGRAMS: &[&str] = &["ctdb_machine", "gossip"];
+
+/// The packages whose tests it leaves to the gate: tools, examples, and the simulator's internals.
+const GATE_PACKAGES: &[&str] = &[
+    "foca-example",
+    "standin-bench",
+    "standin-frozen",
+    "standin-fuzz",
+    "standin-live-scenarios",
+    "standin-sim-cluster",
+    "standin-sim-ctdb",
+    "standin-sim-engine",
+    "standin-sim-gossip",
+    "standin-testbed",
+    "xtask",
+    "xtask-tools",
+];
+
+/// Parts of the names of the exhaustive tests that it leaves to the gate.
+const EXHAUSTIVE: &[&str] = &[
+    "as_the_description_says",
+    "fuzz_corpora::",
+    "imbalances_that_overflow",
+    "large_answers_are_spread_over_inputs",
+    "request_size_is_limited",
+];
+
+/// Parts of the names of those tests in the offline programs and libraries that do need root or a system package.
 const LIVE_UNITS: &[&str] = &[
     "a_command_that_misbehaves",
     "a_command_runs_as_its_user",
@@ -29,10 +57,12 @@ const SIMULATION: &str = "standin-simulation";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Suite {
-    /// `cargo xtask test`: the unit tests and [`QUICK`], without [`LIVE_UNITS`].
+    /// `cargo xtask test NAME`: the unit tests and [`OFFLINE`], without [`LIVE_UNITS`].
+    Offline,
+    /// `cargo xtask test`: the same without what it leaves to the gate.
     Quick,
-    /// [`LIVE_UNITS`].
-    LiveUnits,
+    /// What it leaves to the gate, and [`LIVE_UNITS`].
+    OtherUnits,
     /// All other programs of the debug build. Most of them run real daemons.
     Remaining,
     /// The slow tests in all programs of the debug build.
@@ -47,35 +77,55 @@ impl Suite {
     /// The arguments of `cargo test` that select its programs.
     pub(super) fn programs(self, root: &Path) -> Result<Vec<String>, String> {
         let is_wanted: fn(&String) -> bool = match self {
-            Self::Quick | Self::LiveUnits => |target| is_quick(target),
-            Self::Remaining => |target| !is_quick(target),
+            Self::Quick => |target| is_offline(target) && !is_program_of(GATE_PROGRAMS, target),
+            Self::Offline | Self::OtherUnits => |target| is_offline(target),
+            Self::Remaining => |target| !is_offline(target),
             Self::Slow => |_| true,
             Self::Simulation | Self::SlowSimulation => {
                 return Ok(["--profile", "sim", "-p", SIMULATION].map(String::from).into());
             }
         };
-        Ok(WORKSPACE
-            .map(String::from)
-            .into_iter()
-            .chain(targets(root)?.into_iter().filter(is_wanted))
-            .collect())
+        let targets = targets(root, self.excluded_packages())?.into_iter().filter(is_wanted);
+        Ok(self.packages().chain(targets).collect())
+    }
+
+    fn packages(self) -> impl Iterator<Item = String> {
+        let excluded = self.excluded_packages().iter().map(|name| format!("--exclude={name}"));
+        WORKSPACE.map(String::from).into_iter().chain(excluded)
+    }
+
+    fn excluded_packages(self) -> &'static [&'static str] {
+        if self == Self::Quick { GATE_PACKAGES } else { &[] }
+    }
+
+    /// The option of cargo-nextest that keeps the quick tests from running again. Plain `cargo test` repeats them.
+    pub(super) fn filterset(self) -> Option<String> {
+        if self != Self::OtherUnits {
+            return None;
+        }
+        let packages = GATE_PACKAGES.iter().map(|name| format!("package(={name})"));
+        let programs = GATE_PROGRAMS.iter().map(|name| format!("binary(={name})"));
+        let tests = EXHAUSTIVE.iter().chain(LIVE_UNITS).map(|name| format!("test({name})"));
+        Some(format!("-E={}", packages.chain(programs).chain(tests).collect::<Vec<_>>().join(" | ")))
     }
 
     /// The arguments of those programs that select its tests.
     pub(super) fn filter(self) -> Vec<&'static str> {
         match self {
-            Self::Quick => LIVE_UNITS.iter().flat_map(|name| ["--skip", name]).collect(),
-            Self::LiveUnits => LIVE_UNITS.into(),
-            Self::Remaining | Self::Simulation => Vec::new(),
+            Self::Offline => LIVE_UNITS.iter().flat_map(|name| ["--skip", name]).collect(),
+            Self::Quick => LIVE_UNITS.iter().chain(EXHAUSTIVE).flat_map(|name| ["--skip", name]).collect(),
+            Self::OtherUnits | Self::Remaining | Self::Simulation => Vec::new(),
             Self::Slow | Self::SlowSimulation => vec!["--ignored", "slow_"],
         }
     }
 
     pub(super) fn description(self) -> String {
         match self {
-            Self::Quick => "cargo xtask test".into(),
-            Self::LiveUnits => "cargo test, for the unit tests that need root or a system package".into(),
-            Self::Remaining => "cargo test, for the programs that `cargo xtask test` leaves out".into(),
+            Self::Quick | Self::Offline => "cargo xtask test".into(),
+            Self::OtherUnits => {
+                "cargo test, for tools, exhaustive tests, and unit tests that need root".into()
+            }
+            Self::Remaining => "cargo test, for all other programs; most run real daemons".into(),
             Self::Slow => format!("cargo test {} -- --ignored slow_", WORKSPACE.join(" ")),
             Self::Simulation => format!("cargo test --profile sim -p {SIMULATION}"),
             Self::SlowSimulation => Self::Simulation.description() + " -- --ignored slow_",
@@ -83,18 +133,20 @@ impl Suite {
     }
 }
 
-fn is_quick(target: &str) -> bool {
-    match target.split_once('=') {
-        None | Some(("--bin", _)) => true,
-        Some((kind, name)) => kind == "--test" && QUICK.contains(&name),
-    }
+fn is_offline(target: &str) -> bool {
+    target == "--lib" || target.starts_with("--bin=") || is_program_of(OFFLINE, target)
+}
+
+fn is_program_of(names: &[&str], target: &str) -> bool {
+    target.strip_prefix("--test=").is_some_and(|name| names.contains(&name))
 }
 
 /// Every target of the debug build that has tests, as an option of cargo. `--bins` would ignore `test = false`.
-fn targets(root: &Path) -> Result<BTreeSet<String>, String> {
+fn targets(root: &Path, excluded: &[&str]) -> Result<BTreeSet<String>, String> {
     let metadata = output(cargo(root).args(["metadata", "--no-deps", "--format-version=1"]))?;
     let metadata: Value = serde_json::from_str(&metadata).map_err(|why| format!("cargo metadata: {why}"))?;
-    let packages = items(&metadata["packages"]).filter(|package| package["name"] != SIMULATION);
+    let is_excluded = |name: &Value| name == SIMULATION || excluded.iter().any(|it| name == it);
+    let packages = items(&metadata["packages"]).filter(|package| !is_excluded(&package["name"]));
     let targets =
         packages.flat_map(|package| items(&package["targets"])).filter(|target| target["test"] == true);
     let option = |target: &Value| match (target["kind"][0].as_str(), target["name"].as_str()) {
@@ -112,15 +164,26 @@ fn items(array: &Value) -> impl Iterator<Item = &Value> {
 mod tests {
     use super::*;
 
+    /// Otherwise the gate would compile the libraries twice.
     #[test]
-    fn the_quick_programs_exist_and_do_not_run_again() {
-        let [quick, remaining] =
-            [Suite::Quick, Suite::Remaining].map(|suite| suite.programs(&crate::root()).unwrap());
-        for target in QUICK.iter().map(|name| format!("--test={name}")).chain(["--lib".into()]) {
-            assert!(quick.contains(&target) && !remaining.contains(&target), "{target}");
+    fn the_quick_tests_use_the_features_of_all_tests() {
+        let features = |suite: Suite| -> BTreeSet<String> {
+            let arguments = ["tree", "--prefix=none", "--format={p} {f}"];
+            let tree = output(cargo(&crate::root()).args(arguments).args(suite.packages())).unwrap();
+            tree.lines().map(|line| line.trim_end_matches("(*)").trim().into()).collect()
+        };
+        assert_eq!(&features(Suite::Quick) - &features(Suite::Remaining), BTreeSet::new());
+    }
+
+    #[test]
+    fn the_offline_programs_exist_and_do_not_run_again() {
+        let [offline, remaining] =
+            [Suite::OtherUnits, Suite::Remaining].map(|suite| suite.programs(&crate::root()).unwrap());
+        for target in OFFLINE.iter().map(|name| format!("--test={name}")).chain(["--lib".into()]) {
+            assert!(offline.contains(&target) && !remaining.contains(&target), "{target}");
         }
         for target in ["--test=cluster", "--example=lease"].map(String::from) {
-            assert!(!quick.contains(&target) && remaining.contains(&target), "{target}");
+            assert!(!offline.contains(&target) && remaining.contains(&target), "{target}");
         }
     }
 }

@@ -12,9 +12,10 @@ use super::{Ended, has_tool, status};
 use crate::failure::Failure;
 use crate::{build, cargo};
 
-/// Runs the quick tests; arguments go to cargo, `NAME` runs the tests with that in their names.
+/// Runs the quick tests; arguments, such as a part of a name, go to cargo and select among all tests that need no root.
 pub fn quick(root: &Path, args: &[OsString]) -> i32 {
-    let status = match tests(root, "quick", Suite::Quick, args) {
+    let suite = if args.is_empty() { Suite::Quick } else { Suite::Offline };
+    let status = match tests(root, "quick", suite, args) {
         Ok(mut tests) => status(&mut tests),
         Err(why) => Failure(CARGO_FAILED, why).print(),
     };
@@ -29,14 +30,16 @@ const CARGO_FAILED: i32 = 101;
 pub(super) fn build_all(root: &Path) -> Result<i32, String> {
     build::as_tested(root, "standind", &["--bins", "--tests", "--example=lease"])?;
     // `--lib` also builds a test program for libraries that have `test = false`.
-    Ok(status(cargo(root).args(["test", "--quiet", "--no-run"]).args(Suite::Quick.programs(root)?)))
+    Ok(status(cargo(root).args(["test", "--quiet", "--no-run"]).args(Suite::Offline.programs(root)?)))
 }
 
 /// The command that runs a suite, by cargo-nextest where it is installed. Without it nothing is retried.
 pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) -> Result<Command, String> {
     if !matches!(suite, Suite::Simulation | Suite::SlowSimulation) {
         // Tests of other packages run these too, which cargo does not know.
-        build::as_tested(root, "standind", &["--bin=standind", "--bin=standin-sim", "--bin=standin-bench"])?;
+        let mut programs = vec!["--bin=standind", "--bin=standin-sim"];
+        programs.extend((suite != Suite::Quick).then_some("--bin=standin-bench"));
+        build::as_tested(root, "standind", &programs)?;
     }
     let args = suite.programs(root)?;
     let mut cargo = cargo(root);
@@ -46,7 +49,10 @@ pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) ->
         let runner = format!("target.'cfg(all())'.runner=['/proc/{}/exe','run-test']", process::id());
         // A profile of nextest is another thing.
         let args = args.iter().map(|arg| if *arg == "--profile" { "--cargo-profile" } else { arg });
-        cargo.args(["nextest", "run", "--retries", "0", "--config", &runner]).args(args);
+        cargo
+            .args(["nextest", "run", "--retries", "0", "--config", &runner])
+            .args(args)
+            .args(suite.filterset());
     } else {
         println!("── cargo-nextest is not installed: cargo test instead");
         cargo.arg("test").args(args);
