@@ -10,7 +10,6 @@ use standin_leases::Plant;
 
 use super::Commands;
 use super::move_refusals::check_can_serve;
-use crate::addresses::Addresses;
 use crate::context::Context;
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -43,28 +42,7 @@ impl Commands {
         Ok(group)
     }
 
-    /// Answers the requests that wait for an address, which is here now, unless a claim of its group is not verified.
-    pub(crate) fn move_arrived(
-        &mut self,
-        cx: &mut Context<'_>,
-        address: IpAddr,
-        settings: &Settings,
-        transport: &mut Transport,
-        addresses: &Addresses,
-    ) {
-        if self.moves.is_empty() {
-            return;
-        }
-        let group = settings.config.group_of(address);
-        if group.iter().any(|one| addresses.claims().is_unverified(*one)) {
-            return;
-        }
-        let is_here = |wanted: &IpAddr| group.contains(wanted) && addresses.local().serves(*wanted);
-        let waiting: Vec<_> = self.moves.extract_if(.., |(wanted, ..)| is_here(wanted)).collect();
-        waiting.into_iter().for_each(|(_, requester, _)| transport.reply(cx, requester, Ok(())));
-    }
-
-    /// Refuses the moves that have failed. Returns the addresses that this node is to stop asking for.
+    /// Answers the moves that have succeeded or failed. Returns the addresses that this node is to stop asking for.
     pub(crate) fn poll_moves(
         &mut self,
         cx: &mut Context<'_>,
@@ -72,26 +50,54 @@ impl Commands {
         transport: &mut Transport,
     ) -> Vec<IpAddr> {
         let mut failed = Vec::new();
-        let (now, own) = (cx.now, overview.settings.endpoint.ip());
         for (address, requester, deadline) in core::mem::take(&mut self.moves) {
-            let problem = match overview.addresses.claim_refusal(address, overview.settings) {
-                refusal @ Some(_) => refusal,
-                None if overview.addresses.is_claiming_group(address, overview.settings) => (now
-                    >= deadline + overview.addresses.claim_time(address, overview.settings))
-                .then(|| "has it, but its claim is not verified yet: see `standin status`".into()),
-                None => {
-                    (now >= deadline).then(|| format!("did not get it within {MOVE_TIMEOUT}: see its log"))
-                }
-            };
-            if let Some(problem) = problem {
-                failed.extend(overview.settings.config.group_of(address));
-                let result =
-                    check_can_serve(now, address, overview).and(Err(format!("node {own} {problem}")));
-                transport.reply(cx, requester, result);
-            } else {
+            let Some(result) = move_result(cx.now, address, deadline, overview) else {
                 self.moves.push((address, requester, deadline));
+                continue;
+            };
+            if result.is_err() {
+                failed.extend(overview.settings.config.group_of(address));
             }
+            transport.reply(cx, requester, result);
         }
         failed
     }
+
+    /// Whether a request waits for this address, or for another of its group.
+    pub(crate) fn awaits_move(&self, address: IpAddr, settings: &Settings) -> bool {
+        if self.moves.is_empty() {
+            return false;
+        }
+        let group = settings.config.group_of(address);
+        self.moves.iter().any(|(wanted, ..)| group.contains(wanted))
+    }
+}
+
+/// The answer to a move, or `None` while it is under way. Success comes first, because a claim may outlast `deadline`.
+fn move_result(
+    now: Instant,
+    address: IpAddr,
+    deadline: Instant,
+    overview: &Overview<'_>,
+) -> Option<Result<(), String>> {
+    let Overview { addresses, settings, .. } = *overview;
+    let is_verified = |one: &IpAddr| !addresses.claims().is_unverified(*one);
+    if addresses.local().serves(address) && settings.config.group_of(address).iter().all(is_verified) {
+        return Some(Ok(()));
+    }
+    let problem = if let Some(refusal) = addresses.claim_refusal(address, settings) {
+        refusal
+    } else if now < deadline {
+        return None;
+    } else if !addresses.is_claiming_group(address, settings) {
+        format!("did not get it within {MOVE_TIMEOUT}: see its log")
+    } else if now < deadline + addresses.claim_time(address, settings) {
+        return None;
+    } else {
+        "has it, but its claim is not verified yet: see `standin status`".into()
+    };
+    Some(
+        check_can_serve(now, address, overview)
+            .and(Err(format!("node {} {problem}", settings.endpoint.ip()))),
+    )
 }

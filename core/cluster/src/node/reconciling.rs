@@ -106,7 +106,7 @@ impl Node {
         self.changes.record(published.changed);
         if published.affects_holder {
             self.moves.observe_holder(cx.now, address, &overview!(self), &self.transport);
-            self.commands.move_arrived(cx, address, &self.settings, &mut self.transport, &self.addresses);
+            self.move_arrived(cx, address);
         }
     }
 
@@ -118,13 +118,7 @@ impl Node {
             Outcome::Acquired(place) => {
                 self.addresses.announce(cx, place.address);
                 self.address_hook(cx, &place, true);
-                self.commands.move_arrived(
-                    cx,
-                    place.address,
-                    &self.settings,
-                    &mut self.transport,
-                    &self.addresses,
-                );
+                self.move_arrived(cx, place.address);
                 place.address
             }
             Outcome::Absent(Some(place)) => {

@@ -101,7 +101,20 @@ impl Node {
             self.moves.manual_move(cx.now, member_of_group, self.quorum.me());
         }
         if self.addresses.local().serves(address) {
-            self.commands.move_arrived(cx, address, &self.settings, &mut self.transport, &self.addresses);
+            self.move_arrived(cx, address);
+        }
+    }
+
+    /// An address is served here now, or its claim has changed.
+    pub(super) fn move_arrived(&mut self, cx: &mut Context<'_>, address: IpAddr) {
+        if self.commands.awaits_move(address, &self.settings) {
+            self.poll_manual_moves(cx);
+        }
+    }
+
+    fn poll_manual_moves(&mut self, cx: &mut Context<'_>) {
+        for address in self.commands.poll_moves(cx, &overview!(self), &mut self.transport) {
+            self.own.unpin(address);
         }
     }
 
@@ -127,9 +140,7 @@ impl Node {
 
     /// Goes on with the requests that wait, and refuses those whose time is over.
     pub(super) fn poll_commands(&mut self, cx: &mut Context<'_>) {
-        for address in self.commands.poll_moves(cx, &overview!(self), &mut self.transport) {
-            self.own.unpin(address);
-        }
+        self.poll_manual_moves(cx);
         self.commands.poll_forwarded(cx, &self.peers, &mut self.transport);
         self.maintenance.poll_stored_drain(cx, &mut self.transport);
         self.poll_reload(cx);
