@@ -135,3 +135,47 @@ impl Pair {
         self.resumed_at.iter_mut().for_each(|at| shift.moment(at));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::message::Message;
+    use super::super::timing::Timing;
+    use super::super::{Config, Input, Plants};
+    use super::*;
+
+    fn node(me: u32) -> Leases {
+        let voters = [0, 1].map(Member).into();
+        let config = Config {
+            me: Member(me),
+            voters,
+            timing: Timing::NORMAL,
+            life: 1,
+            pairs: true,
+            plants: Plants::default(),
+        };
+        Leases::new(config, Instant::START)
+    }
+
+    /// Otherwise a node would take over while its partner still has the longer lease that it has requested since.
+    #[test]
+    fn an_overtaken_heartbeat_does_not_shorten_the_wait_for_the_partner() {
+        let now = Instant::START + Duration::from_secs(10);
+        let report = node(1).reports(now).pop().unwrap().1.clone();
+        let mut leases = node(0);
+        let mut timeout_after = |number, millis| {
+            let asks = Duration::from_millis(millis);
+            let heartbeat = Message::Heartbeat {
+                number,
+                asks,
+                term: leases.term(),
+                report: report.clone(),
+                shuns: Default::default(),
+            };
+            leases.handle(now, Input::Heard(Member(1), heartbeat), &mut Vec::new());
+            leases.peer_timeout()
+        };
+        let long = timeout_after(2, 690);
+        assert_eq!(timeout_after(1, 200), long);
+        assert!(timeout_after(3, 200) < long);
+    }
+}
