@@ -1,6 +1,7 @@
 //! A healthy status is true. While a node has shown one for some seconds, the client reaches every address. If it names no
 //! risk either, each node loses power in a copy of the world, and the client must reach every address again.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
@@ -17,9 +18,9 @@ use standin_sim_engine::world::time::Moment;
 use super::assumptions::Assumption;
 use super::host_set::HostSet;
 use super::observer::{Daemon, Holders, Link, Observer};
-use super::timeline::{Lingering, Since, before};
+use super::timeline::{Since, before};
 use super::times::Times;
-use super::{Rule, TICK, Verdict};
+use super::{Coverage, Rule, TICK, Verdict};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::options::{is_for_addresses, members_of_group, permits};
 use crate::{beacons, host, provider};
@@ -43,8 +44,10 @@ pub(super) struct GreenLight {
     shown: Vec<[Since<bool>; 2]>,
     /// For each watched address: whether the client gets no answer, and no hidden fault explains that.
     outages: Vec<Since<bool>>,
-    /// The client may have missed an announcement, or heard a wrong one.
-    misled: Lingering,
+    /// The addresses for which the client may have missed an announcement, or heard a wrong one, and when that was last so.
+    misled: BTreeMap<IpAddr, Moment>,
+    /// A tick counts as checked if no address is excused.
+    coverage: Coverage,
     /// When each check was last surely up on several nodes, so that it marks no role.
     shared: SortedMap<String, Moment>,
     /// The number of steps before the last trial, and of trials.
@@ -166,10 +169,22 @@ impl GreenLight {
         let now = world.now();
         self.outages.resize(world.watched().len(), Since::default());
         let is_reached = reachability(world);
+        let has_wrong_entry = |address| {
+            !world.public_holders(address).any(|host| world.client_neighbour(address) == Some(host))
+        };
+        // Once the entry is right, the cause excuses no later outage.
+        self.misled
+            .retain(|address, at| *at == now || has_wrong_entry(*address) && now < *at + NEIGHBOUR_CACHE);
+        let mut is_checked = true;
         for (address, outage) in world.watched().iter().zip(&mut self.outages) {
-            let is_hidden = |host| self.misled.applies(now) || fails_unseen(seen, world, host, *address);
-            outage.set(now, !is_reached(*address) && !world.public_holders(*address).any(is_hidden));
+            let is_misled = self.misled.contains_key(address) && has_wrong_entry(*address);
+            let is_hidden = |host| is_misled || fails_unseen(seen, world, host, *address);
+            let is_down = !is_reached(*address);
+            let is_excused = is_down && world.public_holders(*address).any(is_hidden);
+            outage.set(now, is_down && !is_excused);
+            is_checked &= !is_excused;
         }
+        self.coverage.count(is_checked);
     }
 
     fn follow_checks(&mut self, seen: &Observer, recently: Moment) {
@@ -283,9 +298,17 @@ impl Rule for GreenLight {
     fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let is_unheard =
             |host| !beacons::reaches_client(world, host) || host::faults(world, host).drops_announcements;
-        let misleads =
-            world.members().any(is_unheard) || seen.holders.iter().any(|it| it.value == Holders::Several);
-        self.misled.update(world.now(), misleads, NEIGHBOUR_CACHE);
+        let unheard = seen.hosts.everyone().filter(is_unheard);
+        for (address, holders) in seen.addresses(world) {
+            let misleads = match holders.value {
+                Holders::None => false,
+                Holders::One(host) => unheard.contains(host),
+                Holders::Several => true,
+            };
+            if misleads {
+                self.misled.insert(address, world.now());
+            }
+        }
         Ok(())
     }
 
@@ -325,5 +348,9 @@ impl Rule for GreenLight {
 
     fn looked(&self) -> u64 {
         self.looked
+    }
+
+    fn coverage(&self) -> Option<(&'static str, Coverage)> {
+        Some(("healthy-means-served", self.coverage))
     }
 }

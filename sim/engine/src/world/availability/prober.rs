@@ -89,6 +89,13 @@ impl<M: Machine> World<M> {
         self.prober.client.served_by(address)
     }
 
+    /// The host that the client's neighbour entry names for a watched address.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn client_neighbour(&self, address: IpAddr) -> Option<HostId> {
+        self.prober.client.entry(address)?.host()
+    }
+
     /// Which hosts hold a watched address on the public network.
     pub fn public_holders(&self, address: IpAddr) -> impl Iterator<Item = HostId> {
         self.prober.lan.holders(address)
