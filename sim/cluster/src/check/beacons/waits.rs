@@ -137,7 +137,7 @@ impl<M: Simulated> Wire<'_, M> {
         )
     }
 
-    /// Since when a host that is able to serve has had no heartbeat of its partner.
+    /// Since when a host that is able to serve, and is not being removed, has had no heartbeat of its partner.
     fn alone_since(&self, host: HostId, other: HostId, from: Moment) -> Option<Moment> {
         let (seen, link) = (self.seen, self.seen.hosts.link(host, other));
         let (here, there) = (seen.hosts.get(host), seen.hosts.get(other));
@@ -148,6 +148,7 @@ impl<M: Simulated> Wire<'_, M> {
             _ => return None,
         };
         let applies = self.is_steady(host, from)
+            && here.nodes.value.contains(host)
             && self.has_lease(host, from)
             && seen.is_eligible(host, from)
             && seen.membership.is_one_cluster(from)
