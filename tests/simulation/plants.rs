@@ -1,18 +1,13 @@
 //! The campaign can fail: every planted bug is found within the seeds its kit states.
 
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
-use std::sync::Mutex;
-
 use standin_sim_cluster::ClusterKit;
 use standin_sim_ctdb::CtdbKit;
-use standin_sim_engine::campaign::{draw_as, run_seed};
+use standin_sim_engine::campaign::run_seed;
 use standin_sim_engine::kit::Kit;
 use standin_sim_engine::outcome::{Outcome, Verdict};
 use standin_sim_engine::plan::Overrides;
 use standin_sim_engine::scenario::parse::parse;
 use standin_sim_engine::scenario::run::play;
-use standin_sim_engine::world::time::Moment;
 use standin_sim_gossip::GossipKit;
 
 use super::parallel;
@@ -46,7 +41,7 @@ fn found<K: Kit>(plant: &str, within: u64) -> Option<(u64, u8)> {
 
 fn every_plant_is_found<K: Kit>() {
     parallel::for_each(K::PLANTS, |(plant, within)| {
-        // About one seed in a thousand finds it, which takes minutes: a scenario below does it instead.
+        // About one seed in a thousand finds it, which takes minutes: the scenario `votes_of_former_masters_counted` catches it.
         if *plant == "former-voters-count" {
             return;
         }
@@ -170,63 +165,6 @@ fn every_bug_planted_in_a_cluster_is_found() {
             "{plant} was not found within {within} seeds"
         );
     });
-}
-
-/// The cluster size that a seed draws, and the family and first word of each step that is not later than `until`.
-fn outline(seed: u64, until: Option<Moment>) -> (u32, BTreeSet<String>) {
-    let (kit, plan, _) = draw_as::<ClusterKit>(seed, &Overrides::default(), true).expect("it can be drawn");
-    let steps = plan.steps.iter().filter(|step| until.is_none_or(|until| step.at <= until));
-    let kinds =
-        steps.filter_map(|step| Some([step.family?, step.deed.to_string().split(' ').next()?].join(" ")));
-    (kit.cluster_size(&plan.setup), kinds.collect())
-}
-
-/// The seeds up to `last`, beginning with those that resemble the bug's known seed. In numeric order, the search for all
-/// bugs would take a CPU hour.
-fn likeliest_first(plant: &str, last: u64, outlines: &[(u32, BTreeSet<String>)]) -> Vec<u64> {
-    let known = FIRST_CLUSTER_SEED + known_offset(plant);
-    let (size, kinds) = outline(known, run_cluster(known, Some(plant)).failed_at);
-    let rarity = |kind: &String| {
-        let count = outlines.iter().filter(|(_, all)| all.contains(kind)).count();
-        (outlines.len() / count.max(1)).ilog2()
-    };
-    let weights: Vec<_> = kinds.iter().map(|kind| (kind, rarity(kind))).collect();
-    let mut seeds: Vec<u64> = (1..=last).collect();
-    seeds.sort_by_cached_key(|seed| {
-        let (its_size, its_kinds) = &outlines[*seed as usize];
-        let shared: u32 = weights.iter().filter(|(kind, _)| its_kinds.contains(*kind)).map(|it| it.1).sum();
-        Reverse((shared + 1) * if *its_size == size { 3 } else { 1 })
-    });
-    seeds
-}
-
-#[test]
-#[ignore = "slow: some thousand seeds"]
-fn slow_other_seeds_find_every_bug_planted_in_a_cluster() {
-    let last = ClusterKit::PLANTS.iter().map(|(_, within)| *within).max().unwrap_or_default();
-    let outlines: Vec<_> = (0..=last).map(|seed| outline(seed, None)).collect();
-    let missed = Mutex::new(Vec::new());
-    parallel::for_each(ClusterKit::PLANTS, |&(plant, within)| {
-        let mut seeds = (1..).zip(likeliest_first(plant, within, &outlines));
-        match seeds.find(|(_, seed)| finds_in_cluster(plant, *seed)) {
-            Some((runs, seed)) => println!("{plant}: seed {seed}, after {runs} runs"),
-            None => missed.lock().unwrap().push((plant, within)),
-        }
-    });
-    let missed = missed.into_inner().unwrap();
-    assert!(missed.is_empty(), "not found within so many seeds: {missed:?}");
-}
-
-#[test]
-fn votes_of_former_masters_fail_the_regression_scenario() {
-    let story = include_str!("../../scenarios/regressions/elections/votes_of_former_masters_counted.scn");
-    let story = story.replace("seed 1", "seed 1; plant former-voters-count");
-    let scenario = parse::<GossipKit>(&story).expect("it can be read");
-    let kit = GossipKit::new(&scenario.setup).expect("it can be built");
-    let Verdict::Broken(broken) = play(kit, &scenario, false).outcome.verdict else {
-        panic!("no promise broke");
-    };
-    assert_eq!(broken.checker, "winner-has-majority", "{}", broken.what);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! What a scenario can expect of a cluster: the facts, their words, and whether they hold.
 
+mod actual;
+
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -143,7 +145,7 @@ const RESPONSES: [Named<Response>; 8] = [
 #[derive(Clone, Debug)]
 pub struct Fact {
     words: String,
-    claim: Claim,
+    pub(crate) claim: Claim,
 }
 
 /// What a fact says. Of two hosts the first is the one whose status is asked.
@@ -335,6 +337,15 @@ impl Fact {
         seen: &dyn Fn(HostId, &str) -> bool,
     ) -> bool {
         View { layout, world, seen }.holds(&self.claim)
+    }
+
+    pub(super) fn actual(
+        &self,
+        layout: &Layout,
+        world: &World<impl Simulated>,
+        seen: &dyn Fn(HostId, &str) -> bool,
+    ) -> String {
+        View { layout, world, seen }.actual(&self.claim)
     }
 }
 

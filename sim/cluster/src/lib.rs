@@ -24,6 +24,7 @@ mod firewall;
 mod first_leader;
 mod hooks;
 mod host;
+mod names;
 #[doc(hidden, alias = "internal")]
 pub mod options;
 #[doc(hidden, alias = "internal")]
@@ -51,6 +52,7 @@ use standin_leases::Plant;
 use standin_sim_engine::check::{Checker, Promise};
 use standin_sim_engine::kit::{ColumnMeaning, Duty, Kit, WrongSetting};
 use standin_sim_engine::plan::{Family, Setup, Step};
+use standin_sim_engine::scenario::names::{Name, Statement};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{Translator, World};
@@ -218,6 +220,23 @@ impl Kit for ClusterKit {
 
     fn holds(&self, world: &World<Cluster>, fact: &Fact, seen: &dyn Fn(HostId, &str) -> bool) -> bool {
         fact.holds(&self.layout, world, seen)
+    }
+
+    fn actual(
+        &self,
+        world: &World<Cluster>,
+        fact: &Fact,
+        seen: &dyn Fn(HostId, &str) -> bool,
+    ) -> Option<String> {
+        Some(fact.actual(&self.layout, world, seen))
+    }
+
+    fn names_in(statement: Statement<'_, Action, Fact>) -> Vec<Name> {
+        names::used(statement)
+    }
+
+    fn existing_names(&self, world: &World<Cluster>) -> Vec<Name> {
+        names::existing(world)
     }
 
     fn parse_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-use standin_base::text::parse_duration;
 use standin_base::time::Duration;
 use standin_cluster::{
     AddressConfig, Alarm, CheckConfig, Config, Fence, FileProbe, HolderCheckConfig, HookConfig, Probe,
@@ -14,7 +13,7 @@ use standin_cluster::{
 use standin_leases::lists::digest;
 use standin_leases::timing::Timing;
 use standin_sim_engine::kit_helpers::{
-    VIPS_MAX, choice, number, switch, usual_address, usual_vip4, usual_vip6,
+    self, VIPS_MAX, choice, host_number, host_numbers, number, switch, usual_address, usual_vip4, usual_vip6,
 };
 use standin_sim_engine::world::ids::{HostId, Net};
 
@@ -33,12 +32,12 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("fence", "`packets`, `guard`, `kernel` or `auto`"),
     (
         "vips",
-        "up to 1000: a number, `4+2` for two IPv6 addresses more, or a list: `10.9.0.1/24,fd02::1/64@0+1`",
+        "up to 1000: a number, `4+2` for two IPv6 addresses more, or a list: `10.9.0.1/24,fd02::1/64@n0+n1`",
     ),
     ("add-vip", "an address with its prefix length: `10.1.0.77/16`"),
     ("remove-vip", "an address: `10.1.0.10`"),
-    ("prefer", "`10.1.0.10@0+1` with commas between them, or `none`"),
-    ("address-nodes", "`10.1.0.10@0+1` with commas between them, or `none`"),
+    ("prefer", "`10.1.0.10@n0+n1` with commas between them, or `none`"),
+    ("address-nodes", "`10.1.0.10@n0+n1` with commas between them, or `none`"),
     ("groups", "`10.1.0.10+10.1.0.11` with commas between them, or `none`"),
     ("routes", "`10.1.0.10 default via 10.1.0.1` with commas between them, or `none`"),
     ("rules", "`10.1.0.10 from 10.1.0.10 table 100` with commas between them, or `none`"),
@@ -117,8 +116,8 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
                 |host: HostId| (scope.hosts[host.index()], vec![usual_address(Net::Public, false, host.0)]);
             config.additional_addresses = hosts.into_iter().map(entry).collect();
         }
-        "new-cluster" => config.new_cluster = choice(value, "false", "true")?,
-        "beacons" => config.beacons = choice(value, "false", "true")?,
+        "new-cluster" => config.new_cluster = switch(value)?,
+        "beacons" => config.beacons = switch(value)?,
         "port" => config.port = Some(number(value, 1..=65_535)? as u16),
         "timing" if value == "normal" => config.timing = TimingProfile::Normal,
         "timing" if value == "fast" => config.timing = TimingProfile::Fast,
@@ -165,8 +164,8 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
                 one.add_link(AddressConfig::new(one.address, one.prefix, vec![second.clone()]));
             }
         }
-        "return-home" => config.return_home = choice(value, "false", "true").or_else(|| switch(value))?,
-        "reset-clients" => config.reset_clients = choice(value, "false", "true")?,
+        "return-home" => config.return_home = switch(value)?,
+        "reset-clients" => config.reset_clients = switch(value)?,
         "return-home-after" => config.return_home_after = time(value, Duration::ZERO..=HOUR)?,
         "checks" => {
             config.checks = items(value).map(check).collect::<Option<_>>()?;
@@ -342,11 +341,11 @@ pub(super) const fn is_unicast(address: IpAddr) -> bool {
 
 /// Hosts by name or number, with commas between them, or `none`.
 pub(super) fn host_list(value: &str, hosts: usize) -> Option<Vec<HostId>> {
-    items(value).map(|word| host(word, hosts)).collect()
+    Some(host_numbers(value, hosts as u32 - 1)?.into_iter().map(HostId).collect())
 }
 
 pub(super) fn host(word: &str, hosts: usize) -> Option<HostId> {
-    number(word.strip_prefix('n').unwrap_or(word), 0..=hosts as u32 - 1).map(HostId)
+    host_number(word, hosts as u32 - 1).map(HostId)
 }
 
 impl Scope<'_> {
@@ -376,7 +375,7 @@ impl Scope<'_> {
             let (address, prefix) =
                 cidr(text).filter(|(address, _)| is_free(address) && all.insert(*address))?;
             let is_here = match only {
-                Some(only) => host_list(&only.replace('+', ","), self.hosts.len())?.contains(&self.host),
+                Some(only) => host_list(only, self.hosts.len())?.contains(&self.host),
                 None => true,
             };
             here.extend(is_here.then_some((address, prefix)));
@@ -521,7 +520,6 @@ fn set_hooks(hooks: &mut HookConfig, value: &str) -> Option<()> {
 }
 
 /// `1500ms`; a bare number is seconds.
-fn time(value: &str, range: RangeInclusive<Duration>) -> Option<Duration> {
-    let seconds = value.parse::<u32>().ok().map(|seconds| Duration::from_secs(seconds.into()));
-    seconds.or_else(|| parse_duration(value).ok()).filter(|time| range.contains(time))
+pub(super) fn time(value: &str, range: RangeInclusive<Duration>) -> Option<Duration> {
+    kit_helpers::time(value, Duration::from_secs(1), range)
 }

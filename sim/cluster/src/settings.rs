@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use standin_base::text::parse_duration;
 use standin_base::time::Duration;
 use standin_cluster::Config;
 use standin_leases::timing::Timing;
@@ -21,17 +20,17 @@ use crate::seeds::Restraint;
 
 /// The settings that describe the hosts, with what each can be. All [`OPTIONS`] are settings too.
 pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
-    ("ipv6", "0 or 1: the nodes have IPv6 addresses"),
+    ("ipv6", "true or false: the nodes have IPv6 addresses"),
     ("node-addresses", "one address for each host, with commas between them"),
     ("node-names", "what a rehearsal calls the hosts, with commas between them"),
     ("cables", "1 or 2: with 1, heartbeats and clients share a host's cable"),
-    ("gateway", "0 or 1: the clients' network has a gateway"),
+    ("gateway", "true or false: the clients' network has a gateway"),
     ("provider-latency", "how long a call of a claim takes: from `10ms` to `60s`"),
     ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
     ("first-leader", "a host: `n1`"),
-    ("accept_dad", "0 or 1: the hosts' kernels look for duplicates of new IPv6 addresses"),
-    ("ip_nonlocal_bind", "0 or 1: the hosts' kernels let every address be bound"),
+    ("accept_dad", "true or false: the hosts' kernels look for duplicates of new IPv6 addresses"),
+    ("ip_nonlocal_bind", "true or false: the hosts' kernels let every address be bound"),
 ];
 
 /// Floating addresses for each host, unless `vips` is set.
@@ -149,7 +148,7 @@ impl Layout {
             "cables" => self.one_cable = choice(value, "2", "1")?,
             "provider-latency" => {
                 let range = Duration::from_millis(10)..=Duration::from_secs(60);
-                self.provider_latency = Some(parse_duration(value).ok().filter(|time| range.contains(time))?);
+                self.provider_latency = Some(options::time(value, range)?);
             }
             "interfaces" => {
                 self.interfaces.truncate(1);

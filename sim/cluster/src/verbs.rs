@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use standin_base::text::{Piece, Problem};
 use standin_base::time::Duration;
 use standin_cluster::{Config, Connection, Maintenance};
-use standin_sim_engine::kit_helpers::{ip_address, optional, take_rest, usual_address};
+use standin_sim_engine::kit_helpers::{self, ip_address, optional, take_rest, usual_address};
 use standin_sim_engine::scenario::words::{Words, unknown};
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::firewall::Firewall;
@@ -340,7 +340,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "message-cost" => {
             Verb::MessageCost(words.who()?, if words.take_if("off") { Duration::ZERO } else { words.span()? })
         }
-        "udp" => Verb::Udp(words.who()?, words.one_of("on or off", &SWITCH)?),
+        "udp" => Verb::Udp(words.who()?, words.one_of("a switch", &kit_helpers::SWITCH)?),
         "firewall" => Verb::Firewall(words.who()?, firewall::read(words)?),
         _ => return Err(not_a_verb(first)),
     })

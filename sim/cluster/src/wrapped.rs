@@ -13,12 +13,13 @@ use standin_cluster::Cluster;
 use standin_sim_engine::check::{Checker, Promise};
 use standin_sim_engine::kit::{ColumnMeaning, Duty, Kit, WrongSetting};
 use standin_sim_engine::plan::{Family, Setup, Step};
+use standin_sim_engine::scenario::names::{Name, Statement};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{Translator, World};
 
 use crate::daemon::Simulated;
-use crate::{Action, ClusterKit, Fact, act, build, check, column, downtime, duties, remedy};
+use crate::{Action, ClusterKit, Fact, act, build, check, column, downtime, duties, names, remedy};
 
 /// How a daemon wraps its cluster machine.
 pub trait Wrapper {
@@ -89,6 +90,23 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
 
     fn holds(&self, world: &World<W::Machine>, fact: &Fact, seen: &dyn Fn(HostId, &str) -> bool) -> bool {
         fact.holds(&self.0.layout, world, seen)
+    }
+
+    fn actual(
+        &self,
+        world: &World<W::Machine>,
+        fact: &Fact,
+        seen: &dyn Fn(HostId, &str) -> bool,
+    ) -> Option<String> {
+        Some(fact.actual(&self.0.layout, world, seen))
+    }
+
+    fn names_in(statement: Statement<'_, Action, Fact>) -> Vec<Name> {
+        names::used(statement)
+    }
+
+    fn existing_names(&self, world: &World<W::Machine>) -> Vec<Name> {
+        names::existing(world)
     }
 
     fn parse_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {

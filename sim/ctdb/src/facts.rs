@@ -3,8 +3,10 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use standin_base::machine::{Machine, Noticed as _};
 use standin_ctdb::Ctdb;
 use standin_ctdb::types::{Generation, NodeFlags, Pnn, RecoveryMode, RunState};
+use standin_sim_engine::kit_helpers::{comma_list, hosts_in_sentence, logged_since_step};
 use standin_sim_engine::scenario::words::word_of;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::{HostId, Net};
@@ -372,6 +374,72 @@ pub(super) fn holds(
         Fact::Source(host, to, from) => world.host(*host).kernel.source(*to) == Some(*from),
         Fact::Noticed(host, kind) => seen(*host, kind),
         _ => fact.holds_in(&view) == Some(true),
+    }
+}
+
+/// The actual value of what a fact is about.
+pub(super) fn actual(
+    cluster: &Cluster,
+    world: &World<Ctdb>,
+    fact: &Fact,
+    seen: &dyn Fn(HostId, &str) -> bool,
+) -> String {
+    let view = Simulated { cluster, world };
+    let hosts_with = |is_so: &dyn Fn(HostId) -> bool| comma_list(world.members().filter(|host| is_so(*host)));
+    let of_each = |describe: &dyn Fn(HostId) -> String| {
+        comma_list(
+            world
+                .members()
+                .filter(|host| view.runs(*host))
+                .map(|host| format!("{host} ({})", describe(host))),
+        )
+    };
+    let placement = |address| format!("{address} is on {}", hosts_in_sentence(&view.holders(address)));
+    let counts = || comma_list(world.members().map(|host| format!("{host} holds {}", view.held(host))));
+    let flags = |at, of| match view.flags(at, of) {
+        Some(flags) => format!("its flags: {}", comma_list(flags.iter_names().map(|(name, _)| name))),
+        None => format!("{at} has no flags for it"),
+    };
+    match *fact {
+        Fact::Connected(..) | Fact::AllConnected | Fact::Dead(_) => {
+            format!(
+                "each daemon's connections: {}",
+                of_each(&|at| hosts_with(&|of| view.counts_connected(at, of)))
+            )
+        }
+        Fact::Leader(_) | Fact::NoLeader => {
+            format!("each daemon's leader: {}", of_each(&|at| hosts_with(&|of| view.follows(at, of))))
+        }
+        Fact::GenerationAgreed => {
+            format!("the generations: {}", of_each(&|at| comma_list(view.generation(at).map(|it| it.0))))
+        }
+        Fact::Number(host, _) => {
+            format!("its number is {}", comma_list(view.machine(host).and_then(Ctdb::pnn).map(|it| it.0)))
+        }
+        Fact::Nodes(host, _) => {
+            format!("{host} knows {}", comma_list(view.machine(host).map(Ctdb::node_count)))
+        }
+        Fact::Flags(at, of, _) => flags(at, of),
+        Fact::Healthy(host, _) | Fact::Banned(host) => flags(host, host),
+        Fact::RunState(host, _) => {
+            format!("its runstate is {}", comma_list(view.runstate(host).map(|it| word_of(&RUNSTATES, &it))))
+        }
+        Fact::Mode(host, _) => {
+            format!("its mode is {}", comma_list(view.mode(host).map(|it| word_of(&MODES, &it))))
+        }
+        Fact::Address(address, _) => placement(address),
+        Fact::AllServed => {
+            view.addresses().find(|one| view.holders(*one).len() != 1).map_or_else(counts, placement)
+        }
+        Fact::Balanced | Fact::Holds(..) => counts(),
+        Fact::Holder(at, address, _) => {
+            format!("{at} shows it on {}", hosts_with(&|of| view.names_holder(at, address, Some(of))))
+        }
+        Fact::Source(host, to, _) => {
+            format!("the source is {}", comma_list(world.host(host).kernel.source(to)))
+        }
+        Fact::Running(_) => format!("running: {}", hosts_with(&|host| view.runs(host))),
+        Fact::Noticed(host, _) => logged_since_step(host, <Ctdb as Machine>::Notice::KINDS, seen),
     }
 }
 

@@ -16,6 +16,7 @@ pub mod facts;
 mod families;
 pub mod figures;
 pub mod interface_script;
+mod names;
 mod packet_text;
 pub mod problem;
 mod public_addresses;
@@ -37,6 +38,7 @@ use standin_leases::Plant as LeasePlant;
 use standin_sim_engine::check::{Checker, Promise};
 use standin_sim_engine::kit::{ColumnMeaning, ConfigFile, Configured, Duty, IdleRate, Kit, WrongSetting};
 use standin_sim_engine::plan::{Family, Setup, Tuning};
+use standin_sim_engine::scenario::names::{Name, Statement};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::scripted_connection::ScriptedConnectionId;
@@ -180,6 +182,23 @@ impl Kit for CtdbKit {
 
     fn holds(&self, world: &World<Ctdb>, fact: &Fact, seen: &dyn Fn(HostId, &str) -> bool) -> bool {
         facts::holds(&self.cluster, world, fact, seen)
+    }
+
+    fn actual(
+        &self,
+        world: &World<Ctdb>,
+        fact: &Fact,
+        seen: &dyn Fn(HostId, &str) -> bool,
+    ) -> Option<String> {
+        Some(facts::actual(&self.cluster, world, fact, seen))
+    }
+
+    fn names_in(statement: Statement<'_, Action, Fact>) -> Vec<Name> {
+        names::used(statement)
+    }
+
+    fn existing_names(&self, world: &World<Ctdb>) -> Vec<Name> {
+        names::existing(world)
     }
 
     fn parse_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {

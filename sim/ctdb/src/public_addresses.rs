@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use standin_base::text::Problems;
 use standin_ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_sim_engine::kit::{Configured, WrongSetting};
-use standin_sim_engine::kit_helpers::{SECOND_INTERFACE, VIPS_MAX, usual_vip4, usual_vip6};
+use standin_sim_engine::kit_helpers::{host_numbers, SECOND_INTERFACE, VIPS_MAX, usual_vip4, usual_vip6};
 use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::Net;
 
@@ -98,7 +98,7 @@ pub(super) fn listed(value: &str) -> Option<Vec<Listed>> {
         let (address, of) = one.split_once('@').map_or((one, None), |(address, of)| (address, Some(of)));
         file += &format!("{address} {SECOND_INTERFACE}\n");
         hosts.push(match of {
-            Some(of) => Some(of.split('+').map(|host| host.parse().ok()).collect::<Option<Vec<u32>>>()?),
+            Some(of) => Some(host_numbers(of, u32::MAX)?),
             None => None,
         });
     }

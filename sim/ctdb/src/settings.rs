@@ -11,7 +11,7 @@ use standin_ctdb::tunables;
 use standin_leases as leases;
 use standin_leases::timing::Timing;
 use standin_sim_engine::kit::WrongSetting;
-use standin_sim_engine::kit_helpers::{choice, number, numbers, switch, usual_address};
+use standin_sim_engine::kit_helpers::{choice, host_numbers, number, switch, usual_address, whole_time};
 use standin_sim_engine::plan::Setup;
 use standin_sim_engine::world::ids::Net;
 
@@ -20,37 +20,37 @@ use super::public_addresses::{self, PER_NODE_MAX, PUBLIC_MAX};
 
 /// Settings beside the tunables, with what each can be.
 pub(super) const SETTINGS: &[(&str, &str)] = &[
-    ("strict", "0 or 1: every fault of ctdbd as it is"),
-    ("quorum", "0, 1 or fast: addresses by leases of a majority"),
+    ("strict", "true or false: every fault of ctdbd as it is"),
+    ("quorum", "true, false or fast: addresses by leases of a majority"),
     ("fence", "packets, guard or kernel: what holds a host to its lease's end"),
     ("leases-only", "0: with 1 the protocol is `cluster`"),
     ("return-home-after", "anything: only the protocol `cluster` uses it"),
     ("prefer", "anything: only the protocol `cluster` uses it"),
     ("groups", "anything: only the protocol `cluster` uses it"),
-    ("leases-version-1", "numbers of hosts, as 1 or 1,3, or none"),
-    ("no-quorum", "numbers of hosts, as 1 or 1,3, or none"),
+    ("leases-version-1", "hosts, as n1 or n1,n3, or none"),
+    ("no-quorum", "hosts, as n1 or n1,n3, or none"),
     ("listen", "auto or configured"),
     ("deleted", "numbers of deleted lines, as 1 or 1,3"),
-    ("ipv6", "0 or 1: the nodes have IPv6 addresses"),
+    ("ipv6", "true or false: the nodes have IPv6 addresses"),
     ("addresses", "an address a node with commas between them, - for a deleted line"),
     ("public", "the number of public addresses, 0 to 1000"),
     ("public-per-node", "the number of public addresses a node, 0 to 4"),
     ("public6", "how many public addresses are IPv6, 0 to 1000"),
     ("public-interfaces", "1 or 2"),
     ("public-addresses", "ADDR/BITS with commas between them; @0+1 behind one that only n0 and n1 have"),
-    ("publicless", "numbers of hosts, as 1 or 1,3, or none"),
-    ("lock", "0 or 1: the cluster has a lock"),
-    ("no-leader", "numbers of hosts, as 1 or 1,3, or none"),
-    ("no-lmaster", "numbers of hosts, as 1 or 1,3, or none"),
-    ("databases", "numbers of hosts, as 1 or 1,3, or none"),
-    ("stub", "numbers of hosts, as 1 or 1,3, or none"),
-    ("failover", "on or off"),
-    ("leader-timeout", "seconds, 1 to 3600"),
-    ("partial", "0 or 1: a node with one interface up is healthy"),
+    ("publicless", "hosts, as n1 or n1,n3, or none"),
+    ("lock", "true or false: the cluster has a lock"),
+    ("no-leader", "hosts, as n1 or n1,n3, or none"),
+    ("no-lmaster", "hosts, as n1 or n1,n3, or none"),
+    ("databases", "hosts, as n1 or n1,n3, or none"),
+    ("stub", "hosts, as n1 or n1,n3, or none"),
+    ("failover", "true or false"),
+    ("leader-timeout", "whole seconds, from 1s to 1h"),
+    ("partial", "true or false: a node with one interface up is healthy"),
     ("scripts", "stock or builtin"),
-    ("accept_dad", "0 or 1: the hosts' kernels look for duplicates of new IPv6 addresses"),
-    ("ip_nonlocal_bind", "0 or 1: the hosts' kernels let every address be bound"),
-    ("adopt-version", "0 or 1: a node takes over the version of an older neighbour"),
+    ("accept_dad", "true or false: the hosts' kernels look for duplicates of new IPv6 addresses"),
+    ("ip_nonlocal_bind", "true or false: the hosts' kernels let every address be bound"),
+    ("adopt-version", "true or false: a node takes over the version of an older neighbour"),
     ("home-nodes", "lines of the file home_nodes with commas between them, as 10.1.0.10 2,10.1.0.11 0"),
 ];
 
@@ -69,6 +69,16 @@ pub(super) fn tunable_range(name: &str) -> RangeInclusive<u32> {
         "enablebans" | "noipfailback" | "noiptakeover" => 0..=1,
         "ipallocalgorithm" => 0..=2,
         _ => 0..=u32::MAX,
+    }
+}
+
+/// A tunable's number. A Boolean or a time in seconds may also be written as in any other setting.
+pub(super) fn tunable_value(name: &str, value: &str) -> Option<u32> {
+    let range = tunable_range(name);
+    match range.end() {
+        1 => switch(value).map(u32::from),
+        3_600 | 86_400 => whole_time(value, Duration::from_secs(1), range),
+        _ => number(value, range),
     }
 }
 
@@ -127,7 +137,7 @@ impl Cluster {
         }
         let range = tunable_range(name);
         let expected = format!("a number from {} to {}", range.start(), range.end());
-        let set = self.config.tunables.set(name, number(value, range).ok_or_else(|| wrong(&expected))?);
+        let set = self.config.tunables.set(name, tunable_value(name, value).ok_or_else(|| wrong(&expected))?);
         assert!(set.is_ok(), "{name} was looked up before");
         Ok(())
     }
@@ -148,11 +158,11 @@ impl Cluster {
             }
             "leases-only" => (!switch(value)?).then_some(())?,
             "return-home-after" | "prefer" | "groups" => {}
-            "leases-version-1" => self.leases_version_1 = numbers(value, HOST_MAX)?,
-            "no-quorum" => self.no_quorum = numbers(value, HOST_MAX)?,
+            "leases-version-1" => self.leases_version_1 = host_numbers(value, HOST_MAX)?,
+            "no-quorum" => self.no_quorum = host_numbers(value, HOST_MAX)?,
             "listen" => self.listen = choice(value, "auto", "configured")?,
             "deleted" => {
-                self.deleted = numbers(value, HOST_MAX)?;
+                self.deleted = host_numbers(value, HOST_MAX)?;
                 self.deleted.sort_unstable();
             }
             "ipv6" => {
@@ -166,15 +176,16 @@ impl Cluster {
             "public6" => self.wish.six = number(value, 0..=PUBLIC_MAX)?,
             "public-interfaces" => self.wish.two = choice(value, "1", "2")?,
             "public-addresses" => self.wish.listed = Some(public_addresses::listed(value)?),
-            "publicless" => self.wish.without = numbers(value, HOST_MAX)?,
+            "publicless" => self.wish.without = host_numbers(value, HOST_MAX)?,
             "lock" => self.config.cluster_lock = switch(value)?.then(|| LOCK.into()),
-            "no-leader" => self.no_leader = numbers(value, HOST_MAX)?,
-            "no-lmaster" => self.no_lmaster = numbers(value, HOST_MAX)?,
-            "databases" => self.databases = numbers(value, HOST_MAX)?,
-            "stub" => self.stub = numbers(value, HOST_MAX)?,
-            "failover" => self.config.failover_disabled = choice(value, "on", "off")?,
+            "no-leader" => self.no_leader = host_numbers(value, HOST_MAX)?,
+            "no-lmaster" => self.no_lmaster = host_numbers(value, HOST_MAX)?,
+            "databases" => self.databases = host_numbers(value, HOST_MAX)?,
+            "stub" => self.stub = host_numbers(value, HOST_MAX)?,
+            "failover" => self.config.failover_disabled = !switch(value)?,
             "leader-timeout" => {
-                self.config.leader_timeout = Duration::from_secs(number(value, 1..=3_600)?.into());
+                self.config.leader_timeout =
+                    Duration::from_secs(whole_time(value, Duration::from_secs(1), 1..=3_600)?.into());
             }
             "partial" => self.partial = switch(value)?,
             "home-nodes" => {

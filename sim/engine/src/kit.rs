@@ -13,6 +13,7 @@ use standin_base::time::Duration;
 
 use crate::check::{Checker, Promise};
 use crate::plan::{Family, Setup, Step, Tuning};
+use crate::scenario::names::{Name, Statement};
 use crate::world::World;
 use crate::world::fault::Fault;
 use crate::world::ids::HostId;
@@ -144,6 +145,28 @@ pub trait Kit: Sized {
         fact: &Self::Fact,
         seen: &dyn Fn(HostId, &str) -> bool,
     ) -> bool;
+
+    /// The actual value of what a fact is about, for the report of a failed expectation: `10.1.0.10 is on n2`.
+    fn actual(
+        &self,
+        world: &World<Self::Machine>,
+        fact: &Self::Fact,
+        seen: &dyn Fn(HostId, &str) -> bool,
+    ) -> Option<String> {
+        None
+    }
+
+    /// The names that a statement refers to. A scenario warns of those that never exist.
+    #[doc(hidden, alias = "internal")]
+    fn names_in(statement: Statement<'_, Self::Action, Self::Fact>) -> Vec<Name> {
+        Vec::new()
+    }
+
+    /// The names that exist now, beyond the world's addresses and scripts.
+    #[doc(hidden, alias = "internal")]
+    fn existing_names(&self, world: &World<Self::Machine>) -> Vec<Name> {
+        Vec::new()
+    }
 
     /// Reads an action; the first word is one of [`VERBS`](Self::VERBS).
     ///

@@ -5,7 +5,7 @@ use std::ops::{ControlFlow, RangeInclusive};
 
 use standin_base::bytes::{FrameBuffer, Framing};
 use standin_base::machine::Machine;
-use standin_base::text::{Piece, Problem};
+use standin_base::text::{Piece, Problem, parse_duration};
 use standin_base::time::{Duration, Instant};
 
 use crate::plan::Setup;
@@ -147,9 +147,25 @@ pub fn choice(value: &str, no: &str, yes: &str) -> Option<bool> {
     (value == yes || value == no).then_some(value == yes)
 }
 
-/// `0` or `1`.
+/// The spellings of a Boolean.
+pub const SWITCH: [(bool, &str); 6] =
+    [(true, "true"), (false, "false"), (true, "on"), (false, "off"), (true, "1"), (false, "0")];
+
+/// A Boolean in any of its spellings.
 pub fn switch(value: &str) -> Option<bool> {
-    choice(value, "0", "1")
+    SWITCH.into_iter().find(|(_, word)| *word == value).map(|(is_on, _)| is_on)
+}
+
+/// A time of this range, such as `1500ms`. A bare number counts in `unit`.
+pub fn time(value: &str, unit: Duration, range: RangeInclusive<Duration>) -> Option<Duration> {
+    let counted = value.parse::<u32>().ok().map(|count| unit.times(count.into()));
+    counted.or_else(|| parse_duration(value).ok()).filter(|time| range.contains(time))
+}
+
+/// The same for a time that must be a whole number of `unit`s. Returns that number.
+pub fn whole_time(value: &str, unit: Duration, range: RangeInclusive<u32>) -> Option<u32> {
+    let time = time(value, unit, unit.times((*range.start()).into())..=unit.times((*range.end()).into()))?;
+    time.0.is_multiple_of(unit.0).then_some((time.0 / unit.0) as u32)
 }
 
 /// A setting's value that is a number of this range.
@@ -157,10 +173,33 @@ pub fn number(value: &str, range: RangeInclusive<u32>) -> Option<u32> {
     value.parse().ok().filter(|number| range.contains(number))
 }
 
-/// `1,3`, or `none`.
-pub fn numbers(value: &str, most: u32) -> Option<Vec<u32>> {
+/// The number of a host: `n1` or `1`.
+pub fn host_number(word: &str, most: u32) -> Option<u32> {
+    number(word.strip_prefix('n').unwrap_or(word), 0..=most)
+}
+
+/// Hosts with commas, spaces or `+` between them, or `none`.
+pub fn host_numbers(value: &str, most: u32) -> Option<Vec<u32>> {
     if value == "none" {
         return Some(Vec::new());
     }
-    value.split(',').map(|one| number(one, 0..=most)).collect()
+    let items = value.split([',', '+']);
+    if items.clone().any(|item| item.trim().is_empty()) {
+        return None;
+    }
+    items.flat_map(str::split_whitespace).map(|word| host_number(word, most)).collect()
+}
+
+/// For [`Kit::actual`](crate::kit::Kit::actual): items with commas between them, or `none`.
+pub fn comma_list(items: impl IntoIterator<Item = impl ToString>) -> String {
+    let items: Vec<_> = items.into_iter().map(|item| item.to_string()).collect();
+    if items.is_empty() { "none".to_owned() } else { items.join(", ") }
+}
+
+/// The actual value of the fact `noticed`.
+pub fn logged_since_step(host: HostId, kinds: &[&str], seen: &dyn Fn(HostId, &str) -> bool) -> String {
+    format!(
+        "since the last step {host} has logged {}",
+        comma_list(kinds.iter().filter(|kind| seen(host, kind)))
+    )
 }

@@ -9,6 +9,7 @@
 pub mod branches;
 pub mod campaign;
 pub mod check;
+mod circumstances;
 #[cfg(feature = "cli")]
 pub mod cli;
 mod compat;

@@ -190,7 +190,10 @@ impl fmt::Display for AddressOutcome {
         };
         spans("downtime", &self.out)?;
         spans("of that, stale neighbour cache", &self.stale)?;
-        spans("split brain", &self.twice)
+        spans("split brain", &self.twice)?;
+        self.twice
+            .unreported_start()
+            .map_or(Ok(()), |at| write!(f, "; split brain from {at} until the run ended"))
     }
 }
 

@@ -43,6 +43,10 @@ pub enum StepAction<A> {
     Protocol(A),
     /// Nothing: time passes.
     Look,
+    /// Several of these, in this order and at one moment.
+    Joined(Vec<Self>),
+    /// The words of an action that names the host `leader`. It does nothing if no host leads at its time.
+    OnLeader(String),
 }
 
 impl<A: Display> Display for StepAction<A> {
@@ -51,6 +55,10 @@ impl<A: Display> Display for StepAction<A> {
             Self::Fault(fault) => Display::fmt(fault, f),
             Self::Protocol(action) => Display::fmt(action, f),
             Self::Look => f.write_str("look"),
+            Self::Joined(all) => {
+                f.write_str(&all.iter().map(Self::to_string).collect::<Vec<_>>().join(" and "))
+            }
+            Self::OnLeader(words) => f.write_str(words),
         }
     }
 }
@@ -271,7 +279,7 @@ fn push_with_undoing<A: Clone + PartialEq>(
     let mut follows = match &step.deed {
         StepAction::Fault(fault) => fault.undo().map(StepAction::Fault),
         StepAction::Protocol(action) => undo(action).map(StepAction::Protocol),
-        StepAction::Look => None,
+        StepAction::Look | StepAction::Joined(_) | StepAction::OnLeader(_) => None,
     };
     let mut done = vec![step.deed.clone()];
     let mut at = step.at;

@@ -89,7 +89,7 @@ impl Recorder {
     /// Takes down what is about to be done.
     pub(crate) fn apply<K: Kit>(&mut self, kit: &K, now: Moment, action: &StepAction<K::Action>) {
         let undo = match action {
-            StepAction::Look => return,
+            StepAction::Look | StepAction::Joined(_) | StepAction::OnLeader(_) => return,
             StepAction::Fault(fault) => fault.undo().map(|undo| undo.to_string()),
             StepAction::Protocol(action) => kit.undo(action).map(|undo| undo.to_string()),
         };

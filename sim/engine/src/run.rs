@@ -20,6 +20,7 @@ use crate::outcome::{AddressOutcome, Exit, Outcome, Verdict};
 use crate::plan::aim::Aim;
 use crate::plan::{Plan, Setup, StepAction};
 use crate::recording::Recorder;
+use crate::scenario::parse_action::resolve;
 use crate::trace::Trace;
 use crate::world::availability::Summary;
 use crate::world::fault::Fault;
@@ -293,6 +294,12 @@ impl<K: Kit> Run<K> {
 
     /// Does something to the cluster now.
     pub fn apply(&mut self, action: &StepAction<K::Action>) {
+        if let StepAction::Joined(all) = action {
+            return all.iter().for_each(|one| self.apply(one));
+        }
+        if let StepAction::OnLeader(words) = action {
+            return self.apply(&resolve(&self.kit, &self.world, words).unwrap_or(StepAction::Look));
+        }
         let text = action.to_string();
         let (verb, rest) = text.split_once(' ').unwrap_or((&text, ""));
         *self.faults.entry(verb.to_owned()).or_default() += 1;
@@ -303,7 +310,7 @@ impl<K: Kit> Run<K> {
             StepAction::Fault(Fault::Heal) => self.kit.heal(&mut self.world),
             StepAction::Fault(fault) => self.world.inject(fault),
             StepAction::Protocol(action) => self.kit.act(&mut self.world, action),
-            StepAction::Look => return,
+            StepAction::Look | StepAction::Joined(_) | StepAction::OnLeader(_) => return,
         }
         self.checkers.iter_mut().for_each(|checker| checker.stepped(&self.world));
         let (world, kit) = (&self.world, &self.kit);

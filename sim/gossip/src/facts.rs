@@ -3,12 +3,14 @@
 
 use std::fmt;
 
+use standin_base::machine::{Machine, Noticed as _};
 use standin_base::sorted::SortedMap;
 use standin_gossip::Gossip;
 use standin_gossip::notice::ClusterState;
 use standin_gossip::slots::SLOTS;
 use standin_gossip::table::Node;
 use standin_gossip::types::{Epoch, NodeFlags, NodeId};
+use standin_sim_engine::kit_helpers::{comma_list, logged_since_step};
 use standin_sim_engine::scenario::words::word_of;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::Target;
@@ -257,5 +259,69 @@ pub(super) fn holds(
             .is_some_and(|(machine, now)| machine.holds_writes(now)),
         Fact::Running(host) => world.host(*host).runs(),
         Fact::Noticed(host, kind) => seen(*host, kind),
+    }
+}
+
+/// The actual value of what a fact is about.
+pub(super) fn actual(
+    cluster: &Cluster,
+    world: &World<Gossip>,
+    fact: &Fact,
+    seen: &dyn Fn(HostId, &str) -> bool,
+) -> String {
+    let is_true = |fact: Fact| holds(cluster, world, &fact, seen);
+    let hosts_with =
+        |fact: &dyn Fn(HostId) -> Fact| comma_list(world.members().filter(|host| is_true(fact(*host))));
+    let of_each = |what: &str, describe: &dyn Fn(HostId, &Gossip) -> String| {
+        format!(
+            "{what}: {}",
+            comma_list(all_up(world).map(|(at, machine)| format!("{at} ({})", describe(at, machine))))
+        )
+    };
+    let owners = |slot: u16| {
+        of_each(&format!("each node's owner of slot {slot}"), &|at, _| {
+            hosts_with(&|of| Fact::Slot(slot, of, Target::One(at)))
+        })
+    };
+    match *fact {
+        Fact::Master(host) | Fact::Replica(host, _) => {
+            format!(
+                "masters: {}; {host} replicates {}",
+                hosts_with(&Fact::Master),
+                hosts_with(&|of| Fact::Replica(host, Some(of)))
+            )
+        }
+        Fact::Knows(at, _) => format!("{at} knows {}", hosts_with(&|of| Fact::Knows(at, of))),
+        Fact::AllKnow | Fact::Mesh => of_each("unknown, suspected or unconnected peers", &|at, machine| {
+            let is_fine = |of| {
+                known(machine, &name_of(cluster, world, of))
+                    .is_some_and(|it| it.has_link() && !it.is_failing())
+            };
+            comma_list(world.members().filter(|of| *of != at && !is_fine(*of)))
+        }),
+        Fact::State(..) => {
+            format!("the cluster is ok for {}", hosts_with(&|at| Fact::State(Target::One(at), State::Ok)))
+        }
+        Fact::Sees(at, of, _) => {
+            let state = PEER_STATES.into_iter().find(|(state, _)| is_true(Fact::Sees(at, of, *state)));
+            format!("{at} sees it as {}", state.map_or("unknown", |(_, word)| word))
+        }
+        Fact::Slot(slot, ..) => owners(slot),
+        Fact::Agreed | Fact::Covered => {
+            let first = all_up(world).next();
+            let disputed = all_up(world).find_map(|(_, other)| disputed_slot(first?.1, other, &|_| false));
+            let unowned = || (0..SLOTS).find(|slot| !all_up(world).any(|(_, machine)| owns(machine, *slot)));
+            disputed.or_else(unowned).map_or_else(|| "each slot has one running owner".to_owned(), owners)
+        }
+        Fact::Epoch(..) => of_each("the current epochs", &|_, machine| machine.current_epoch().0.to_string()),
+        Fact::ConfigEpoch(..) | Fact::EpochsUnique => {
+            of_each("the config epochs", &|_, machine| machine.table().me().epoch.0.to_string())
+        }
+        Fact::Value(_, slot, _) => {
+            of_each("the values", &|_, machine| machine.register(slot).unwrap_or_default().value.to_string())
+        }
+        Fact::HoldsWrites(_) => format!("hosts that hold writes: {}", hosts_with(&Fact::HoldsWrites)),
+        Fact::Running(_) => format!("running: {}", hosts_with(&Fact::Running)),
+        Fact::Noticed(host, _) => logged_since_step(host, <Gossip as Machine>::Notice::KINDS, seen),
     }
 }

@@ -144,6 +144,15 @@ impl Kit for GossipKit {
         facts::holds(&self.cluster, world, fact, seen)
     }
 
+    fn actual(
+        &self,
+        world: &World<Gossip>,
+        fact: &Fact,
+        seen: &dyn Fn(HostId, &str) -> bool,
+    ) -> Option<String> {
+        Some(facts::actual(&self.cluster, world, fact, seen))
+    }
+
     fn parse_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
         parse::action(words, hosts)
     }

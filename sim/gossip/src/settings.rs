@@ -8,7 +8,7 @@ use standin_gossip::slots::SLOTS;
 use standin_gossip::types::NodeId;
 use standin_gossip::{Config, Names};
 use standin_sim_engine::kit::WrongSetting;
-use standin_sim_engine::kit_helpers::{choice, number, numbers, switch};
+use standin_sim_engine::kit_helpers::{choice, host_numbers, number, switch, whole_time};
 use standin_sim_engine::plan::Setup;
 use standin_sim_engine::world::ids::HostId;
 
@@ -19,22 +19,22 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("masters", "the number of masters with slots of each cluster, 1 to 1000"),
     ("replicas", "the number of replicas a master, 0 to 100; hosts beyond that are masters without slots"),
     ("witnesses", "the number of witnesses of each cluster, 0 to 9: the last hosts, with a slot each"),
-    ("node-timeout", "milliseconds, 100 to 600000"),
-    ("witness-timeout", "the witnesses' node timeout: same, adopted, or milliseconds, 100 to 600000"),
+    ("node-timeout", "a time from 100ms to 10m"),
+    ("witness-timeout", "the witnesses' node timeout: same, adopted, or a time from 100ms to 10m"),
     ("persistence", "none, rdb or aof: what a node has of its keys after a restart"),
     ("start", "formed or fresh"),
     ("names", "host or random: what the names of a formed cluster's nodes begin with"),
     ("clusters", "1 or 2: the first half of the hosts is one, the second another"),
-    ("full-coverage", "0 or 1: no slot is served while one is not"),
-    ("migration", "0 or 1: replicas move to masters without any"),
+    ("full-coverage", "true or false: no slot is served while one is not"),
+    ("migration", "true or false: replicas move to masters without any"),
     ("migration-barrier", "replicas a master keeps, 0 to 100"),
     (
         "validity-factor",
         "node timeouts for which a replica's data stay good enough, 0 to 1000; 0 is for ever",
     ),
-    ("repl-ping", "seconds between a master's pings to its replicas, 1 to 3600"),
+    ("repl-ping", "whole seconds between a master's pings to its replicas, from 1s to 1h"),
     ("sparing-from", "nodes from which on a cluster gossips sparingly, 0 to 10000; 0 is never"),
-    ("no-failover", "numbers of hosts that never stand for election, as 1 or 1,3, or none"),
+    ("no-failover", "hosts that never stand for election, as n1 or n1,n3, or none"),
 ];
 
 /// Streams of the cluster's seed.
@@ -107,13 +107,16 @@ impl Cluster {
             "replicas" => shape.replicas = Some(number(value, 0..=100)?),
             "witnesses" => shape.witnesses = number(value, 0..=9)?,
             "node-timeout" => {
-                config.node_timeout = Duration::from_millis(number(value, 100..=600_000)?.into());
+                config.node_timeout =
+                    Duration::from_millis(whole_time(value, Duration::from_millis(1), 100..=600_000)?.into());
             }
             "witness-timeout" => {
                 self.witness_timeout = match value {
                     "same" => WitnessTimeout::Same,
                     "adopted" => WitnessTimeout::Adopted,
-                    _ => WitnessTimeout::Fixed(Duration::from_millis(number(value, 100..=600_000)?.into())),
+                    _ => WitnessTimeout::Fixed(Duration::from_millis(
+                        whole_time(value, Duration::from_millis(1), 100..=600_000)?.into(),
+                    )),
                 }
             }
             "persistence" => {
@@ -132,8 +135,11 @@ impl Cluster {
             "migration-barrier" => config.migration_barrier = number(value, 0..=100)?,
             "sparing-from" => config.sparing_from = number(value, 0..=10_000)?,
             "validity-factor" => config.replica_validity_factor = number(value, 0..=1_000)?,
-            "repl-ping" => config.repl_ping_period = Duration::from_secs(number(value, 1..=3_600)?.into()),
-            "no-failover" => self.no_failover = numbers(value, 1_000_000)?,
+            "repl-ping" => {
+                config.repl_ping_period =
+                    Duration::from_secs(whole_time(value, Duration::from_secs(1), 1..=3_600)?.into())
+            }
+            "no-failover" => self.no_failover = host_numbers(value, 1_000_000)?,
             _ => return None,
         }
         Some(())

@@ -40,6 +40,11 @@ pub(crate) fn first_word(of: &impl ToString) -> String {
 pub(crate) fn of(step: &StepAction<Action>, scenario: &LiveScenario) -> Result<Vec<Work>, String> {
     match step {
         StepAction::Look => Ok(Vec::new()),
+        StepAction::Joined(all) => {
+            let parts = all.iter().map(|one| of(one, scenario)).collect::<Result<Vec<_>, _>>()?;
+            Ok(parts.into_iter().flatten().collect())
+        }
+        StepAction::OnLeader(_) => Err("`leader` names a real host only in operator commands".into()),
         StepAction::Fault(one) => Ok(vec![fault(one, scenario)?]),
         StepAction::Protocol(Action::Together(all)) => all.iter().map(|one| action(one, scenario)).collect(),
         StepAction::Protocol(one) => Ok(vec![action(one, scenario)?]),

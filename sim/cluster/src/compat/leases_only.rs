@@ -6,7 +6,7 @@ use standin_base::text::{Piece, Problem};
 use standin_base::time::Duration;
 use standin_cluster::{CheckConfig, Maintenance, Notice, Problem as NodeProblem};
 use standin_sim_engine::kit::WrongSetting;
-use standin_sim_engine::kit_helpers::{VIPS_MAX, ip_address, number, take_rest};
+use standin_sim_engine::kit_helpers::{VIPS_MAX, ip_address, number, switch, take_rest};
 use standin_sim_engine::plan::{NODES_MAX, Setup};
 use standin_sim_engine::scenario::parse::SEED_DEFAULT;
 use standin_sim_engine::scenario::words::{Words, host, one_of};
@@ -96,6 +96,16 @@ pub(crate) fn settings(setup: &Setup) -> Result<Vec<Setting>, WrongSetting> {
     for given in &setup.settings {
         let (name, value) = (given.0.to_ascii_lowercase(), given.1.as_str());
         let wrong = |expected: &str| WrongSetting::value(&given.0, value, expected);
+        let value = match (name.as_str(), switch(value)) {
+            ("leases-only" | "quorum" | "partial" | "noipfailback", Some(is_on)) => {
+                if is_on {
+                    "1"
+                } else {
+                    "0"
+                }
+            }
+            _ => value,
+        };
         let within = |least: u32, most: u32| {
             number(value, least..=most)
                 .map(Some)

@@ -185,7 +185,7 @@ impl<'l> Script<'l> {
         let undoing = match self.steps.last().map(|step| &step.deed) {
             Some(StepAction::Fault(fault)) => fault.undo().map(StepAction::Fault),
             Some(StepAction::Protocol(action)) => action.undo().map(StepAction::Protocol),
-            Some(StepAction::Look) | None => None,
+            Some(StepAction::Look | StepAction::Joined(_) | StepAction::OnLeader(_)) | None => None,
         };
         meanwhile(self);
         self.steps.extend(undoing.map(|deed| Step { at: self.now, deed, family: None }));

@@ -11,15 +11,15 @@ use standin_ctdb::files::tunables::parse_lenient;
 use standin_ctdb::notice::Notice;
 use standin_ctdb::tunables;
 use standin_ctdb::types::NodeFlags;
-use standin_sim_engine::kit_helpers::{ip_address, optional, take_rest};
+use standin_sim_engine::kit_helpers::{SWITCH, ip_address, optional, take_rest};
 use standin_sim_engine::scenario::words::{Words, host, one_of, unknown};
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
 use super::facts::{FACTS, FLAG_WORDS, Fact, MODES, RUNSTATES, SERVED, Served};
-use super::settings::tunable_range;
+use super::settings::{tunable_range, tunable_value};
 use super::verbs::{
-    Action, AddressesFile, Forgery, LINKS, NodesLine, OPERATORS, Operator, STARTS, SWITCHED, VERBS, Whom,
+    Action, AddressesFile, Forgery, LINKS, NodesLine, OPERATORS, Operator, STARTS, VERBS, Whom,
 };
 
 /// Reads an action, or several with `and` between them.
@@ -58,8 +58,8 @@ fn one_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
         "ping" => Action::Ping(words.host()?, words.host()?),
         "start-as" => Action::StartAs(words.who()?, words.one_of("a way to start", &STARTS)?),
         "version" => Action::Version(words.who()?, version(&mut words)?),
-        "quorum" => Action::Quorum(words.who()?, words.one_of("on or off", &SWITCHED)?),
-        "udp" => Action::Udp(words.who()?, words.one_of("on or off", &SWITCHED)?),
+        "quorum" => Action::Quorum(words.who()?, words.one_of("a switch", &SWITCH)?),
+        "udp" => Action::Udp(words.who()?, words.one_of("a switch", &SWITCH)?),
         "upgrade" => Action::Upgrade(words.who()?, version(&mut words)?),
         "restart-cleanly" => Action::RestartCleanly(words.host()?, optional(&mut words, version)?),
         "babble" => Action::Babble(words.who()?),
@@ -97,7 +97,10 @@ fn operator(verb: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Action, Proble
         "set-tunable" => {
             let name = tunable(words)?;
             let range = tunable_range(name);
-            let value = words.number((*range.start()).into(), (*range.end()).into())?;
+            let value = match words.peek().and_then(|word| tunable_value(name, word.text)) {
+                Some(value) => words.take("a value").map(|_| value.into())?,
+                None => words.number((*range.start()).into(), (*range.end()).into())?,
+            };
             Operator::SetTunable(name, u32::try_from(value).unwrap_or(u32::MAX))
         }
         _ => {

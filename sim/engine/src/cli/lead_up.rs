@@ -3,11 +3,12 @@
 use super::report::{Paint, indented, section};
 use super::{Program, options::Sim};
 use crate::campaign::prepare;
+use crate::circumstances::{Circumstances, named_hosts};
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::panics::calls_of_panic;
 use crate::plan::Overrides;
-use crate::run::play_logged;
+use crate::run::{Run, play_in};
 use crate::trace::Line;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
@@ -29,14 +30,17 @@ pub(super) fn told<K: Kit>(
     let (kit, plan) = prepare::<K>(outcome.seed, overrides)?;
     let is_flood = outcome.verdict.signature().ends_with("endless-work");
     let from = Moment(at.0.saturating_sub(if is_flood { 100 } else { BEFORE }));
-    let (again, calls) = calls_of_panic(|| play_logged(kit, &plan, true, from));
-    let hosts = named(outcome.verdict.what());
+    let (again, calls) = calls_of_panic(|| play_in(Run::recorded(kit, &plan.setup), &plan, from));
+    let hosts = named_hosts(outcome.verdict.what());
     // A failure may have been found some time after it happened.
     let until = again.lines.partition_point(|line| line.at <= at);
     let lines = last_lines(&again.lines[..until], from, &hosts);
     let mut text = String::new();
     if matches!(outcome.verdict, Verdict::Crash(_)) && !calls.is_empty() {
         text += &section(paint, "called by", &indented(&calls.join("\n"), 2));
+    }
+    for (heading, lines) in Circumstances::of(&again).sections() {
+        text += &section(paint, heading, &indented(&lines, 2));
     }
     text += &section(paint, "what led to it", &indented(&lines.join("\n"), 2));
     let closer =
@@ -59,24 +63,14 @@ fn last_lines(lines: &[Line], from: Moment, hosts: &[HostId]) -> Vec<String> {
     last
 }
 
-/// The hosts that a failure's words name: `n0`, `n12`.
-fn named(what: &str) -> Vec<HostId> {
-    let words = what.split(|c: char| !c.is_ascii_alphanumeric());
-    let mut hosts: Vec<HostId> =
-        words.filter_map(|word| Some(HostId(word.strip_prefix('n')?.parse().ok()?))).collect();
-    hosts.sort_unstable();
-    hosts.dedup();
-    hosts
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_failure_names_its_hosts() {
-        assert_eq!(named("10.0.1.5 is on n2, n10 and n2's; none is on n"), [HostId(2), HostId(10)]);
-        assert!(named("no leader").is_empty());
+        assert_eq!(named_hosts("10.0.1.5 is on n2, n10 and n2's; none is on n"), [HostId(2), HostId(10)]);
+        assert!(named_hosts("no leader").is_empty());
     }
 
     #[test]

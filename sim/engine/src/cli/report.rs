@@ -214,8 +214,13 @@ pub fn addresses(all: &[AddressOutcome]) -> String {
     }
     let mut shown: Vec<&AddressOutcome> = all.iter().collect();
     if shown.len() > ADDRESSES_SHOWN {
-        shown
-            .sort_by_key(|one| Reverse((one.served_after.is_none(), one.out.longest.max(one.twice.longest))));
+        shown.sort_by_key(|one| {
+            Reverse((
+                one.twice.since.is_some(),
+                one.served_after.is_none(),
+                one.out.longest.max(one.twice.longest),
+            ))
+        });
         shown.truncate(ADDRESSES_SHOWN);
         shown.sort_by_key(|one| one.address);
     }
@@ -223,7 +228,7 @@ pub fn addresses(all: &[AddressOutcome]) -> String {
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     for one in shown {
         let served = one.served_after.map_or_else(|| "never".to_owned(), |after| measured(after.0));
-        let [out, twice] = [one.out, one.twice].map(|spans| match spans.longest_at {
+        let [out, mut twice] = [one.out, one.twice].map(|spans| match spans.longest_at {
             None => "none".to_owned(),
             Some(at) if spans.count == 1 => format!("{} (at {}s)", measured(spans.total.0), at.0 / 1_000_000),
             Some(at) => {
@@ -231,6 +236,10 @@ pub fn addresses(all: &[AddressOutcome]) -> String {
                 format!("{total} (longest {longest}, at {}s)", at.0 / 1_000_000)
             }
         });
+        if let Some(at) = one.twice.unreported_start() {
+            let earlier = if one.twice.longest_at.is_some() { twice + ", and " } else { String::new() };
+            twice = format!("{earlier}from {at}s until the run ended");
+        }
         rows.push(vec![one.address.to_string(), served, out, twice]);
     }
     let mut text = aligned(&rows, usize::MAX);

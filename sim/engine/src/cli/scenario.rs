@@ -6,17 +6,20 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum as _;
 
+use super::option_values::within;
 use super::options::quoted;
 use super::output_file::AtomicFile;
 use super::trace_view::{TraceView, Traced};
+use super::workers::fan_out;
 use super::{BAD_FILE, Program, Refusal, print, shrink};
 use crate::kit::Kit;
 use crate::page;
 use crate::run::Run;
 use crate::scenario::command::{
-    FOLDER, Protocol, Show, Verb, accept_traces, carry_out, draw, open, prepare, ran, report_on,
+    FOLDER, Protocol, Show, Verb, accept_traces, carry_out, draw, open, prepare, ran, run_seeds, scenarios,
 };
 use crate::scenario::files::locate;
+use crate::scenario::report::report_on;
 use crate::snapshots::Snapshots;
 
 /// Run, check, list, accept or draw scenarios.
@@ -35,6 +38,10 @@ enum Word {
     Run {
         #[command(flatten)]
         files: Files,
+        /// Run each scenario with N seeds, from its own on, and print details only of failures.
+        #[arg(long, value_name = "N", value_parser = within(1, SEEDS_MAX),
+              conflicts_with_all = ["trace", "trace_from", "only", "hide", "state", "html", "shrink"])]
+        seeds: Option<u64>,
         #[command(flatten)]
         closely: Closely,
     },
@@ -96,6 +103,8 @@ pub(super) struct Closely {
     shrink: bool,
 }
 
+const SEEDS_MAX: u64 = 1_000_000;
+
 const TRACE: &str = "With `inputs`, the trace also has each input of a daemon and each effect it requested";
 
 /// What `--trace` shows. Its value may be left out, but not before a file: that would be the value.
@@ -123,13 +132,16 @@ impl Closely {
 
 /// Does what `scenario` was asked for. The status is that of the first file that failed.
 pub(super) fn run(program: Program<'_>, played: &[Protocol], args: &Scenario) -> Result<u8, Refusal> {
-    if let Word::Run { closely, files } = &args.word
+    if let Word::Run { files, seeds: Some(seeds), .. } = &args.word {
+        return run_with_seeds(played, &files.files, *seeds);
+    }
+    if let Word::Run { closely, files, .. } = &args.word
         && let Some(option) = closely.option()
     {
         return run_closely(program, played, &files.files, closely, option);
     }
     let (verb, files) = match &args.word {
-        Word::Run { closely, files } => {
+        Word::Run { closely, files, .. } => {
             (Verb::Run(if closely.no_trace { Show::Verdict } else { Show::Trace }), &files.files)
         }
         Word::Check(files) => (Verb::Check, &files.files),
@@ -158,6 +170,27 @@ pub(super) fn run(program: Program<'_>, played: &[Protocol], args: &Scenario) ->
             Err(Refusal { status: BAD_FILE, said: format!("{at}{why}") })
         }
     }
+}
+
+/// `run --seeds`, with a file on each core.
+fn run_with_seeds(played: &[Protocol], given: &[PathBuf], seeds: u64) -> Result<u8, Refusal> {
+    let default = [PathBuf::from(FOLDER)];
+    let files = scenarios(if given.is_empty() { &default } else { given })
+        .map_err(|why| refused((BAD_FILE, why.to_string())))?;
+    if files.is_empty() {
+        return Err(refused((BAD_FILE, "no scenario was found".to_owned())));
+    }
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let mut failed = Vec::new();
+    let work = |place: u64| run_seeds(&files[place as usize], seeds, played);
+    let show = |(status, text): (u8, String)| {
+        print(&text);
+        failed.extend((status != 0).then_some(status));
+        true
+    };
+    fan_out(files.len() as u64, cores, || false, work, show);
+    print(&format!("{} passed, {} failed\n", files.len() - failed.len(), failed.len()));
+    Ok(failed.first().copied().unwrap_or_default())
 }
 
 fn refused((status, said): (u8, String)) -> Refusal {
@@ -208,7 +241,7 @@ pub(super) fn closely<K: Kit>(
     let mut run =
         if html.is_some() { Run::recorded(kit, setup) } else { Run::new(kit, setup, !asked.no_trace) };
     run.world.log_inputs_from(view.inputs_from());
-    let mut report = report_on(run, scenario.clone());
+    let mut report = report_on(run, scenario.clone(), text);
     if let Some(html) = html {
         let again = format!("{} scenario run {}", program.name, quoted(&name));
         let title = report.title.as_deref().unwrap_or(&name);

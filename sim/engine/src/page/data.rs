@@ -7,6 +7,7 @@ use super::stretches::{self, Stretch};
 use super::summary::Summary;
 use super::trace_lines::TraceLines;
 use super::{ForOperators, Heading};
+use crate::circumstances::Circumstances;
 use crate::explanation::Explanation;
 use crate::history::ClientOperation;
 use crate::kit::ColumnMeaning;
@@ -71,6 +72,8 @@ struct Failure<'a> {
     what: &'a str,
     at: Moment,
     expected: &'a str,
+    #[serde(flatten)]
+    circumstances: Circumstances,
 }
 
 /// What one host at a time should do, and which did it: a public address, or a duty of the protocol.
@@ -106,6 +109,7 @@ impl<'a> Data<'a> {
             what: outcome.verdict.what(),
             at: outcome.failed_at.unwrap_or(end),
             expected: outcome.promise,
+            circumstances: Circumstances::of(outcome),
         });
         let services = services(recording);
         let stretches = stretches::worst(&services, end, stretches::TOGETHER);

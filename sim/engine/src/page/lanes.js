@@ -23,16 +23,25 @@ function addLane(name, title, height, paint, tell, host, of) {
 
 const heading = words => timeline.append(make('h3', {}, words));
 
+/** The overlap that began as the run failed, if a service has one. */
+const finalOverlap = service => run.failure && service.for_clients
+  && service.seen.find(span => span.how === 'twice' && span.from === run.end);
+
 /** The time that a service was out, in words. */
 function outage(service) {
   const sum = how => service.seen.reduce((sum, span) => sum + (span.how === how ? span.to - span.from : 0), 0);
   const [out, twice] = [sum('out'), sum('twice')];
-  return `${service.name}: ${lasting(out)} of downtime, ${lasting(twice)} of split brain`;
+  const split = finalOverlap(service) ? 'split brain at the failure' : `${lasting(twice)} of split brain`;
+  return `${service.name}: ${lasting(out)} of downtime, ${split}`;
 }
 
 function addService(service) {
   const none = service.for_clients ? 'no answer' : 'none';
-  const paint = (pen, scale) => paintService(pen, service.seen, scale, none);
+  const overlap = finalOverlap(service);
+  const paint = (pen, scale) => {
+    paintService(pen, service.seen, scale, none);
+    if (overlap) paintFinalOverlap(pen, overlap, scale);
+  };
   const tell = time => {
     const span = service.seen[upTo(service.seen, time, span => span.from) - 1];
     if (!span) return '';
@@ -118,7 +127,7 @@ function addLanes() {
   const addresses = services.filter(service => service.address);
   const used = services.filter(service => service.for_clients && !service.address);
   if (addresses.length) heading(recorded ? 'Floating addresses' : 'Floating addresses, as a client sees them');
-  addMany(addresses, 'addresses', addService, timeOut);
+  addMany(addresses, 'addresses', addService, service => finalOverlap(service) ? run.end : timeOut(service));
   if (used.length) heading('Served to clients');
   addMany(used, 'lanes', addService, timeOut);
   addOperations();

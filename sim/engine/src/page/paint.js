@@ -128,6 +128,20 @@ function paintService(pen, seen, scale, none = '') {
   });
 }
 
+/** An overlap that stops the run has no length, so a label points at it. */
+function paintFinalOverlap(pen, span, scale) {
+  if (span.from < scale.from || span.from > scale.to) return;
+  const height = SERVICE_HEIGHT - 3;
+  const text = `split brain: ${span.all.map(hostName).join(' + ')}`;
+  const tip = scale.x(span.from);
+  const left = tip - pen.measureText(text).width - 22;
+  pen.fillStyle = colours.ink;
+  pen.beginPath();
+  [[left, 0], [tip - 10, 0], [tip, height / 2], [tip - 10, height], [left, height]].forEach(point => pen.lineTo(...point));
+  pen.fill();
+  write(pen, [text], left, tip, height / 2 + 0.5, colours.paper);
+}
+
 // Hosts that are well may still differ: a master, a replica.
 const ROLES = new Set(hosts.flat().map(span => span.shown).filter(shown => meaning(shown).well)).size > 1;
 const STATE_HEIGHT = 18;

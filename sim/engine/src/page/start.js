@@ -48,6 +48,9 @@ function addHeading() {
       `: all 24 reruns from there fail, with all faults healed and other delays. The harm itself may come later.${before}`));
     marks.append(make('div', { class: 'certain', 'data-at': certain }, make('span', {}, 'all reruns fail from here')));
   }
+  const lines = all => all.length && make('pre', {}, all.map(line => withHostNames(line.trim())).join('\n'));
+  row('Active faults', lines(failure.faults));
+  row('Last events', failure.events.length && make('details', {}, make('summary', {}, 'of each host'), lines(failure.events)));
   row('Passes', run.passing?.title);
   row('Invariant', failure.expected);
   row('Found by', failure.signature);
@@ -63,7 +66,7 @@ function addStretches() {
     const name = others.length ? `${first} and ${counted(others.length, 'other')}` : first;
     const told = twice ? `split brain: ${name} on ${others.length ? 'two hosts' : hostNames(hosts)}` : `downtime of ${name}`;
     const words = make('span', {}, told);
-    return make('li', { class: twice ? 'twice' : 'out' }, make('b', {}, lasting(to - from)),
+    return make('li', { class: twice ? 'twice' : 'out' }, make('b', {}, from === run.end ? 'at end' : lasting(to - from)),
       make('p', {}, make('a', { href: linkAround(from, to) }, words), ` at ${moment(from, 0)}`));
   }));
 }

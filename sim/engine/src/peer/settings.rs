@@ -8,6 +8,7 @@ use standin_base::time::Duration;
 
 use super::{Peer, simulated};
 use crate::kit::WrongSetting;
+use crate::kit_helpers::switch;
 use crate::plan::Setup;
 use crate::plan::fault_families::pick;
 use crate::world::disk::Disk;
@@ -85,7 +86,7 @@ impl Buggify {
     pub(super) const ENDS: Fact = Fact::Woke { slept: Duration::ZERO };
 
     pub(super) fn of<P: Peer>(setup: &Setup) -> Self {
-        Self(built_in::<P>(setup, BUGGIFY).is_some_and(|value| value != "off"))
+        Self(built_in::<P>(setup, BUGGIFY).is_some_and(|value| switch(value) != Some(false)))
     }
 
     pub(super) fn is_on(disk: &Disk) -> bool {
@@ -95,7 +96,9 @@ impl Buggify {
     /// Whether a run enables a point.
     pub(super) fn enables(setup: &Setup, point: &str) -> bool {
         match given(setup, BUGGIFY) {
-            Some("on") => SipHasher13::new_with_keys(setup.seed, 0).hash(point.as_bytes()) & 1 == 1,
+            Some(value) if switch(value) == Some(true) => {
+                SipHasher13::new_with_keys(setup.seed, 0).hash(point.as_bytes()) & 1 == 1
+            }
             names => names.is_some_and(|names| names.split(',').any(|name| name == point)),
         }
     }

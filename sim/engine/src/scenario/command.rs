@@ -7,18 +7,17 @@ use std::path::{Path, PathBuf};
 
 use standin_base::text::{Piece, Problems, decode};
 
-use super::Scenario;
 pub use super::files::{FOLDER, scenarios};
 use super::json::tell;
-use super::parse::{SIZE_MAX, parse, protocol, sets, title};
-use super::run::{Kept, Played, play_in};
+use super::parse::{SIZE_MAX, ScenarioOf, parse, protocol, sets, title};
+pub use super::report::Report;
+use super::report::{default_protocol_note, ended, report_on};
+use super::series;
 use super::snapshot::{self, Checked, Form};
-use crate::explanation::Explanation;
 use crate::kit::Kit;
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::Verdict;
 use crate::picture::{self, Panel};
 use crate::run::Run;
-use crate::world::time::Moment;
 
 /// The status if a run is not the one on record, or none is: that of a broken safety promise.
 pub const DIFFERS: u8 = 1;
@@ -49,28 +48,12 @@ pub enum Show {
     Trace,
 }
 
-/// What came of a file.
-#[derive(Clone, Debug)]
-pub struct Report {
-    /// The scenario's title.
-    pub title: Option<String>,
-    /// Its expectations that came true.
-    pub kept: Vec<Kept>,
-    /// Its run.
-    pub outcome: Outcome,
-    /// When each expectation came true.
-    kept_at: Vec<Moment>,
-    /// Where the promise that broke is explained.
-    explained: Option<&'static str>,
-    explanation: Explanation,
-}
-
 /// A protocol whose scenarios can be played.
 #[derive(Clone, Copy, Debug)]
 pub struct Protocol {
     pub(crate) name: &'static str,
     pub(crate) formerly: Option<(&'static str, (&'static str, &'static str))>,
-    play: fn(&str, Show) -> Result<Report, Problems>,
+    play: fn(&str, Show, u64) -> Result<Report, Problems>,
     record: fn(&str) -> Result<Report, Problems>,
     tell: fn(&str, &str) -> Result<String, Problems>,
 }
@@ -82,27 +65,24 @@ impl Protocol {
         Self {
             name: K::NAME,
             formerly: K::FORMERLY,
-            play: run_text::<K>,
+            play: series::run::<K>,
             record: record::<K>,
             tell: tell::<K>,
         }
     }
 }
 
-type ScenarioOf<K> = Scenario<<K as Kit>::Action, <K as Kit>::Fact>;
-
-/// Plays a scenario's text.
+/// Plays a scenario's text: all runs of a sweep, and the planted bugs that it `catches`.
 ///
 /// # Errors
 /// Everything that is wrong with it.
 pub fn run_text<K: Kit>(text: &str, show: Show) -> Result<Report, Problems> {
-    let (kit, scenario) = prepare::<K>(text)?;
-    Ok(report_on(Run::new(kit, &scenario.setup, show == Show::Trace), scenario))
+    series::run::<K>(text, show, 1)
 }
 
 fn record<K: Kit>(text: &str) -> Result<Report, Problems> {
     let (kit, scenario) = prepare::<K>(text)?;
-    Ok(report_on(Run::recorded(kit, &scenario.setup), scenario))
+    Ok(report_on(Run::recorded(kit, &scenario.setup), scenario, text))
 }
 
 /// Plays scenarios and draws them as one SVG picture. The error is a status and a message.
@@ -127,9 +107,11 @@ pub(crate) fn draw(files: &[PathBuf], protocols: &[Protocol]) -> Result<String, 
 #[doc(hidden, alias = "internal")]
 pub fn prepare<K: Kit>(text: &str) -> Result<(K, ScenarioOf<K>), Problems> {
     let scenario = parse::<K>(text)?;
-    let kit = K::new(&scenario.setup)
-        .map_err(|wrong| Piece { text: "", line: 1, column: 1 }.problem(wrong.what, wrong.expected))?;
-    Ok((kit, scenario))
+    Ok((kit_for(&scenario)?, scenario))
+}
+
+pub(super) fn kit_for<K: Kit>(scenario: &ScenarioOf<K>) -> Result<K, Problems> {
+    K::new(&scenario.setup).map_err(|wrong| Piece::START.problem(wrong.what, wrong.expected).into())
 }
 
 /// Reads a scenario's file, and makes the kit for its run.
@@ -138,16 +120,6 @@ pub fn prepare<K: Kit>(text: &str) -> Result<(K, ScenarioOf<K>), Problems> {
 /// Everything that is wrong with the file, as text for people.
 pub fn load<K: Kit>(file: &Path) -> Result<(K, ScenarioOf<K>), String> {
     by_protocol(file, &[Protocol::of::<K>()], |_, text| prepare::<K>(text)).map_err(|(_, said)| said)
-}
-
-/// Plays a scenario in a run that has not begun.
-pub(crate) fn report_on<K: Kit>(mut run: Run<K>, scenario: ScenarioOf<K>) -> Report {
-    let explanation = run.explain();
-    let Played { kept, outcome } = play_in(run, &scenario);
-    // All of them did, in their order, if the run passed; no other has a snapshot.
-    let kept_at = scenario.expectations.iter().zip(&kept).map(|(one, kept)| one.since + kept.after).collect();
-    let explained = outcome.verdict.explained::<K>();
-    Report { title: scenario.title, kept, kept_at, explained, explanation: explanation.take(), outcome }
 }
 
 /// Does one thing with every file, and with every scenario below each that is a folder; with
@@ -206,12 +178,44 @@ fn each(
 /// # Errors
 /// Why it has none: it cannot be read or understood, or its run fails.
 pub fn snapshot(file: &Path, protocols: &[Protocol]) -> Result<String, String> {
+    snapshot_and_warnings(file, protocols).map(|(text, _)| text)
+}
+
+/// [`snapshot()`], and the warnings of the run.
+#[doc(hidden, alias = "internal")]
+pub fn snapshot_and_warnings(file: &Path, protocols: &[Protocol]) -> Result<(String, Vec<String>), String> {
     let report = played(file, Show::Trace, protocols).map_err(|(_, said)| said)?;
     if report.outcome.verdict != Verdict::Passed {
-        return Err(format!("{}: {}\n", file.display(), ended(&report.outcome.verdict)));
+        return Err(format!(
+            "{}: {}\n{}",
+            file.display(),
+            ended(&report.outcome.verdict),
+            report.repetition()
+        ));
     }
-    let form = snapshot::form(file).map_err(|why| unreadable(file, &why))?;
-    Ok(report.snapshot(form))
+    let text = snapshot::form(file).and_then(|form| snapshot::like_stored(file, &report.snapshot(form)));
+    Ok((text.map_err(|why| unreadable(file, &why))?, report.warnings))
+}
+
+/// `scenario run --seeds`: plays a file with so many seeds, from its own on. Returns the exit status and the text to print.
+#[doc(hidden, alias = "internal")]
+#[must_use]
+pub fn run_seeds(file: &Path, seeds: u64, protocols: &[Protocol]) -> (u8, String) {
+    let report =
+        match by_protocol(file, protocols, |protocol, text| (protocol.play)(text, Show::Verdict, seeds)) {
+            Ok(report) => report,
+            Err(refusal) => return refusal,
+        };
+    if report.outcome.verdict != Verdict::Passed {
+        return (report.outcome.verdict.exit_status(), format!("FAILED  {}\n", ran(file, &report)));
+    }
+    let series = &report.series;
+    let mut results = vec![format!("{} run{}", series.runs, if series.runs == 1 { "" } else { "s" })];
+    if series.split_brains > 0 {
+        results.push(format!("{} with an excused split brain", series.split_brains));
+    }
+    results.extend_from_slice(&series.caught);
+    (0, format!("ok      {}: {}\n{}", file.display(), results.join("; "), report.indented_warnings()))
 }
 
 /// One file: its status, and what is said about it.
@@ -225,8 +229,14 @@ fn one(verb: Verb, form: Option<Form>, file: &Path, protocols: &[Protocol]) -> (
         }
         Verb::Run(show) => played(file, show, protocols)
             .map(|report| (report.outcome.verdict.exit_status(), ran(file, &report))),
-        Verb::Check => played(file, Show::Trace, protocols).map(|report| checked(file, &report)),
-        Verb::Accept => played(file, Show::Trace, protocols).map(|report| accepted(file, &report, form)),
+        Verb::Check | Verb::Accept => played(file, Show::Trace, protocols).map(|report| {
+            let (status, mut text) =
+                if verb == Verb::Check { checked(file, &report) } else { accepted(file, &report, form) };
+            if report.series.failed > 0 {
+                text += &report.repetition();
+            }
+            (status, text + &report.indented_warnings())
+        }),
     };
     done.unwrap_or_else(|failed| failed)
 }
@@ -239,7 +249,7 @@ pub fn ran(file: &Path, report: &Report) -> String {
 }
 
 fn played(file: &Path, show: Show, protocols: &[Protocol]) -> Result<Report, (u8, String)> {
-    by_protocol(file, protocols, |protocol, text| (protocol.play)(text, show))
+    by_protocol(file, protocols, |protocol, text| (protocol.play)(text, show, 1))
 }
 
 /// Hands a file's text to its protocol. The error is a status and what is said about it.
@@ -248,8 +258,14 @@ fn by_protocol<T>(
     protocols: &[Protocol],
     what: impl Fn(Protocol, &str) -> Result<T, Problems>,
 ) -> Result<T, (u8, String)> {
-    let (protocol, text) = open(file, protocols)?;
-    what(protocol, &text).map_err(|problems| (REFUSED, problems.render(&file.display().to_string(), &text)))
+    let (chosen, text) = open(file, protocols)?;
+    what(chosen, &text).map_err(|problems| {
+        let mut message = problems.render(&file.display().to_string(), &text);
+        if protocols.len() > 1 && protocol(&text).is_none() {
+            message += &format!("{}\n", default_protocol_note(chosen.name));
+        }
+        (REFUSED, message)
+    })
 }
 
 /// A file's protocol and its text. The error is a status and what is said about it.
@@ -294,7 +310,11 @@ fn accepted(file: &Path, report: &Report, form: Option<Form>) -> (u8, String) {
         return (verdict.exit_status(), format!("{shown}: not accepted, it fails\n  {why}\n"));
     }
     let form = form.map_or_else(|| snapshot::form(file), Ok);
-    match form.and_then(|form| snapshot::accept(file, &report.snapshot(form))) {
+    let is_new = !snapshot::path_beside(file).exists();
+    let text = form
+        .map(|form| report.snapshot(form))
+        .map(|text| if is_new { snapshot::without_hash(&text) } else { text });
+    match text.and_then(|text| snapshot::accept(file, &text)) {
         Ok(None) => (0, format!("{shown}: unchanged\n")),
         Ok(Some(lines)) => (0, format!("{shown}: accepted\n{lines}")),
         Err(why) => (REFUSED, unreadable(file, &why)),
@@ -332,64 +352,6 @@ fn read(file: &Path) -> Result<String, (u8, String)> {
         .and_then(|open| open.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes))
         .map_err(|why| (REFUSED, format!("{}: {why}\n", file.display())))?;
     Ok(decode(&bytes).into_owned())
-}
-
-/// How a run ended, in a line.
-fn ended(verdict: &Verdict) -> String {
-    match verdict {
-        Verdict::Passed => "passed".to_owned(),
-        Verdict::Broken(_) => format!("{}: {}", verdict.signature(), verdict.what()),
-        Verdict::Crash(said) => format!("crash: {said}"),
-    }
-}
-
-impl Report {
-    /// The text of its snapshot.
-    #[must_use]
-    pub fn snapshot(&self, form: Form) -> String {
-        let kept = self.kept_at.iter().zip(&self.kept).map(|(&at, kept)| (at, kept.text.as_str()));
-        match form {
-            Form::Trace => snapshot::trace_text(&self.outcome),
-            Form::Summary => snapshot::summary(&self.outcome, &kept.collect::<Vec<_>>()),
-        }
-    }
-}
-
-/// Expectations with their times, the trace if it was kept, a line an address that a client
-/// asked, the hash, the verdict.
-impl std::fmt::Display for Report {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        for Kept { text, after, .. } in &self.kept {
-            let time = format!("+{}s", snapshot::seconds(Moment(after.0)));
-            writeln!(f, "kept  {time:>12}  {text}")?;
-        }
-        for line in &self.outcome.lines {
-            writeln!(f, "{line}")?;
-        }
-        for address in &self.outcome.addresses {
-            writeln!(f, "{address}")?;
-        }
-        writeln!(f, "trace hash {:016x}", self.outcome.hash)?;
-        for exit in self.explanation.exits(&self.outcome.exits) {
-            writeln!(f, "{exit}")?;
-        }
-        if let Some(breaches) = self.explanation.evidence.breaches() {
-            writeln!(f, "{breaches}")?;
-        }
-        if let Some(place) = self.explained {
-            writeln!(f, "explained in {place}")?;
-        }
-        if self.outcome.verdict != Verdict::Passed {
-            return writeln!(f, "{}", ended(&self.outcome.verdict));
-        }
-        let held: Vec<_> = self.explanation.checked.iter().map(|(name, _)| *name).collect();
-        writeln!(f, "invariants that held: {}", held.join(", "))?;
-        let (split_brain, why) = self.explanation.split_brain(&self.outcome);
-        if let Some(why) = why {
-            writeln!(f, "{why}")?;
-        }
-        writeln!(f, "{}", split_brain.passed().to_lowercase())
-    }
 }
 
 #[cfg(test)]

@@ -4,16 +4,23 @@
 //! [`parse`] (from its text, with [`words`] and [`parse_fault`]), [`run`] (playing it while its
 //! expectations are followed, by [`judge`]), [`snapshot`] (the trace kept beside it), [`files`] (where they lie),
 //! [`command`] (what `scenario run`, `check`, `list` and `accept` print), [`json`] (for other programs).
+//! `variants` and `series` make several runs of one file, `names` warns of mistyped names, and `report` is the result.
 
 pub mod command;
 pub mod files;
 pub mod json;
 pub mod judge;
 pub mod line_diff;
+#[doc(hidden, alias = "internal")]
+pub mod names;
 pub mod parse;
+pub(crate) mod parse_action;
 pub mod parse_fault;
+pub(crate) mod report;
 pub mod run;
+mod series;
 pub mod snapshot;
+mod variants;
 pub mod words;
 
 #[cfg(test)]

@@ -4,11 +4,13 @@
 use standin_base::text::{Piece, Problem, Problems, lines, nearest};
 use standin_base::time::Duration;
 
-use super::words::{Words, complaint, not_a, span};
-use super::{Expectation, Scenario, When, parse_fault};
+use super::variants::{Catches, Part, RUNS_MAX, StepTime, Variants};
+use super::words::{SPAN_MAX, Words, alternatives, complaint, not_a, span};
+use super::{Expectation, Scenario, When, parse_action, parse_fault};
 use crate::kit::Kit;
+use crate::kit_helpers::switch;
 use crate::plan::{NODES_MAX, Setup, Step, StepAction};
-use crate::world::fault::{ANY_EVENT, Fault};
+use crate::world::fault::Fault;
 use crate::world::time::Moment;
 
 /// Bytes a scenario may have.
@@ -20,7 +22,7 @@ pub const SEED_DEFAULT: u64 = 1;
 /// How long a run goes on after its last step, if nothing asks for more.
 pub const AFTERMATH: Duration = Duration::from_secs(60);
 
-const HEADERS: &[&str] = &["protocol", "nodes", "seed", "set", "plant", "start", "exits"];
+const HEADERS: &[&str] = &["protocol", "nodes", "seed", "set", "plant", "catches", "start", "exits"];
 const STORY: &[&str] = &["at", "expect", "end"];
 /// The words that may stand between `expect` and its fact.
 const OF_EXPECT: &[&str] = &["within", "after", "throughout", "for", "not"];
@@ -30,8 +32,21 @@ const BEGINNING: Piece<'_> = Piece { text: "", line: 1, column: 1 };
 /// Reads a scenario of a kit's protocol.
 ///
 /// # Errors
-/// Everything that is wrong with it.
+/// Everything that is wrong with it. A sweep is refused, because it is more than one scenario.
 pub fn parse<K: Kit>(text: &str) -> Result<Scenario<K::Action, K::Fact>, Problems> {
+    let (scenario, variants) = parse_variants::<K>(text)?;
+    match variants.first_range {
+        Some(range) => {
+            Err(complaint(range, "is a sweep, but only one run is possible here", "one time").into())
+        }
+        None => Ok(scenario),
+    }
+}
+
+pub(super) type ScenarioOf<K> = Scenario<<K as Kit>::Action, <K as Kit>::Fact>;
+
+/// Reads a scenario's first run, and how the others differ from it.
+pub(super) fn parse_variants<K: Kit>(text: &str) -> Result<(ScenarioOf<K>, Variants<'_>), Problems> {
     if text.len() > SIZE_MAX {
         return Err(BEGINNING.problem("this is too long for a scenario", "at most 1 MiB").into());
     }
@@ -49,7 +64,7 @@ pub fn parse<K: Kit>(text: &str) -> Result<Scenario<K::Action, K::Fact>, Problem
 }
 
 /// What stands between line ends and semicolons, without comments.
-fn statements(text: &str) -> impl Iterator<Item = Piece<'_>> {
+pub(super) fn statements(text: &str) -> impl Iterator<Item = Piece<'_>> {
     lines(text).map(without_comment).flat_map(|line| line.split(';'))
 }
 
@@ -76,9 +91,10 @@ pub fn protocol(text: &str) -> Option<&str> {
 /// Whether a scenario has the statement `set NAME VALUE`.
 #[doc(hidden, alias = "internal")]
 pub fn sets(text: &str, (name, value): (&str, &str)) -> bool {
+    let is_value = |word: &str| word == value || switch(word).is_some() && switch(word) == switch(value);
     statements(text).any(|statement| {
         let words: Vec<_> = statement.words().take(4).map(|word| word.text).collect();
-        matches!(words[..], ["set", one, is] if one.eq_ignore_ascii_case(name) && is == value)
+        matches!(words[..], ["set", one, is] if one.eq_ignore_ascii_case(name) && is_value(is))
     })
 }
 
@@ -101,23 +117,26 @@ struct Setting<'t> {
 struct Reader<'t, K: Kit> {
     /// As far as it is read. While the number of its hosts is unclear it has the most there can be.
     scenario: Scenario<K::Action, K::Fact>,
+    variants: Variants<'t>,
+    /// How much later the last step can be in other runs of a sweep, and the latest time of any step.
+    delay_max: Duration,
+    latest_step: Moment,
     problems: Vec<Problem>,
     /// Headers seen, with their lines.
     headers: Vec<(&'static str, usize)>,
     settings: Vec<Setting<'t>>,
-    plant: Option<Piece<'t>>,
     /// Another name that the header `protocol` may have.
     former_protocol: Option<&'static str>,
     story: bool,
     /// The last `at`, and its line.
     last: (Moment, usize),
-    /// Of each expectation, the word that says when it is over.
-    deadlines: Vec<Piece<'t>>,
+    /// Of each expectation, the word that says when it is over, and how much later that can be in a sweep.
+    deadlines: Vec<(Piece<'t>, Duration)>,
     end: Option<(Moment, Piece<'t>)>,
 }
 
 impl<'t, K: Kit> Reader<'t, K> {
-    const fn new(title: Option<String>) -> Self {
+    fn new(title: Option<String>) -> Self {
         let scenario = Scenario {
             title,
             setup: Setup { seed: SEED_DEFAULT, nodes: NODES_DEFAULT, settings: Vec::new(), plant: None },
@@ -130,10 +149,12 @@ impl<'t, K: Kit> Reader<'t, K> {
         };
         Self {
             scenario,
+            variants: Variants::default(),
+            delay_max: Duration::ZERO,
+            latest_step: Moment::START,
             problems: Vec::new(),
             headers: Vec::new(),
             settings: Vec::new(),
-            plant: None,
             former_protocol: None,
             story: false,
             last: (Moment::START, 0),
@@ -156,7 +177,7 @@ impl<'t, K: Kit> Reader<'t, K> {
             } else if self.story {
                 "`at`, `expect` or `end`".to_owned()
             } else {
-                "`protocol`, `nodes`, `seed`, `set`, `plant`, `start`, `exits`, `at`, `expect` or `end`"
+                "`protocol`, `nodes`, `seed`, `set`, `plant`, `catches`, `start`, `exits`, `at`, `expect` or `end`"
                     .to_owned()
             };
             return Err(complaint(first, "begins no line", expected)
@@ -168,8 +189,14 @@ impl<'t, K: Kit> Reader<'t, K> {
         }
         match first.text {
             "at" => self.at(rest),
-            "expect" => self.expect(whole, rest),
-            _ => self.end(rest),
+            "expect" => {
+                self.variants.keep(whole);
+                self.expect(whole, rest)
+            }
+            _ => {
+                self.variants.end = Some(whole);
+                self.end(rest)
+            }
         }
     }
 
@@ -183,20 +210,34 @@ impl<'t, K: Kit> Reader<'t, K> {
         if self.story {
             return Err(complaint(first, "comes too late", "it before the first `at` or `expect`"));
         }
-        if let Some((_, line)) = self.headers.iter().find(|(name, _)| *name == header && header != "set") {
+        let may_repeat = matches!(header, "set" | "catches");
+        if !may_repeat && let Some((_, line)) = self.headers.iter().find(|(name, _)| *name == header) {
             return Err(complaint(first, "is said twice", format!("only that of line {line}")));
         }
         self.headers.push((header, first.line));
+        if !matches!(header, "protocol" | "seed" | "catches") {
+            self.variants.keep(whole);
+        }
         let Scenario { setup, starts, may_exit, .. } = &mut self.scenario;
         match header {
             "nodes" => {
                 setup.nodes = NODES_MAX;
                 setup.nodes = rest.number(1, NODES_MAX.into())? as u32;
             }
-            "seed" => setup.seed = rest.number(0, u64::MAX)?,
+            "seed" => {
+                setup.seed = rest.number(0, u64::MAX)?;
+                self.variants.needs_its_seed = rest.take_if("only");
+            }
+            "catches" => {
+                let plant = known_plant::<K>(rest.take("the name of a planted bug")?)?;
+                let invariant = rest.take("the invariant that it violates, or `expect`")?;
+                self.variants.catches.push(Catches { plant, invariant });
+            }
             "start" => *starts = any_or_none(&mut rest, "all", "a way to start")?,
             "exits" => *may_exit = any_or_none(&mut rest, "any", "a rule for exits")?,
-            "plant" => self.plant = Some(rest.take("the name of a planted bug")?),
+            "plant" => {
+                setup.plant = Some(known_plant::<K>(rest.take("the name of a planted bug")?)?.text.to_owned())
+            }
             "protocol" => {
                 let word = rest.take("the name of a protocol")?;
                 if word.text != K::NAME && Some(word.text) != self.former_protocol {
@@ -228,13 +269,55 @@ impl<'t, K: Kit> Reader<'t, K> {
 
     fn at(&mut self, mut rest: Words<'_, 't>) -> Result<(), Problem> {
         self.story = true;
-        let time = rest.take("a time since the start: `20s`")?;
-        let at = self.moment(time).map_err(|problem| self.problems.push(problem)).unwrap_or(self.last.0);
+        let word = rest.take("a time since the start: `20s`")?;
+        let time = match word.text.find("..") {
+            Some(dots) => Ok(self.range(word, dots, &mut rest)?),
+            None if word.text.starts_with('+') => span(word.part(1, word.text.len())).map(StepTime::After),
+            None => self.moment(word).map(StepTime::Fixed),
+        };
         // Kept even if it cannot be read: what follows belongs to it.
-        self.last = (at, time.line);
-        self.scenario.steps.push(Step { at, deed: Self::action(rest)?, family: None });
-        self.scenario.lines.push(time.line);
+        let time =
+            time.map_err(|problem| self.problems.push(problem)).unwrap_or(StepTime::Fixed(self.last.0));
+        let at = time.in_run(0, self.last.0);
+        self.delay_max = time.in_run(time.count() - 1, self.last.0 + self.delay_max).since(at);
+        self.latest_step = self.latest_step.max(at + self.delay_max);
+        self.last = (at, word.line);
+        if (at + self.delay_max).since(Moment::START) > SPAN_MAX {
+            return Err(complaint(word, "is too late", "at most `8784h` after the start"));
+        }
+        let action = rest.rest();
+        rest.take("what is done: `power-off n0`, `look`")?;
+        self.scenario.steps.push(Step {
+            at,
+            deed: parse_action::read::<K>(action, rest.hosts())?,
+            family: None,
+        });
+        self.scenario.lines.push(word.line);
+        self.variants.steps.push(Part { time, action: action.to_vec(), expectations: Vec::new() });
         Ok(())
+    }
+
+    /// `5s..6s every 50ms`, of which the first word has been taken.
+    fn range(&mut self, word: Piece<'t>, dots: usize, rest: &mut Words<'_, 't>) -> Result<StepTime, Problem> {
+        let first = self.moment(word.part(0, dots))?;
+        let last = Moment::START + span(word.part(dots + 2, word.text.len()))?;
+        if last < first {
+            return Err(complaint(word, "ends before it begins", "the earlier time first: `5s..6s`"));
+        }
+        if !rest.take_if("every") {
+            return Err(rest.missing("the interval of the sweep: `every 50ms`"));
+        }
+        let every = rest.span()?;
+        let Some(intervals) = last.since(first).0.checked_div(every.0) else {
+            return Err(complaint(rest.last(), "is no interval", "a time above zero"));
+        };
+        let runs = self.variants.count().saturating_mul(intervals + 1);
+        if runs > RUNS_MAX {
+            let expected = format!("at most {RUNS_MAX}: a longer interval, or a shorter range");
+            return Err(complaint(word, &format!("makes a sweep of {runs} runs"), expected));
+        }
+        self.variants.first_range.get_or_insert(word);
+        Ok(StepTime::Range { first, every, count: intervals + 1 })
     }
 
     /// A time since the start, not before the last `at`.
@@ -248,33 +331,12 @@ impl<'t, K: Kit> Reader<'t, K> {
         Ok(at)
     }
 
-    fn action(mut rest: Words<'_, 't>) -> Result<StepAction<K::Action>, Problem> {
-        let (words, hosts) = (rest.rest(), rest.hosts());
-        let verb = rest.take("what is done: `power-off n0`, `look`")?;
-        if verb.text == "look" {
-            return rest.end().map(|()| StepAction::Look);
-        }
-        if parse_fault::VERBS.contains(&verb.text) {
-            let fault = parse_fault::read(words, hosts)?;
-            if let Fault::Script(_, Some(_), ..) | Fault::ScriptFine(_, Some(_)) = fault {
-                // The verb, whom, the event.
-                known_event::<K>(words[2])?;
-            }
-            return Ok(StepAction::Fault(fault));
-        }
-        if K::VERBS.contains(&verb.text) || K::FORMER_VERBS.contains(&verb.text) {
-            return K::parse_action(words, hosts).map(StepAction::Protocol);
-        }
-        let known = parse_fault::VERBS.iter().chain(K::VERBS).copied().chain(["look"]);
-        Err(not_a(verb, "a verb", format!("a fault, or {}'s {}", K::NAME, listed(K::VERBS)), known))
-    }
-
     fn expect(&mut self, whole: Piece<'t>, mut rest: Words<'_, 't>) -> Result<(), Problem> {
         self.story = true;
         let (when, lasting) = when(&mut rest)?;
         let over = rest.last();
         let holds = !rest.take_if("not");
-        let expected = format!("a fact: {}", listed(K::FACTS));
+        let expected = format!("a fact: {}", alternatives(K::FACTS));
         let Some(first) = rest.peek() else { return Err(rest.missing(expected)) };
         if !K::FACTS.contains(&first.text) && !K::FORMER_FACTS.contains(&first.text) {
             if OF_EXPECT.contains(&first.text) {
@@ -287,7 +349,7 @@ impl<'t, K: Kit> Reader<'t, K> {
         let text = whole.words().map(|word| word.text).collect::<Vec<_>>().join(" ");
         let (line, steps, since) = (whole.line, self.scenario.steps.len(), self.last.0);
         self.scenario.expectations.push(Expectation { line, text, steps, since, when, lasting, holds, fact });
-        self.deadlines.push(over);
+        self.deadlines.push((over, self.delay_max));
         Ok(())
     }
 
@@ -296,33 +358,23 @@ impl<'t, K: Kit> Reader<'t, K> {
         self.end = Some((self.last.0, time));
         let end = self.moment(time)?;
         self.end = Some((end, time));
+        if end < self.latest_step {
+            let expected = format!("`{}` or later", self.latest_step.since(Moment::START));
+            return Err(complaint(time, "lies before the last step of the sweep", expected));
+        }
         rest.end()
     }
 
-    fn finish(mut self) -> Result<Scenario<K::Action, K::Fact>, Problems> {
+    fn finish(mut self) -> Result<(ScenarioOf<K>, Variants<'t>), Problems> {
         if !self.story {
             self.problems.push(BEGINNING.problem("nothing happens", "at least one `at` or `expect`"));
         }
-        self.plant();
         let settles = self.settles();
         self.scenario.end = self.ends(settles);
         self.problems.sort_by_key(|problem| (problem.line, problem.column));
         let mut problems = Problems::new();
         self.problems.into_iter().for_each(|problem| problems.push(problem));
-        problems.into_result(self.scenario)
-    }
-
-    /// Takes the planted bug that is named, if the kit has it.
-    fn plant(&mut self) {
-        let Some(word) = self.plant else { return };
-        let known: Vec<_> = K::PLANTS.iter().map(|(name, _)| name).chain(K::RARE_PLANTS).copied().collect();
-        if known.contains(&word.text) || K::FORMER_PLANTS.contains(&word.text) {
-            self.scenario.setup.plant = Some(word.text.to_owned());
-        } else {
-            let expected = if known.is_empty() { "none: there are none".into() } else { listed(&known) };
-            let problem = word.problem(format!("there is no planted bug {}", word.quoted()), expected);
-            self.problems.push(problem.or_nearest(nearest(word.text, known)));
-        }
+        problems.into_result((self.scenario, self.variants))
     }
 
     /// Asks the kit what it thinks of the settings, one by one until it has no complaint.
@@ -359,8 +411,12 @@ impl<'t, K: Kit> Reader<'t, K> {
             let aftermath = if healed { settles } else { AFTERMATH };
             return latest.max(self.last.0 + aftermath);
         };
-        for (one, word) in expectations.iter().zip(&self.deadlines).filter(|(one, _)| one.deadline() > end) {
-            let (since, end) = (one.since.since(Moment::START), end.since(Moment::START));
+        for (one, &(word, delay)) in expectations.iter().zip(&self.deadlines) {
+            if one.deadline() + delay <= end {
+                continue;
+            }
+            let since = one.since.since(Moment::START) + delay;
+            let end = end.since(Moment::START);
             let takes = one.deadline().since(one.since);
             let what = format!("the run ends at {end}, before this is over ({since} + {takes})");
             self.problems.push(word.problem(what, "a later `end`, or none"));
@@ -402,24 +458,12 @@ fn any_or_none(words: &mut Words<'_, '_>, any: &'static str, kind: &str) -> Resu
     Err(not_a(word, kind, expected, [any, "none"]))
 }
 
-/// Refuses an event that the protocol runs no scripts for: a fault of it would do nothing.
-fn known_event<K: Kit>(word: Piece<'_>) -> Result<(), Problem> {
-    if K::EVENTS.contains(&word.text) {
-        return Ok(());
+fn known_plant<K: Kit>(word: Piece<'_>) -> Result<Piece<'_>, Problem> {
+    let known: Vec<_> = K::PLANTS.iter().map(|(name, _)| name).chain(K::RARE_PLANTS).copied().collect();
+    if known.contains(&word.text) || K::FORMER_PLANTS.contains(&word.text) {
+        return Ok(word);
     }
-    if K::EVENTS.is_empty() {
-        return Err(word.problem(format!("{} runs no scripts", K::NAME), "`any`, which then is none"));
-    }
-    let known = K::EVENTS.iter().copied().chain([ANY_EVENT]);
-    Err(not_a(word, "an event", format!("`{ANY_EVENT}`, or an event: {}", listed(K::EVENTS)), known))
-}
-
-/// `` `a`, `b` or `c` ``.
-fn listed(names: &[&str]) -> String {
-    let quoted: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
-    match quoted.split_last() {
-        Some((last, [])) => last.clone(),
-        Some((last, others)) => format!("{} or {last}", others.join(", ")),
-        None => String::new(),
-    }
+    let expected = if known.is_empty() { "none: there are none".into() } else { alternatives(&known) };
+    let problem = word.problem(format!("there is no planted bug {}", word.quoted()), expected);
+    Err(problem.or_nearest(nearest(word.text, known)))
 }

@@ -4,6 +4,7 @@ use standin_base::text::{Piece, Problem, nearest};
 use standin_base::time::Duration;
 
 use super::words::{Words, complaint, host, not_a};
+use crate::kit_helpers::SWITCH;
 use crate::world::datagrams::DatagramFault;
 use crate::world::disk::DiskFault;
 use crate::world::fault::{self, ANY_EVENT, AddressRef, CutScope, Fault, WATCHED};
@@ -70,7 +71,7 @@ impl Words<'_, '_> {
     }
 
     fn switch(&mut self) -> Result<bool, Problem> {
-        self.one_of("a switch", &[(true, "on"), (false, "off")])
+        self.one_of("a switch", &SWITCH)
     }
 
     fn from(&mut self) -> Result<HostId, Problem> {

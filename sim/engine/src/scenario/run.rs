@@ -3,6 +3,7 @@
 use standin_base::time::Duration;
 
 use super::judge::{Breach, Observation};
+use super::names::{Names, Statement};
 use super::{Expectation, Scenario, When};
 use crate::check::Violation;
 use crate::kit::Kit;
@@ -47,7 +48,17 @@ pub fn play<K: Kit>(kit: K, scenario: &Scenario<K::Action, K::Fact>, keep_trace:
 
 /// [`play`] in a run that has not begun, with all that it was made to keep.
 #[must_use]
-pub fn play_in<K: Kit>(mut run: Run<K>, scenario: &Scenario<K::Action, K::Fact>) -> Played {
+pub fn play_in<K: Kit>(run: Run<K>, scenario: &Scenario<K::Action, K::Fact>) -> Played {
+    play_noting_names(run, scenario, None)
+}
+
+/// [`play_in`], which also records the names that the steps and expectations use, and those that exist.
+pub(super) fn play_noting_names<K: Kit>(
+    mut run: Run<K>,
+    scenario: &Scenario<K::Action, K::Fact>,
+    mut names: Option<&mut Names>,
+) -> Played {
+    let mut applied = 0;
     let mut watch = Watch::<K> { expectations: &scenario.expectations, open: Vec::new(), kept: Vec::new() };
     run.may_exit = scenario.may_exit;
     let moved = guarded(|| {
@@ -61,6 +72,11 @@ pub fn play_in<K: Kit>(mut run: Run<K>, scenario: &Scenario<K::Action, K::Fact>)
                 break;
             }
             run.forget_recent();
+            if let Some(names) = &mut names {
+                names.observe(&run);
+                names.step(&run, scenario.lines[place], &step.deed);
+            }
+            applied += 1;
             run.apply(&step.deed);
             watch.look(&mut run, false);
             watch.open(&mut run, place + 1);
@@ -71,6 +87,12 @@ pub fn play_in<K: Kit>(mut run: Run<K>, scenario: &Scenario<K::Action, K::Fact>)
         let settled = healed.is_some_and(|at| run.world.now() >= at + run.kit.settles_within());
         run.finish(settled);
     });
+    if let Some(names) = names {
+        names.observe(&run);
+        for one in scenario.expectations.iter().filter(|one| one.steps <= applied) {
+            names.uses::<K>(one.line, Statement::Fact(&one.fact));
+        }
+    }
     watch.kept.sort_by_key(|&(place, _)| place);
     let outcome = run.outcome(moved.err().map(Verdict::Crash));
     Played { outcome, kept: watch.kept.into_iter().map(|(_, kept)| kept).collect() }
@@ -141,7 +163,13 @@ impl<K: Kit> Watch<'_, K> {
                 Some(Ok(after)) => {
                     self.kept.push((place, Kept { line: one.line, text: one.text.clone(), after }));
                 }
-                Some(Err(breach)) => run.fail(violation(one, breach, run.world.now())),
+                Some(Err(breach)) => {
+                    let mut violation = violation(one, breach, run.world.now());
+                    if let Some(actual) = run.kit.actual(&run.world, &one.fact, &seen) {
+                        violation.what += &format!(": {actual}");
+                    }
+                    run.fail(violation);
+                }
             }
             false
         });

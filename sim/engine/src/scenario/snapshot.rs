@@ -19,6 +19,9 @@ const HEADER: &str = "---\nsource: scenario accept\n---\n";
 /// The heading of a summary's table, by which a summary is known.
 const TABLE: &str = "noticed since";
 
+/// Precedes the trace hash in the first line.
+const HASH: &str = "; trace hash ";
+
 /// What a snapshot holds below its first line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
@@ -98,7 +101,7 @@ fn table(phases: &[Phase], kinds: &[(&str, u64)]) -> String {
 
 fn heading(outcome: &Outcome) -> String {
     let Outcome { protocol, seed, nodes, hash, simulated, .. } = outcome;
-    format!("# {protocol}, nodes {nodes}, seed {seed}, {simulated}; trace hash {hash:016x}\n")
+    format!("# {protocol}, nodes {nodes}, seed {seed}, {simulated}{HASH}{hash:016x}\n")
 }
 
 /// A trace line without its microseconds: they change with everything.
@@ -143,6 +146,7 @@ pub fn form(scenario: &Path) -> io::Result<Form> {
 /// # Errors
 /// If the snapshot cannot be read.
 pub fn check(scenario: &Path, text: &str) -> io::Result<Checked> {
+    let text = &like_stored(scenario, text)?;
     Ok(match stored(scenario)? {
         None => Checked::Missing,
         Some((_, stored)) => difference(&stored, text, SHOWN_MAX).map_or(Checked::Same, Checked::Differs),
@@ -155,12 +159,24 @@ pub fn check(scenario: &Path, text: &str) -> io::Result<Checked> {
 /// # Errors
 /// If the snapshot cannot be read or written.
 pub fn accept(scenario: &Path, text: &str) -> io::Result<Option<String>> {
+    let text = &like_stored(scenario, text)?;
     let (header, before) = stored(scenario)?.unwrap_or_else(|| (HEADER.to_owned(), String::new()));
     let difference = difference(&before, text, usize::MAX);
     if difference.is_some() {
         std::fs::write(path_beside(scenario), header + text)?;
     }
     Ok(difference)
+}
+
+/// Removes the trace hash from a snapshot if the stored one has none.
+pub(super) fn like_stored(scenario: &Path, text: &str) -> io::Result<String> {
+    let lacks_hash = stored(scenario)?.is_some_and(|(_, stored)| without_hash(&stored) == stored);
+    Ok(if lacks_hash { without_hash(text) } else { text.to_owned() })
+}
+
+pub(super) fn without_hash(text: &str) -> String {
+    let (first, rest) = text.split_at(text.find('\n').unwrap_or(text.len()));
+    first.split_once(HASH).map_or(first, |(before, _)| before).to_owned() + rest
 }
 
 /// The header of `cargo insta`, if the snapshot has one, and the text below it.
@@ -217,6 +233,20 @@ mod tests {
                     assert_eq!(fs::read_to_string(path_beside(scenario))?, stored);
                 }
             }
+            Ok(())
+        })
+    }
+
+    #[test]
+    fn the_hash_is_compared_only_if_the_snapshot_has_one() -> io::Result<()> {
+        beside("snapshots-hash", |scenario| {
+            let other = SUMMARY.replace("hash 1", "hash 2");
+            fs::write(path_beside(scenario), SUMMARY)?;
+            assert!(matches!(check(scenario, &other)?, Checked::Differs(_)));
+            fs::write(path_beside(scenario), SUMMARY.replace("; trace hash 1", ""))?;
+            assert_eq!(check(scenario, &other)?, Checked::Same);
+            assert_eq!(accept(scenario, &other)?, None);
+            assert!(matches!(check(scenario, TRACE)?, Checked::Differs(_)));
             Ok(())
         })
     }

@@ -261,3 +261,13 @@ pub fn span(word: Piece<'_>) -> Result<Duration, Problem> {
     }
     Ok(span)
 }
+
+/// `` `a`, `b` or `c` ``.
+pub(super) fn alternatives(names: &[&str]) -> String {
+    let quoted: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
+    match quoted.split_last() {
+        Some((last, [])) => last.clone(),
+        Some((last, others)) => format!("{} or {last}", others.join(", ")),
+        None => String::new(),
+    }
+}

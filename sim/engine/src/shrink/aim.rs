@@ -242,7 +242,7 @@ fn undoings<K: Kit>(plan: &Plan<K::Action>) -> Vec<Option<StepAction<K::Action>>
     let undo = |step: &Step<K::Action>| match &step.deed {
         StepAction::Fault(fault) => fault.undo().map(StepAction::Fault),
         StepAction::Protocol(action) => kit.as_ref()?.undo(action).map(StepAction::Protocol),
-        StepAction::Look => None,
+        StepAction::Look | StepAction::Joined(_) | StepAction::OnLeader(_) => None,
     };
     plan.steps.iter().map(undo).collect()
 }

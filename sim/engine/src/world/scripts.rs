@@ -55,6 +55,11 @@ impl<'a> ScriptRun<'a> {
     }
 }
 
+/// A script's name without the ending `.script`, as CTDB's tools print it.
+pub(crate) fn short_name(name: &str) -> &str {
+    name.strip_suffix(".script").unwrap_or(name)
+}
+
 /// What a script does on a host where nothing is wrong with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScriptOutcome {
@@ -224,7 +229,7 @@ impl Scripts {
         let of = |event| self.faults.iter().find(|fault| fault.event.as_deref() == event);
         let fault = of(Some(run.event)).or_else(|| of(None))?;
         let hit = match (&fault.script, fault.trouble) {
-            (Some(script), _) => script == run.name(),
+            (Some(script), _) => short_name(script) == short_name(run.name()),
             (None, ScriptFault::FailsLate(_)) => !outcome.acts.is_empty(),
             (None, ScriptFault::Slow(_) | ScriptFault::Fails(_) | ScriptFault::Hangs) => {
                 self.installed.iter().find(|script| script.enabled).is_some_and(|it| it.name == run.name())

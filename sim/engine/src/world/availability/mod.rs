@@ -299,6 +299,11 @@ impl Spans {
         Self { total, longest, longest_at, count: all.len() as u32, since: None }
     }
 
+    /// When the present stretch began, unless it is the longest. One that has stopped the run has no length.
+    pub(crate) fn unreported_start(&self) -> Option<Moment> {
+        self.since.filter(|since| Some(*since) != self.longest_at)
+    }
+
     /// From `now` on it is so, or is not.
     fn set(&mut self, now: Moment, so: bool) {
         if so && self.since.is_none() {
