@@ -18,6 +18,8 @@ const TURN: Duration = Duration::from_millis(50);
 const PRE_VOTE_RETRY: Duration = Duration::from_millis(20);
 /// For this long without a leader, a node refuses candidates that reach fewer nodes than it does.
 const PREFER_CONNECTED: Duration = Duration::from_secs(1);
+/// For this long the last leader also refuses candidates that are connected as well as it is.
+const LAST_LEADER_WAITS: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -202,7 +204,7 @@ impl Leases {
         // A poorly connected leader would soon have to hand over, unless the last leader chose it.
         let chosen = self.election.successor == Some(from);
         let waited = self.election.leaderless_since.is_some_and(|since| now.since(since) >= PREFER_CONNECTED);
-        if self.lease.is_held() && !waited && !chosen && self.reach(now) > reaches {
+        if self.lease.is_held() && !waited && !chosen && self.reach_required(now) > reaches {
             return;
         }
         if self.external.is_active()
@@ -273,6 +275,17 @@ impl Leases {
     fn reach(&self, now: Instant) -> u32 {
         let counts = |other: &Member| *other != self.term().leader && self.grants.is_active(now, *other);
         self.others().filter(counts).count() as u32
+    }
+
+    /// How many nodes a candidate must reach to get this node's vote. No candidate counts the last leader, so that one
+    /// refuses them all at first, which gives nodes time to return after a stall. But a bare majority needs its vote.
+    fn reach_required(&self, now: Instant) -> u32 {
+        let has_led = self.term().number > 0 && self.term().leader == self.me;
+        let wait = self.timing.lengthened(LAST_LEADER_WAITS);
+        let has_waited = self.election.leaderless_since.is_some_and(|since| now.since(since) >= wait);
+        let reach = self.reach(now);
+        let is_needed = reach as usize + 1 == self.voters.quorum();
+        reach.saturating_sub(u32::from(has_led && has_waited && is_needed))
     }
 
     /// A node's index among the voters; 0 if it has no vote.
