@@ -36,8 +36,8 @@ struct HostState {
     started: Moment,
     /// That daemon could not hear its partner at its start, and their link has changed so often since.
     deaf: Option<(Link, u32)>,
-    /// When that daemon last began to acquire each address.
-    acquired: BTreeMap<IpAddr, Moment>,
+    /// When that daemon last began to acquire each address, and whether another host was still serving it then.
+    acquired: BTreeMap<IpAddr, (Moment, bool)>,
 }
 
 #[derive(Default)]
@@ -117,8 +117,7 @@ impl Stability {
                 && Rc::ptr_eq(&there.file, &it.file)
                 && seen.membership.counts(other)
                 && has_served(there.started)
-                // A late heartbeat of the partner's previous daemon may still claim what this node has acquired since.
-                && self.hosts[host.index()].acquired.get(&address).is_none_or(|at| *at <= there.started)
+                && !self.may_be_claimed_late(seen, host, address, there.started)
         });
         let was_split =
             self.reunion.served_since(host, address).zip(partner(seen, host)).is_some_and(|(from, other)| {
@@ -135,6 +134,13 @@ impl Stability {
             return Err(Violation::safety("address-stays", what));
         }
         Ok(())
+    }
+
+    /// Whether a late heartbeat of the partner's previous daemon may claim an address: this host has acquired it since the
+    /// partner's `restart`, or shortly before, while that daemon still served it.
+    fn may_be_claimed_late(&self, seen: &Observer, host: HostId, address: IpAddr, restart: Moment) -> bool {
+        let Some(&(at, was_served)) = self.hosts[host.index()].acquired.get(&address) else { return false };
+        at > restart || was_served && restart.since(at) < seen.hosts.reaction()
     }
 
     fn check_stopping(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
@@ -232,7 +238,8 @@ impl Rule for Stability {
             }
             Notice::Acquiring { address, .. } => {
                 if let Some(state) = self.hosts.get_mut(host.index()) {
-                    state.acquired.insert(*address, world.now());
+                    let was_served = world.public_holders(*address).any(|holder| holder != host);
+                    state.acquired.insert(*address, (world.now(), was_served));
                 }
                 Ok(())
             }
