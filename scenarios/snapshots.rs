@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use standin_sim_cluster::ClusterKit;
 use standin_sim_ctdb::CtdbKit;
-use standin_sim_engine::scenario::command::{FOLDER, Protocol, scenarios, snapshot};
+use standin_sim_engine::scenario::command::{FOLDER, Protocol, scenarios, snapshot_and_warnings};
 use standin_sim_gossip::GossipKit;
 
 #[test]
@@ -22,8 +22,15 @@ fn every_scenario_keeps_its_promises_and_its_snapshot() {
     let mut files = scenarios(&[PathBuf::from(FOLDER)]).expect("scenarios can be read");
     files.retain(|file| is_quick(file) == (env!("CARGO_PKG_NAME") == "standin-tests"));
     assert!(!files.is_empty(), "there are scenarios");
-    let check = |file: &PathBuf| match snapshot(file, &protocols) {
-        Ok(text) => differs(file, &text).then(|| format!("{}: not the run on record\n", file.display())),
+    let check = |file: &PathBuf| match snapshot_and_warnings(file, &protocols) {
+        Ok((_, warnings)) if !warnings.is_empty() => {
+            Some(format!("{}: {}\n", file.display(), warnings.join("\n")))
+        }
+        Ok((text, _)) if text.contains("; trace hash ") => Some(format!(
+            "{}: expected a snapshot without a trace hash, as `scenario accept` creates it\n",
+            file.display()
+        )),
+        Ok((text, _)) => differs(file, &text).then(|| format!("{}: not the run on record\n", file.display())),
         Err(why) => Some(why),
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);

@@ -7,6 +7,7 @@ mod determinism;
 mod known_traces;
 mod parallel;
 mod plants;
+mod scenario_seeds;
 mod shipped;
 #[path = "../../scenarios/snapshots.rs"]
 mod snapshots;

@@ -8,7 +8,8 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::{Fault, Target};
 use standin_sim_engine::world::ids::HostId;
 
-use super::host::leaders;
+use super::host::{files, leaders};
+use super::settings::long_timing;
 use crate::daemon::Simulated;
 
 /// The most starts that are tried; after that any node leads.
@@ -40,7 +41,9 @@ fn elects(mut world: World<impl Simulated>, leader: HostId) -> bool {
             world.news.clear();
         }
         if leaders(&world).eq([leader]) {
-            pass(&mut world, STEP);
+            // With a long timing, the other nodes get their leases later.
+            let wait = STEP + long_timing(&files(&world, leader).config);
+            pass(&mut world, wait);
             return leaders(&world).eq([leader]);
         }
         if leaders(&world).next().is_some() {

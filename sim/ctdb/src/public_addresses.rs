@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use standin_base::text::Problems;
 use standin_ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_sim_engine::kit::{Configured, WrongSetting};
-use standin_sim_engine::kit_helpers::{host_numbers, SECOND_INTERFACE, VIPS_MAX, usual_vip4, usual_vip6};
+use standin_sim_engine::kit_helpers::{SECOND_INTERFACE, VIPS_MAX, host_numbers, usual_vip4, usual_vip6};
 use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::Net;
 

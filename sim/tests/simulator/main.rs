@@ -11,6 +11,7 @@ mod peer;
 mod rehearsal;
 mod released;
 mod reruns;
+mod scenarios;
 mod shards;
 
 use std::fs;
