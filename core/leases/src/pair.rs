@@ -148,7 +148,7 @@ mod tests {
         let config = Config {
             me: Member(me),
             voters,
-            timing: Timing::NORMAL,
+            timing: Timing::for_failover(Timing::FAILOVER_MIN),
             life: 1,
             pairs: true,
             plants: Plants::default(),
@@ -156,7 +156,7 @@ mod tests {
         Leases::new(config, Instant::START)
     }
 
-    /// Otherwise a node would take over while its partner still has the longer lease that it has requested since.
+    /// Otherwise a node with a short timing would give up on a partner that has begun to send less often.
     #[test]
     fn an_overtaken_heartbeat_does_not_shorten_the_wait_for_the_partner() {
         let now = Instant::START + Duration::from_secs(10);
@@ -174,8 +174,8 @@ mod tests {
             leases.handle(now, Input::Heard(Member(1), heartbeat), &mut Vec::new());
             leases.peer_timeout()
         };
-        let long = timeout_after(2, 690);
-        assert_eq!(timeout_after(1, 200), long);
-        assert!(timeout_after(3, 200) < long);
+        let long = timeout_after(2, 200);
+        assert_eq!(timeout_after(1, 30), long);
+        assert!(timeout_after(3, 30) < long);
     }
 }

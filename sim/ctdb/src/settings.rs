@@ -251,7 +251,7 @@ mod tests {
             ("public", "1001"),
             ("public-per-node", "5"),
             ("public-interfaces", "3"),
-            ("no-leader", "n1"),
+            ("no-leader", "m1"),
             ("leader-timeout", "0"),
             ("MonitorInterval", "0"),
             ("IPAllocAlgorithm", "3"),

@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn invalid_settings_name_the_valid_ones() {
-        for (name, value) in [("masters", "0"), ("start", "warm"), ("node-timeout", "5s"), ("clusters", "3")]
+        for (name, value) in [("masters", "0"), ("start", "warm"), ("node-timeout", "5h"), ("clusters", "3")]
         {
             let wrong = cluster(3, &[(name, value)]).unwrap_err();
             assert_eq!(wrong.what, format!("`{name}` cannot be `{value}`"));

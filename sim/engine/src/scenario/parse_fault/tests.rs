@@ -174,7 +174,10 @@ fn an_unreadable_fault_is_reported_at_the_wrong_word() {
             "address-add n0 public 10.0.1.5/33",
             "1:32: `33` is not a prefix length (expected a whole number from 0 to 32)",
         ),
-        ("promote n0 of", "1:12: `of` is not a switch (expected a switch: on, off; did you mean `on`?)"),
+        (
+            "promote n0 of",
+            "1:12: `of` is not a switch (expected a switch: true, false, on, off, 1, 0; did you mean `on`?)",
+        ),
         ("script-fail n0 takeip 0", "1:23: `0` is out of range (expected a whole number from 1 to 255)"),
         ("script-hang n0", "1:15: a word is missing here (expected an event, or `any`)"),
         (
