@@ -16,6 +16,7 @@ pub(crate) struct Descendant {
     session: i32,
     started: u64,
     is_zombie: bool,
+    is_running: bool,
 }
 
 impl Descendant {
@@ -34,6 +35,7 @@ impl Descendant {
             session: words.get(3)?.parse().ok()?,
             started: words.get(19)?.parse().ok()?,
             is_zombie,
+            is_running: words[0] == "R",
         })
     }
 
@@ -70,10 +72,11 @@ impl Descendant {
     }
 }
 
-/// Whether a process sleeps in `wait` or until a signal, as shells and wrappers do. True if the kernel does not say.
+/// Whether a process sleeps in `wait` or until a signal, as shells and wrappers do. True if it sleeps, and the kernel does
+/// not say where.
 fn waits_for_a_child(id: i32) -> bool {
     let function = fs::read_to_string(format!("/proc/{id}/wchan")).unwrap_or_default();
-    matches!(function.as_str(), "" | "0")
+    matches!(function.as_str(), "" | "0") && Descendant::read(id).is_some_and(|it| !it.is_running)
         || function.starts_with("do_wait")
         || function.contains("sigsuspend")
 }
