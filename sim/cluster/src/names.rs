@@ -10,6 +10,8 @@ use crate::verbs::{Action, Edit, Verb};
 
 pub(super) fn used(statement: Statement<'_, Action, Fact>) -> Vec<Name> {
     match statement {
+        // The run begins without that address.
+        Statement::Setting("remove-vip", _) => Vec::new(),
         Statement::Setting(option, value) => in_option(option, value),
         Statement::Action(action) => action.0.iter().flat_map(in_verb).collect(),
         Statement::Fact(fact) => in_claim(&fact.claim).into_iter().collect(),

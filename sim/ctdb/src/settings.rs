@@ -190,7 +190,7 @@ impl Cluster {
             "partial" => self.partial = switch(value)?,
             "home-nodes" => {
                 self.config.home_nodes_file = Some("home_nodes".into());
-                self.home_nodes = value.replace(',', "\n");
+                self.home_nodes = value.replace(',', "\n").replace(" n", " ");
             }
             "adopt-version" => self.config.adopts_version = switch(value)?,
             "scripts" => self.stock_scripts = choice(value, "builtin", "stock")?,

@@ -1,6 +1,7 @@
 //! What a page about a run shows beyond its trace: each host's state over time, which host had each
 //! duty, faults with their ends, and what clients saw.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use crate::kit::{ColumnMeaning, Duty, Kit};
@@ -58,6 +59,8 @@ pub(crate) struct Recorder {
     recording: Recording,
     /// The words that will undo each fault that lasts, by its place.
     undoings: Vec<(usize, String)>,
+    /// The steps that have undone a fault of all hosts on a single one, by the fault's place.
+    partly_undone: BTreeMap<usize, BTreeSet<String>>,
 }
 
 impl Recorder {
@@ -70,7 +73,7 @@ impl Recorder {
             faults: Vec::new(),
             addresses: Vec::new(),
         };
-        Self { recording, undoings: Vec::new() }
+        Self { recording, undoings: Vec::new(), partly_undone: BTreeMap::new() }
     }
 
     /// Takes down how the hosts are now.
@@ -98,8 +101,17 @@ impl Recorder {
         let undo = undo.filter(|undo| *undo != text);
         let faults = &mut self.recording.faults;
         let all = matches!(action, StepAction::Fault(Fault::Heal));
-        for (place, _) in self.undoings.iter().filter(|(_, undoing)| all || undoes(&text, undoing)) {
-            faults[*place].until.get_or_insert(now);
+        let effect = text.replacen("restart ", "start ", 1);
+        for (place, undoing) in &self.undoings {
+            let mut is_over = all || undoes(&text, undoing) || undoes(&effect, undoing);
+            if !is_over && undoes(undoing, &effect) {
+                let steps = self.partly_undone.entry(*place).or_default();
+                steps.insert(effect.clone());
+                is_over = steps.len() == self.recording.setup.nodes as usize;
+            }
+            if is_over {
+                faults[*place].until.get_or_insert(now);
+            }
         }
         // Of two equal faults each is undone once, though the first time undoes both.
         let undone = self.undoings.iter().position(|(_, undoing)| undoes(&text, undoing));
@@ -151,6 +163,15 @@ impl Recorder {
 /// Whether a step's words are these, or the same said of all hosts.
 fn undoes(said: &str, undoing: &str) -> bool {
     let host = |word: &str| word.strip_prefix('n').is_some_and(|number| number.parse::<u32>().is_ok());
+    if said.contains('|') {
+        // Neither the order of the sides matters, nor that of their hosts.
+        let [said, undoing] = [said, undoing].map(|text| {
+            let sides = text.split('|').map(|side| side.split(' ').filter(|word| host(word)).collect());
+            let others: Vec<_> = text.split(' ').filter(|word| !host(word)).collect();
+            (sides.collect::<BTreeSet<BTreeSet<_>>>(), others)
+        });
+        return said == undoing;
+    }
     let mut words = undoing.split(' ');
     let same = |word| words.next().is_some_and(|other| word == other || (word == "all" && host(other)));
     said.split(' ').all(same) && words.next().is_none()
@@ -173,5 +194,8 @@ mod tests {
         assert!(undoes("power-on n1", "power-on n1") && undoes("power-on all", "power-on n1"));
         assert!(!undoes("power-on n2", "power-on n1") && !undoes("power-on", "power-on n1"));
         assert!(!undoes("mend all", "mend private") && !undoes("start n1 n2", "start n1"));
+        assert!(
+            undoes("mend n2 n1 | n0", "mend n0 | n1 n2") && !undoes("mend n1 | n0 n2", "mend n0 | n1 n2")
+        );
     }
 }

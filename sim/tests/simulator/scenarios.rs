@@ -88,12 +88,21 @@ fn an_invalid_sweep_or_action_is_refused_with_its_place() {
         ("at 1s..3s every 1s look; expect within 2s all-served; end 4s", "(3s + 2s)"),
         ("at 1s crash n0 and", "a verb is missing"),
         ("at 1s crash n0 and heal", "cannot be joined"),
+        ("at 1s cut leader -> others", "`others` can only be one side of a `|`"),
+        ("catches grant-shrinks no-split-brian; at 1s look", "did you mean `no-split-brain`"),
         ("at 1s slow leader soon", ":2:19:"),
         ("catches grant-shrink no-split-brain; at 1s look", "did you mean `grant-shrinks`"),
     ] {
         expect(&cluster(steps), &[], 65, &[problem]);
     }
     expect(&cluster("at 1s..2s every 1s look"), &["--html", &temporary("sweep.html")], 65, &["is a sweep"]);
+}
+
+#[test]
+fn a_step_without_a_leader_is_reported_from_any_run() {
+    let sweep = cluster("at 3s..3.4s every 100ms crash leader; at 3.05s power-off all; end 4s");
+    expect(&sweep, &[], 0, &["no host leads, in 4 of the runs"]);
+    expect(&cluster("at 0s stop leader; end 1s"), &[], 0, &["no host leads"]);
 }
 
 const STALL: &str = "at 3s pause n0; at 4s resume n0; end 5s";

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use standin_base::text::nearest;
 
 use super::parse::statements;
-use super::parse_action::resolve;
+use super::parse_action::{LEADER, leader, resolve};
 use super::words::alternatives;
 use crate::kit::Kit;
 use crate::plan::StepAction;
@@ -102,7 +102,14 @@ impl Names {
                 self.used.insert((line, Name::Script(short_name(script).to_owned())));
             }
             StepAction::Fault(_) | StepAction::Look => {}
-            StepAction::Protocol(action) => self.uses::<K>(line, Statement::Action(action)),
+            StepAction::Protocol(action) => {
+                self.uses::<K>(line, Statement::Action(action));
+                if action.to_string().split(' ').nth(1) == Some(LEADER)
+                    && leader(&run.kit, &run.world).is_none()
+                {
+                    self.skipped.push((line, "no host leads when the step begins".to_owned()));
+                }
+            }
             StepAction::Joined(all) => all.iter().for_each(|action| self.step(run, line, action)),
             StepAction::OnLeader(text) => match resolve(&run.kit, &run.world, text) {
                 Ok(action) => self.step(run, line, &action),
@@ -122,6 +129,11 @@ impl Names {
             let scripts = host.scripts.installed().iter();
             self.existing.extend(scripts.map(|script| Name::Script(short_name(&script.name).to_owned())));
         }
+    }
+
+    /// The warnings about steps that found no leader.
+    pub(super) fn skipped_steps(&self) -> impl Iterator<Item = String> {
+        self.skipped.iter().map(|(line, what)| format!("warning: line {line}: {what}"))
     }
 
     /// In the order of their lines.

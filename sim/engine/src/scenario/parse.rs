@@ -7,6 +7,7 @@ use standin_base::time::Duration;
 use super::variants::{Catches, Part, RUNS_MAX, StepTime, Variants};
 use super::words::{SPAN_MAX, Words, alternatives, complaint, not_a, span};
 use super::{Expectation, Scenario, When, parse_action, parse_fault};
+use crate::check::OF_EVERY_RUN;
 use crate::kit::Kit;
 use crate::kit_helpers::switch;
 use crate::plan::{NODES_MAX, Setup, Step, StepAction};
@@ -231,6 +232,11 @@ impl<'t, K: Kit> Reader<'t, K> {
             "catches" => {
                 let plant = known_plant::<K>(rest.take("the name of a planted bug")?)?;
                 let invariant = rest.take("the invariant that it violates, or `expect`")?;
+                let known = K::PROMISES.iter().chain(OF_EVERY_RUN).map(|(name, ..)| *name);
+                // A kit need not list its invariants.
+                if !K::PROMISES.is_empty() && known.clone().all(|name| name != invariant.text) {
+                    return Err(not_a(invariant, "an invariant", "a name that `checks` lists", known));
+                }
                 self.variants.catches.push(Catches { plant, invariant });
             }
             "start" => *starts = any_or_none(&mut rest, "all", "a way to start")?,

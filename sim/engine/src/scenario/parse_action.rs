@@ -11,7 +11,7 @@ use crate::world::fault::{ANY_EVENT, Fault};
 use crate::world::ids::HostId;
 
 /// The host that has the duty of this name.
-const LEADER: &str = "leader";
+pub(super) const LEADER: &str = "leader";
 /// All hosts but that one.
 const OTHERS: &str = "others";
 
@@ -23,6 +23,13 @@ pub(super) fn read<K: Kit>(words: &[Piece<'_>], hosts: u32) -> Parsed<K> {
     let is_complete = plain.as_ref().is_ok_and(|action| !matches!(action, StepAction::Joined(_)));
     if is_complete || words[1..].iter().all(|word| word.text != LEADER) {
         return plain;
+    }
+    for part in words.split(|word| word.text == "and") {
+        if let Some(others) = part.iter().find(|word| word.text == OTHERS)
+            && part.iter().all(|word| word.text != "|")
+        {
+            return Err(complaint(*others, "can only be one side of a `|`", "a host"));
+        }
     }
     // `cut leader -> n0` is valid although n0 may lead.
     if (1..hosts).all(|leader| with_leader::<K>(words, hosts, HostId(leader)).is_err()) {
@@ -37,11 +44,15 @@ pub(crate) fn resolve<K: Kit>(
     world: &World<K::Machine>,
     text: &str,
 ) -> Result<StepAction<K::Action>, String> {
-    let duty = kit.duties(world).into_iter().find(|duty| duty.name == LEADER);
-    let leader = duty.and_then(|duty| duty.hosts.first().copied()).ok_or("no host leads")?;
+    let leader = leader(kit, world).ok_or("no host leads")?;
     let words: Vec<_> = lines(text).flat_map(Piece::words).collect();
     let hosts = world.members().count() as u32;
     with_leader::<K>(&words, hosts, leader).map_err(|problem| format!("{leader} leads, so {}", problem.what))
+}
+
+/// The first host that considers itself the leader.
+pub(super) fn leader<K: Kit>(kit: &K, world: &World<K::Machine>) -> Option<HostId> {
+    kit.duties(world).into_iter().find(|duty| duty.name == LEADER)?.hosts.first().copied()
 }
 
 fn with_leader<K: Kit>(words: &[Piece<'_>], hosts: u32, leader: HostId) -> Parsed<K> {

@@ -1,13 +1,14 @@
 //! Plays all runs of one file: each time of its sweep with each seed, and then the bugs that it claims to catch.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use standin_base::text::Problems;
 
 use super::command::{Show, kit_for};
+use super::names::Names;
 use super::parse::{ScenarioOf, parse, parse_variants};
 use super::report::{Report, report_on};
-use super::run::{CHECKER, play};
+use super::run::{CHECKER, play, play_noting_names};
 use super::variants::{Catches, Variant, Variants};
 use crate::check::Violation;
 use crate::kit::Kit;
@@ -37,8 +38,12 @@ pub(super) fn run<K: Kit>(text: &str, show: Show, seeds: u64) -> Result<Report, 
     let mut report = file.report(file.own(), show)?;
     let mut failed = Vec::from_iter((report.outcome.verdict != Verdict::Passed).then_some(file.own()));
     let mut split = Vec::from_iter(report.outcome.has_split_brain().then_some(file.own()));
+    let mut skipped = BTreeMap::<String, u64>::new();
     for variant in file.variants.runs(file.own().seed, seeds).skip(1) {
-        let outcome = outcome::<K>(&file.scenario(variant)?)?;
+        let (scenario, mut names) = (file.scenario(variant)?, Names::default());
+        let run = Run::new(kit_for::<K>(&scenario)?, &scenario.setup, false);
+        let outcome = play_noting_names(run, &scenario, Some(&mut names)).outcome;
+        names.skipped_steps().for_each(|warning| *skipped.entry(warning).or_default() += 1);
         if outcome.verdict != Verdict::Passed {
             failed.push(variant);
         } else if outcome.has_split_brain() {
@@ -63,6 +68,8 @@ pub(super) fn run<K: Kit>(text: &str, show: Show, seeds: u64) -> Result<Report, 
             }
         }
     }
+    skipped.retain(|warning, _| !report.warnings.contains(warning));
+    report.warnings.extend(skipped.iter().map(|(warning, runs)| format!("{warning}, in {runs} of the runs")));
     report.series = series;
     Ok(report)
 }
