@@ -15,6 +15,9 @@
 pub use standin_base::address_syntax;
 #[doc(inline)]
 pub use standin_base::{address_options, bytes, host, machine, plants, rng, sorted, text, time, timers};
+#[cfg(feature = "protocols")]
+#[doc(hidden, alias = "internal")]
+pub use standin_base::{defence, fencing};
 
 /// Majority leases, which decide which node may hold an address.
 #[cfg(feature = "protocols")]
@@ -28,6 +31,8 @@ pub mod leases {
 /// The cluster machine: one node of a cluster that `standin.toml` configures.
 #[cfg(feature = "protocols")]
 pub mod cluster {
+    #[doc(hidden, alias = "internal")]
+    pub use standin_cluster::FenceInstructor;
     pub use standin_cluster::{
         AddressConfig, AddressStatus, Alarm, BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon,
         BeaconStatus, CONNECTIONS_MAX, CheckConfig, CheckStatus, ClaimAction, ClaimOptions, ClaimResult,

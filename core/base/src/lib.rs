@@ -12,6 +12,10 @@ pub mod address_options;
 #[doc(hidden)]
 pub mod address_syntax;
 pub mod bytes;
+#[doc(hidden, alias = "internal")]
+pub mod defence;
+#[doc(hidden, alias = "internal")]
+pub mod fencing;
 pub mod host;
 #[doc(hidden)]
 pub mod kinds;

@@ -23,6 +23,7 @@
 //! | `commands/` | `move`, `force-quorum`, `reload`, and forwarding to another node | `Commands` |
 //! | `node/` | the running node: routes each input to a part, then settles what follows from it | `Node` |
 //! | `boot` | from the first input until the node takes part | `Boot` |
+//! | `fence_instructor` | what a host tells its packet fence and its guard after each input | `FenceInstructor` |
 //! | `redaction` | removes the text and output of commands from inputs, for the flight recorder | |
 //! | `wire_text` | messages in a few words, for traces and pages | |
 //!
@@ -46,6 +47,7 @@ mod changes;
 mod clients;
 mod commands;
 mod context;
+mod fence_instructor;
 mod health;
 mod history;
 mod hooks;
@@ -70,6 +72,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
+use standin_base::defence;
 use standin_base::host::Placed;
 use standin_base::machine::{
     AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Level, Machine, Outbox, PortId,
@@ -103,6 +106,8 @@ pub use self::api::timing_status::TimingStatus;
 use self::boot::Boot;
 pub use self::clients::resets::{CONNECTIONS_MAX, ConnectionCounts};
 use self::context::{Context, Jobs};
+#[doc(hidden, alias = "internal")]
+pub use self::fence_instructor::FenceInstructor;
 use self::node::Node;
 pub use self::placement::plan::plan;
 pub use self::redaction::Redactor;
@@ -305,6 +310,33 @@ impl Cluster {
     #[must_use]
     pub fn held_revision(&self) -> u64 {
         self.node().map_or(0, |node| node.local().held_revision())
+    }
+
+    /// The held places that are defended against other hosts. A cloud's router may answer ARP for any address, so an
+    /// answer for a claimed one proves nothing. A blocked address may have its next holder already.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn defended_places(&self) -> Vec<Placed> {
+        let claimed = self.config().addresses.iter().filter(|one| one.claim.is_some());
+        let ignored: BTreeSet<&IpAddr> =
+            claimed.map(|one| &one.address).chain(self.blocked_addresses()).collect();
+        self.held_places().filter(|place| !ignored.contains(&place.address)).collect()
+    }
+
+    /// Changes whenever those do.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn defended_revision(&self) -> [u64; 3] {
+        [self.guarded_revision(), self.held_revision(), self.blocked_revision()]
+    }
+
+    /// The lease under which they are defended.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn defence_lease(&self) -> defence::Lease {
+        let [end, confirmed] =
+            [self.lease_end(), self.lease_confirmed_at()].map(|at| at.unwrap_or(Instant::START));
+        defence::Lease { end, confirmed }
     }
 
     /// How many client connections this node knows, and has reset.

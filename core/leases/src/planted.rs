@@ -180,4 +180,6 @@ plants! {
     GatewayIsIgnored "gateway-is-ignored",
     /// A node accepts an assignment during its start-up silence, although its own vote is part of its quorum.
     RestartedVoterObeys "restarted-voter-obeys",
+    /// The fence and the guard are not told of an address that a reload has added.
+    AddedAddressIsNotFenced "added-address-is-not-fenced",
 }

@@ -89,44 +89,26 @@ impl Kernel {
 pub(super) struct DuplicateWatch {
     /// None once listening has failed.
     net: Option<Net>,
-    revision: Option<(u64, u64)>,
-    provisional: BTreeSet<IpAddr>,
+    revision: Option<[u64; 3]>,
     reported: Vec<net::OtherHolder>,
-    last_claim: Option<std::time::Instant>,
 }
 
 impl DuplicateWatch {
     pub(super) const fn new(net: Net) -> Self {
-        Self {
-            net: Some(net),
-            revision: None,
-            provisional: BTreeSet::new(),
-            reported: Vec::new(),
-            last_claim: None,
-        }
-    }
-
-    /// Addresses may have gained or lost a claim.
-    pub(super) const fn reloaded(&mut self) {
-        self.revision = None;
+        Self { net: Some(net), revision: None, reported: Vec::new() }
     }
 
     /// A fact if another host has answered for a provisional address since the last call.
-    pub(super) fn new_claim(&mut self) -> Option<Fact> {
-        let claim = self.net.as_ref()?.last_provisional_claim().filter(|at| Some(*at) > self.last_claim)?;
-        self.last_claim = Some(claim);
-        Some(Fact::ProvisionalClaimed)
+    pub(super) fn new_claim(&self) -> Option<Fact> {
+        self.net.as_ref()?.take_provisional_claim().then_some(Fact::ProvisionalClaimed)
     }
 
     /// Watches the addresses that the node holds now. Returns a fact if other devices have appeared or gone.
     pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Fact> {
-        let (net, revision) = (self.net.as_ref()?, (cluster.held_revision(), cluster.blocked_revision()));
-        if self.provisional != *cluster.provisional_addresses() {
-            self.provisional.clone_from(cluster.provisional_addresses());
-            net.set_provisional(&self.provisional);
-        }
+        let (net, revision) = (self.net.as_ref()?, cluster.defended_revision());
+        net.set_provisional(cluster.provisional_addresses());
         if self.revision.replace(revision) != Some(revision)
-            && let Err(error) = net.hold(&watched_places(cluster))
+            && let Err(error) = net.hold(&cluster.defended_places())
         {
             tracing::warn!(%error, "cannot receive ARP or neighbour advertisements: duplicate addresses are not detected");
             self.net = None;
@@ -136,15 +118,6 @@ impl DuplicateWatch {
         let others = self.reported.iter().map(|other| OtherHolder::new(other.address, other.mac.clone()));
         Some(Fact::OtherHolders(others.collect()))
     }
-}
-
-/// A cloud's router may answer ARP for any address, so an answer for a claimed one proves nothing. A blocked address may
-/// have its next holder already.
-fn watched_places(cluster: &Cluster) -> Vec<host::Placed> {
-    let claimed = cluster.config().addresses.iter().filter(|one| one.claim.is_some());
-    let ignored: BTreeSet<&IpAddr> =
-        claimed.map(|one| &one.address).chain(cluster.blocked_addresses()).collect();
-    cluster.held_places().filter(|place| !ignored.contains(&place.address)).collect()
 }
 
 /// What is known of the nodes' keys.

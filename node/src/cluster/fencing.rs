@@ -1,21 +1,22 @@
-//! Keeps the guard, the packet fence and the kernel's address lifetimes in step with the machine's lease.
+//! Applies the machine's [`Instructions`] to the guard, the packet fence and the kernel's address lifetimes.
 
-use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-use standin_core::cluster::{Cluster, Fact, Fence};
+use standin_core::cluster::{Cluster, Fact, FenceInstructor};
+use standin_core::defence::Lease;
+use standin_core::fencing::{Blocking, Cover, Instructions};
 use standin_core::machine::{Datagram, Machine as _};
-use standin_core::time::{Duration, Instant};
+use standin_core::time::Instant;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 
 use crate::clock::Clock;
+use crate::net::Net;
 use crate::net::fence::{self, Deadline, Lifetimes};
 use crate::net::guard_supervisor::GuardSupervisor;
 use crate::net::link_scope::LinkScopes;
 use crate::net::packet_fence::{Owner, Started, Verdict};
-use crate::net::{LeaseTimes, Net};
 
 /// What keeps addresses off the network after the lease has ended.
 #[derive(Debug)]
@@ -31,18 +32,10 @@ pub(super) struct Fencing {
     /// Whether the packet fence knows all addresses.
     completeness: watch::Sender<Verdict>,
     lifetimes: Lifetimes,
-    /// The [`Cluster::guarded_revision`] that guard and packet fence know.
-    revision: Option<u64>,
-    /// The [`Cluster::blocked_revision`] that the packet fence knows.
-    blocked_revision: Option<u64>,
-    /// The addresses of that revision, in order.
-    blocked: Vec<IpAddr>,
+    instructor: FenceInstructor,
     scopes: LinkScopes,
-    lease_end: Option<Instant>,
-    /// The end and the confirmation of the lease that `net` knows.
-    lease_times: Option<[Instant; 2]>,
-    /// What the guard knows: whether other nodes count on the packet fence, and how long addresses stay behind it.
-    reliance: (bool, Duration),
+    /// The lease that `net` knows.
+    lease: Option<Lease>,
     /// Last, so that it outlives the packet fence.
     owner: Option<Owner>,
 }
@@ -66,13 +59,9 @@ impl Fencing {
             deferred: None,
             completeness: watch::Sender::new(Ok(())),
             lifetimes,
-            revision: None,
-            blocked_revision: None,
-            blocked: Vec::new(),
+            instructor: FenceInstructor::default(),
             scopes,
-            lease_end: None,
-            lease_times: None,
-            reliance: (false, Duration::ZERO),
+            lease: None,
             owner,
         }
     }
@@ -86,7 +75,8 @@ impl Fencing {
         let started = fence::attach(self.owner.as_ref(), &interfaces.into_iter().collect());
         let Started { fence, verdict, mut verdicts } = started.map_err(|error| error.to_string())?;
         self.net.put_behind(fence.interfaces());
-        (self.packets, self.revision) = (Some(Deadline::new(fence, self.clock)), None);
+        self.packets = Some(Deadline::new(fence, self.clock));
+        self.instructor.repeat();
         let (mut attached, mut completeness) = (verdict.clone(), self.completeness.subscribe());
         spawn_local(async move {
             loop {
@@ -127,95 +117,64 @@ impl Fencing {
     /// To be called after each input, before its jobs run. If the lease was renewed, returns when it would have ended.
     pub(super) fn follow(&mut self, cluster: &Cluster) -> Option<Instant> {
         self.attach_deferred(cluster);
-        let times =
-            [cluster.lease_end(), cluster.lease_confirmed_at()].map(|at| at.unwrap_or(Instant::START));
-        if self.lease_times.replace(times) != Some(times) {
-            self.net.set_lease(LeaseTimes { clock: self.clock, end: times[0], confirmed: times[1] });
+        let lease = cluster.defence_lease();
+        if self.lease.replace(lease) != Some(lease) {
+            self.net.set_lease(self.clock, lease);
         }
-        if self.packets.as_mut().is_some_and(|packets| packets.fence.audit().is_err()) {
-            self.revision = None;
+        let is_damaged = self.packets.as_mut().is_some_and(|packets| packets.fence.audit().is_err());
+        if is_damaged || self.completeness.borrow().is_err() {
+            self.instructor.repeat();
         }
-        let revision = cluster.guarded_revision();
-        if self.revision.replace(revision) != Some(revision) || self.completeness.borrow().is_err() {
-            self.scopes = LinkScopes(cluster.link_scopes().collect());
-            self.blocked_revision = None;
-            let all: Vec<IpAddr> = self.scopes.apply(cluster.guarded_addresses());
-            if let Some(packets) = &mut self.packets {
-                let held = packets.hold(&all);
-                self.completeness.send_if_modified(|known| std::mem::replace(known, held.clone()) != held);
-                let own = || cluster.config().addresses_for(cluster.address());
-                // An address that a reload has removed may stay until its units have stopped, and needs the fence.
-                let any_leaves = cluster.guarded_addresses().count() > own().count();
-                let in_use = cluster.held_addresses().filter(|_| any_leaves).map(|place| &place.interface);
-                packets
-                    .fence
-                    .configure(own().flat_map(|one| &one.interfaces).chain(in_use).cloned().collect());
-            }
-            if let Some(guard) = &self.guard {
-                guard.hold(all);
-            }
+        let before = self.instructor.lease_end();
+        let Instructions {
+            cover,
+            blocking,
+            open_until,
+            relies_on_fence,
+            guard_until,
+            keep_for,
+            renew_lifetimes,
+        } = self.instructor.follow(cluster, self.packets.is_some());
+        if let Some(cover) = cover {
+            self.cover(cover);
         }
-        let blocked = self.follow_blocked(cluster);
         if let Some(packets) = &mut self.packets {
-            packets.set(cluster.lease_end(), blocked);
-            packets.fence.rely(cluster.fence() == Some(Fence::Packets));
+            let blocked = blocking.and_then(|change| match change {
+                Blocking::Block(all) => Some(all),
+                Blocking::Unblock(some) => {
+                    packets.unblock(some).err().map(|_| self.instructor.blocked().to_vec())
+                }
+            });
+            packets.set(open_until, blocked.map(|all| self.scopes.apply(all.into_iter())));
+            packets.fence.rely(relies_on_fence);
         }
-        self.instruct_guard(cluster);
-        let end = cluster.lease_end()?;
-        let before = self.lease_end.replace(end);
-        let renewed = before != Some(end);
-        // A guard that keeps addresses reads renewals from the packet fence, and is not woken for them.
-        if let Some(guard) =
-            self.guard.as_mut().filter(|_| before.is_none() || self.reliance.1 == Duration::ZERO)
-        {
-            guard.follow_lease(self.clock, end);
+        if let Some(guard) = &mut self.guard {
+            if let Some(end) = guard_until {
+                guard.follow_lease(self.clock, end);
+            }
+            if let Some(keep) = keep_for {
+                let fence =
+                    self.packets.as_ref().filter(|_| relies_on_fence).map(|packets| packets.fence.handle());
+                guard.instruct(|told| (told.fence, told.keep) = (fence, keep.as_micros()));
+            }
         }
-        if renewed && cluster.fence() == Some(Fence::Kernel) {
+        if let Some(end) = renew_lifetimes {
             let held = || self.scopes.apply(cluster.held_addresses().map(|placed| placed.address));
             self.lifetimes.renew(end, || self.scopes.apply(cluster.assigned_addresses()), held);
         }
-        before.filter(|_| renewed)
+        before.filter(|_| before != self.instructor.lease_end())
     }
 
-    /// Unblocks the addresses that are no longer blocked. If anything else has changed, returns all that are.
-    ///
-    /// Thousands may be blocked after a lapse, and leave one by one. Rebuilding the fence's set for each would take long
-    /// enough to cause another lapse; comparing two sorted lists does not.
-    fn follow_blocked(&mut self, cluster: &Cluster) -> Option<BTreeSet<IpAddr>> {
-        let packets = self.packets.as_mut()?;
-        let (revision, blocked) = (cluster.blocked_revision(), cluster.blocked_addresses());
-        let known = self.blocked_revision.replace(revision);
-        if known == Some(revision) {
-            return None;
+    fn cover(&mut self, Cover { addresses, link_scopes, interfaces }: Cover) {
+        self.scopes = LinkScopes(link_scopes);
+        let all: Vec<IpAddr> = self.scopes.apply(addresses.into_iter());
+        if let Some(packets) = &mut self.packets {
+            let held = packets.hold(&all);
+            self.completeness.send_if_modified(|known| std::mem::replace(known, held.clone()) != held);
+            packets.fence.configure(interfaces);
         }
-        let (mut left, mut gone) = (blocked.iter().peekable(), Vec::new());
-        self.blocked.retain(|address| {
-            let stays = left.next_if_eq(&address).is_some();
-            gone.extend((!stays).then_some(*address));
-            stays
-        });
-        // Two link-local addresses can share a name.
-        let is_simple = left.peek().is_none() && !gone.iter().any(|one| self.scopes.0.contains_key(one));
-        if known.is_some() && is_simple && packets.unblock(gone).is_ok() {
-            return None;
-        }
-        self.blocked = blocked.iter().copied().collect();
-        Some(self.scopes.apply(blocked.iter().copied()))
-    }
-
-    /// Tells the guard of the packet fence while other nodes count on it.
-    fn instruct_guard(&mut self, cluster: &Cluster) {
-        let fence = self.packets.as_ref().map(|packets| packets.fence.handle());
-        let fence = fence.filter(|_| cluster.fence() == Some(Fence::Packets));
-        let end = cluster.lease_end().or(self.lease_end);
-        let keep = fence.and(end).map_or(Duration::ZERO, |_| cluster.keeps_addresses_for());
-        let reliance = (fence.is_some(), keep);
-        if std::mem::replace(&mut self.reliance, reliance) != reliance
-            && let Some(guard) = &mut self.guard
-        {
-            // First, or the guard might act on the end of a lease that has been renewed since.
-            end.into_iter().for_each(|end| guard.follow_lease(self.clock, end));
-            guard.instruct(|told| (told.fence, told.keep) = (fence, keep.as_micros()));
+        if let Some(guard) = &self.guard {
+            guard.hold(all);
         }
     }
 

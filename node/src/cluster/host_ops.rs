@@ -140,7 +140,6 @@ impl<E: Extension> ClusterHostOps<E> {
         self.extension.activated(&loaded.file.own_part(loaded.node), loaded.is_witness);
         self.probes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
         self.probes.configure(&loaded.file);
-        self.duplicates.reloaded();
         self.beacons.set_nodes(&loaded.file.nodes, self.address);
         self.recorder.reloaded(loaded.file.recorder);
         self.relay.set_ring(self.recorder.ring());

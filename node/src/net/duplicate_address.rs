@@ -1,17 +1,11 @@
 //! Duplicate address detection: finds other hosts that answer ARP or neighbour discovery for an address of this node.
 //!
-//! A probe, which changes no neighbour's entry for the address, asks for it when this node takes or announces it. Whenever
-//! another host answers or claims the address, this one announces it again, and asks a little later: who still answers then
-//! is named in the log. A former holder's last word, or the next one's first, is no alarm.
-//!
-//! A *provisional* address is not announced in reply: the other host may be the partner of a split pair, and would answer
-//! in turn. It is announced once that host no longer answers the question.
+//! These are the sockets, their filters and the timer. [`Defence`] decides what is sent and what is reported.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsRawFd;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
@@ -19,34 +13,20 @@ use nix::libc;
 use nix::sys::socket::{LinkAddr, recvfrom};
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, Socket, Type};
+use standin_core::defence::{self, Defence, Lease, Packet};
 use standin_core::host::Placed;
 use standin_core::time;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use tokio::sync::watch;
+use tokio::sync::Notify;
 
 use super::address_filter::Field;
 use super::ndp;
 use crate::clock::Clock;
 use crate::os::mutex::lock;
 
-/// Shortest time between two warnings about an address.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
-
-/// So long after the first word of another host one more is no leftover of a move.
-pub(super) const LEFTOVER: Duration = Duration::from_secs(2);
-
 /// A host that has an address answers a probe within this time.
-pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
-
-/// A device that answers none of so many probes in a row has the address no more.
-pub(super) const PROBES: usize = 3;
-
-/// Shortest time between two answers to other hosts about an address.
-const ANSWER_INTERVAL: Duration = Duration::from_secs(1);
-
-/// A claim that all neighbours have heard since the answer is answered once more, so much later: hosts announce in bursts.
-const AFTER_A_BURST: Duration = Duration::from_millis(100);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_micros(defence::PROBE_TIMEOUT.as_micros());
 
 /// A filter is built only for addresses that have not changed for so long, so that a failover does not wait for it.
 const FILTER_AFTER: Duration = Duration::from_millis(500);
@@ -57,9 +37,6 @@ const BATCH: usize = 64;
 const PACKET: usize = 28;
 const KIND: [u8; 6] = [0, 1, 0x08, 0x00, 6, 4];
 
-/// A device that was not heard for so long has an address no more: it is asked every few seconds.
-const GONE_AFTER: Duration = Duration::from_secs(10);
-
 /// Another device that answers for an address of this host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OtherHolder {
@@ -69,167 +46,91 @@ pub struct OtherHolder {
     pub mac: String,
 }
 
-/// This node's lease. Without one, both times are the start of the clock.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LeaseTimes {
-    pub(crate) clock: Clock,
-    pub(crate) end: time::Instant,
-    /// See [`Cluster::lease_confirmed_at`](standin_core::cluster::Cluster::lease_confirmed_at).
-    pub(crate) confirmed: time::Instant,
-}
-
-impl LeaseTimes {
-    fn has_ended(self) -> bool {
-        self.clock.now() >= self.end
-    }
-}
-
-/// The addresses that are ours, with their interfaces.
-#[derive(Debug, Default)]
+/// The addresses that are ours, and their defence.
+#[derive(Debug)]
 pub(super) struct Held {
-    interfaces: Mutex<BTreeMap<IpAddr, Vec<String>>>,
-    /// Devices that go on answering for one of them, and when each was last heard.
-    others: Mutex<BTreeMap<IpAddr, (Instant, [u8; 6])>>,
-    /// The provisional ones, and when another host last claimed each.
-    provisional: Mutex<BTreeMap<IpAddr, Option<Instant>>>,
-    /// None if the machine reports no leases.
-    pub(super) lease: watch::Sender<Option<LeaseTimes>>,
-    /// When `interfaces` last changed, and the sockets that have been filtered since.
+    pub(super) defence: Mutex<Defence>,
+    /// The clock of the defence. It is the machine's, if that has leases.
+    clock: Mutex<Clock>,
+    /// The defence's deadline may have come forward.
+    has_work: Notify,
+    /// When the addresses last changed, and the sockets that have been filtered since.
     filters: Mutex<(Option<Instant>, Vec<Filtered>)>,
 }
 
 type Filtered = (Field, Arc<Socket>);
 
+impl Default for Held {
+    fn default() -> Self {
+        let (defence, has_work, filters) = Default::default();
+        Self { defence, clock: Mutex::new(Clock::start_steady()), has_work, filters }
+    }
+}
+
 impl Held {
-    /// Limits a socket to the held addresses until they change. False if that is done already, or it is too early.
-    fn filter(&self, field: Field, socket: &Arc<Socket>) -> bool {
-        let (held, mut filters) = (lock(&self.interfaces), lock(&self.filters));
+    fn now(&self) -> time::Instant {
+        lock(&self.clock).now()
+    }
+
+    /// Limits a socket to the held addresses until they change, unless that is done already, or it is too early.
+    fn filter(&self, field: Field, socket: &Arc<Socket>) {
+        let (defence, mut filters) = (lock(&self.defence), lock(&self.filters));
         let (changed, filtered) = &mut *filters;
-        if changed.is_some_and(|at| at.elapsed() < FILTER_AFTER)
-            || filtered.iter().any(|(done, _)| *done == field)
+        if changed.is_none_or(|at| at.elapsed() >= FILTER_AFTER)
+            && filtered.iter().all(|(done, _)| *done != field)
         {
-            return false;
+            field.pass_only(socket, defence.held().keys());
+            filtered.push((field, Arc::clone(socket)));
         }
-        field.pass_only(socket, held.keys());
-        filtered.push((field, Arc::clone(socket)));
-        true
-    }
-
-    /// Waits until a heartbeat that is sent from now on has renewed the lease. False if the lease ends first.
-    pub(super) async fn lease_is_confirmed(&self) -> bool {
-        let mut lease = self.lease.subscribe();
-        let Some(now) = lease.borrow().map(|it| it.clock.now()) else { return true };
-        let decided = lease.wait_for(|it| it.is_some_and(|it| it.confirmed >= now || it.has_ended())).await;
-        decided.is_ok_and(|it| !it.is_some_and(LeaseTimes::has_ended))
-    }
-
-    /// Replaces the provisional addresses.
-    pub(super) fn set_provisional(&self, all: impl Iterator<Item = IpAddr>) {
-        let mut known = self.provisional.lock().unwrap_or_else(PoisonError::into_inner);
-        *known = all.map(|address| (address, known.get(&address).copied().flatten())).collect();
-    }
-
-    /// Whether an address is provisional, and if so when another host last claimed it.
-    pub(super) fn provisional(&self, address: IpAddr) -> Option<Option<Instant>> {
-        self.provisional.lock().unwrap_or_else(PoisonError::into_inner).get(&address).copied()
-    }
-
-    /// When another host last claimed any provisional address.
-    pub(super) fn last_claim(&self) -> Option<Instant> {
-        self.provisional.lock().unwrap_or_else(PoisonError::into_inner).values().flatten().max().copied()
-    }
-
-    fn claimed(&self, address: IpAddr) {
-        let mut known = self.provisional.lock().unwrap_or_else(PoisonError::into_inner);
-        known.entry(address).and_modify(|last| *last = Some(Instant::now()));
     }
 
     /// Replaces them; returns those that are new on their interface.
     pub(super) fn set<'p>(&self, all: &'p [Placed]) -> Vec<&'p Placed> {
-        let mut held = self.interfaces.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = std::mem::take(&mut *held);
-        all.iter().for_each(|one| held.entry(one.address).or_default().push(one.interface.clone()));
-        if !held.keys().eq(before.keys()) {
+        let mut defence = lock(&self.defence);
+        let before = defence.held().len();
+        let new = defence.hold(all);
+        if !new.is_empty() || defence.held().len() != before {
             let (_, filtered) =
                 std::mem::replace(&mut *lock(&self.filters), (Some(Instant::now()), Vec::new()));
             filtered.iter().for_each(|(field, socket)| field.pass_all(socket));
         }
-        all.iter()
-            .filter(|one| before.get(&one.address).is_none_or(|on| !on.contains(&one.interface)))
-            .collect()
+        new
     }
 
-    /// The interfaces that an address of ours is on: one, unless it is link-local.
-    pub(super) fn interfaces(&self, address: IpAddr) -> Option<Vec<String>> {
-        self.interfaces.lock().unwrap_or_else(PoisonError::into_inner).get(&address).cloned()
+    /// The first call must precede the first address, and all must have the same clock.
+    pub(super) fn set_lease(&self, clock: Clock, lease: Lease) {
+        *lock(&self.clock) = clock;
+        self.update(|defence, now| defence.set_lease(now, lease));
     }
 
-    /// Whether a device is reported for an address, and has been silent since it was `asked`.
-    pub(super) fn is_silent(&self, address: IpAddr, asked: Instant) -> bool {
-        let others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
-        others.get(&address).is_some_and(|(heard, _)| *heard < asked)
+    /// Gives the defence an input.
+    fn update<T>(&self, input: impl FnOnce(&mut Defence, time::Instant) -> T) -> T {
+        let mut defence = lock(&self.defence);
+        let before = defence.next_deadline();
+        let result = input(&mut defence, self.now());
+        if defence.next_deadline() != before {
+            self.has_work.notify_one();
+        }
+        result
     }
 
-    /// The device that had an address has gone.
-    pub(super) fn forget_other(&self, address: IpAddr) {
-        self.others.lock().unwrap_or_else(PoisonError::into_inner).remove(&address);
+    /// Waits for the next packet that the defence wants sent. For one caller only.
+    pub(super) async fn next_packet(&self) -> Packet {
+        loop {
+            let now = self.now();
+            if let Some(packet) = lock(&self.defence).poll(now) {
+                return packet;
+            }
+            let deadline = lock(&self.defence).next_deadline();
+            let left = deadline.map_or(Duration::MAX, |at| Duration::from_micros(at.since(now).as_micros()));
+            let _ = tokio::time::timeout(left, self.has_work.notified()).await;
+        }
     }
 
     /// The devices that answer for addresses of ours now.
     pub(super) fn others(&self) -> Vec<OtherHolder> {
-        let mut others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
-        others.retain(|address, (heard, _)| {
-            heard.elapsed() < GONE_AFTER && self.interfaces(*address).is_some()
-        });
-        let told = |(address, (_, mac)): (&IpAddr, &(Instant, [u8; 6]))| OtherHolder {
-            address: *address,
-            mac: shown(*mac),
-        };
-        others.iter().map(told).collect()
-    }
-}
-
-/// Another host that says it has an address of ours.
-#[derive(Clone, Copy, Debug)]
-struct Rival {
-    first: Instant,
-    last: Instant,
-    answered: Instant,
-    answered_twice: bool,
-    warned: Option<Instant>,
-}
-
-/// What is to be done about a word of another host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Reaction {
-    /// After how long the address is announced again.
-    answers: Option<Duration>,
-    warns: bool,
-}
-
-impl Rival {
-    /// The rival claims the address again, to all neighbours or to this host alone.
-    fn says(known: &mut Option<Self>, now: Instant, to_all: bool) -> Reaction {
-        let Some(rival) = known.as_mut().filter(|rival| now - rival.last < WARNING_INTERVAL) else {
-            *known = Some(Self { first: now, last: now, answered: now, answered_twice: false, warned: None });
-            return Reaction { answers: Some(Duration::ZERO), warns: false };
-        };
-        rival.last = now;
-        let answers = if now - rival.answered >= ANSWER_INTERVAL {
-            (rival.answered, rival.answered_twice) = (now, false);
-            Some(Duration::ZERO)
-        } else if to_all && !rival.answered_twice {
-            rival.answered_twice = true;
-            Some(AFTER_A_BURST)
-        } else {
-            None
-        };
-        let quiet = rival.warned.is_some_and(|then| now - then < WARNING_INTERVAL);
-        let warns = !quiet && now - rival.first >= LEFTOVER;
-        if warns {
-            rival.warned = Some(now);
-        }
-        Reaction { answers, warns }
+        let holder = |(address, mac)| OtherHolder { address, mac: shown(mac) };
+        lock(&self.defence).other_holders(self.now()).map(holder).collect()
     }
 }
 
@@ -276,19 +177,15 @@ impl Listener {
     }
 
     /// Follows for ever. `contested` says which of an address's interfaces a claim concerns: none if it is this host's
-    /// own, or about another link. `answer` tells the neighbours after a time who has an address, and asks later who else does.
+    /// own, or about another link.
     pub(super) async fn follow<F: Future<Output = Option<String>>>(
         self,
         held: &Held,
         contested: impl Fn(Claim, Vec<String>) -> F,
-        answer: impl Fn(IpAddr, String, Duration),
     ) {
-        let mut rivals: BTreeMap<IpAddr, BTreeMap<String, Option<Rival>>> = BTreeMap::new();
         loop {
             let Ok(mut ready) = self.0.readable().await else { return };
-            if held.filter(self.1, self.0.get_ref()) {
-                rivals.retain(|address, _| held.interfaces(*address).is_some());
-            }
+            held.filter(self.1, self.0.get_ref());
             for _ in 0..BATCH {
                 let mut packet = [0; 64];
                 match recvfrom::<LinkAddr>(self.0.get_ref().as_raw_fd(), &mut packet) {
@@ -296,26 +193,14 @@ impl Listener {
                         let Some(claim) = from.and_then(|from| claim(&packet[..length], &from)) else {
                             continue;
                         };
-                        // After the lease the claim may be the rightful holder's.
-                        let is_fenced = held.lease.borrow().is_some_and(LeaseTimes::has_ended);
-                        let Some(interfaces) = held.interfaces(claim.address).filter(|_| !is_fenced) else {
-                            rivals.remove(&claim.address);
+                        let Claim { address, mac, to_all, .. } = claim;
+                        let Some(interfaces) = lock(&held.defence).held().get(&address).cloned() else {
                             continue;
                         };
                         let Some(interface) = contested(claim, interfaces).await else { continue };
-                        held.claimed(claim.address);
-                        let rival =
-                            rivals.entry(claim.address).or_default().entry(interface.clone()).or_default();
-                        let Reaction { answers, warns } = Rival::says(rival, Instant::now(), claim.to_all);
-                        if warns {
+                        let heard = defence::Claim { address, interface, mac, to_all };
+                        if held.update(|defence, now| defence.claimed(now, heard)) {
                             warn(claim);
-                        }
-                        if rival.is_some_and(|rival| rival.warned.is_some()) {
-                            let mut others = held.others.lock().unwrap_or_else(PoisonError::into_inner);
-                            others.insert(claim.address, (Instant::now(), claim.mac));
-                        }
-                        if let Some(after) = answers {
-                            answer(claim.address, interface, after);
                         }
                     }
                     Err(Errno::EINTR) => {}
@@ -384,26 +269,10 @@ mod tests {
             sender.send(&arp::frames([2; 6], address)[0][14..]).unwrap();
             io::Read::read(&mut &*receiver, &mut [0; 64]).is_ok()
         };
-        assert!(held.filter(Field::ArpSender, &receiver) && !passes());
+        held.filter(Field::ArpSender, &receiver);
+        assert!(!passes());
         held.set(&[Placed { interface: "eth0".into(), address: address.into(), prefix: 24 }]);
         assert!(passes());
-    }
-
-    #[test]
-    fn an_answer_waits_for_a_newer_renewal_and_is_dropped_with_the_lease() {
-        use std::task::{Context, Poll, Waker};
-
-        let (held, clock) = (Held::default(), Clock::start_steady());
-        let mut cx = Context::from_waker(Waker::noop());
-        let set = |end, confirmed| held.lease.send_replace(Some(LeaseTimes { clock, end, confirmed }));
-        std::thread::sleep(Duration::from_millis(2));
-        for (end, answers) in [(time::Instant::NEVER, true), (time::Instant::START, false)] {
-            set(time::Instant::NEVER, time::Instant::START);
-            let mut answer = std::pin::pin!(held.lease_is_confirmed());
-            assert_eq!(answer.as_mut().poll(&mut cx), Poll::Pending);
-            set(end, clock.now().min(end));
-            assert_eq!(answer.poll(&mut cx), Poll::Ready(answers));
-        }
     }
 
     #[test]
@@ -415,40 +284,5 @@ mod tests {
         assert_eq!(sender(&arp::probe(mac, address)[14..]), Some((mac, Ipv4Addr::UNSPECIFIED)));
         assert_eq!(sender(&[0; PACKET]), None);
         assert_eq!(sender(&arp::probe(mac, address)[14..14 + PACKET - 1]), None);
-    }
-
-    #[test]
-    fn new_addresses_are_those_not_held_before() {
-        let on =
-            |interface: &str| Placed { interface: interface.into(), address: [0xfe; 16].into(), prefix: 64 };
-        let (held, both) = (Held::default(), [on("eth0"), on("eth1")]);
-        assert_eq!(held.set(&both[..1]), [&both[0]]);
-        assert_eq!(held.set(&both), [&both[1]]);
-        assert_eq!(held.interfaces(both[0].address).unwrap(), ["eth0", "eth1"]);
-        assert!(held.set(&[]).is_empty());
-        assert_eq!(held.interfaces(both[0].address), None);
-    }
-
-    #[test]
-    fn another_host_is_answered_at_once_and_is_an_alarm_when_it_goes_on() {
-        let (begin, mut rival) = (Instant::now(), None);
-        let mut says = |ms| Rival::says(&mut rival, begin + Duration::from_millis(ms), false);
-        let reaction = |answers: bool, warns| Reaction { answers: answers.then_some(Duration::ZERO), warns };
-        assert_eq!(says(0), reaction(true, false));
-        assert_eq!(says(100), reaction(false, false));
-        assert_eq!(says(1_200), reaction(true, false));
-        assert_eq!(says(2_100), reaction(false, true));
-        assert_eq!(says(30_000), reaction(true, false));
-        assert_eq!(says(63_000), reaction(true, true));
-        // Silent for a minute: what comes next may be the leftover of a move again.
-        assert_eq!(says(130_000), reaction(true, false));
-    }
-
-    #[test]
-    fn a_burst_of_announcements_is_answered_after_its_end_and_no_more_often() {
-        let (begin, mut rival) = (Instant::now(), None);
-        let says = |ms| Rival::says(&mut rival, begin + Duration::from_millis(ms), true).answers;
-        let (at_once, later) = (Some(Duration::ZERO), Some(AFTER_A_BURST));
-        assert_eq!([0, 1, 2, 200, 1_000, 1_500].map(says), [at_once, later, None, None, at_once, later]);
     }
 }

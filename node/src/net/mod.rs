@@ -15,16 +15,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use nix::errno::Errno;
 use socket2::{Domain, Socket, Type};
 use standin_core::address_options::is_link_local;
+use standin_core::defence::{Lease, Packet};
 use standin_core::host::{AddressError, Fact, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};
 use tokio::task::AbortHandle;
+
+use crate::clock::Clock;
+use crate::os::mutex::lock;
 
 mod address_filter;
 mod addresses;
@@ -65,7 +69,6 @@ mod unix_sockets;
 pub(crate) mod uplinks;
 
 pub(crate) use addresses::{drop_everywhere, has_tentative, local_addresses};
-pub(crate) use duplicate_address::LeaseTimes;
 pub use duplicate_address::{OtherHolder, sender as arp_sender};
 pub(crate) use kernel_state::Kernel;
 use kernel_state::KernelState;
@@ -106,12 +109,13 @@ struct Shared {
     held: Arc<duplicate_address::Held>,
     /// For IPv4 and for IPv6.
     listeners: [OnceLock<AbortHandle>; 2],
+    defender: OnceLock<AbortHandle>,
 }
 
 impl Drop for Shared {
     fn drop(&mut self) {
         self.watch.abort();
-        self.listeners.iter().filter_map(OnceLock::get).for_each(AbortHandle::abort);
+        self.listeners.iter().chain([&self.defender]).filter_map(OnceLock::get).for_each(AbortHandle::abort);
     }
 }
 
@@ -134,9 +138,19 @@ impl Net {
         let watch = tokio::spawn(monitor.run()).abort_handle();
         let (packets, connections) =
             (raw_sockets::RawSockets::default(), tcp_kill::ConnectionKiller::start());
-        let (held, listeners) = Default::default();
-        let shared =
-            Shared { kernel, requests, connections, packets, watch, links_changed, ask, held, listeners };
+        let (held, listeners, defender) = Default::default();
+        let shared = Shared {
+            kernel,
+            requests,
+            connections,
+            packets,
+            watch,
+            links_changed,
+            ask,
+            held,
+            listeners,
+            defender,
+        };
         Ok(Self { shared: Arc::new(shared) })
     }
 
@@ -278,20 +292,16 @@ impl Net {
             };
             async move { net?.look_up(find).await.ok()? }
         };
-        let shared = Arc::downgrade(&self.shared);
-        let answer = move |address, interface, after| {
-            if let Some(shared) = shared.upgrade() {
-                tokio::spawn(Self { shared }.answer_rival(address, interface, after));
-            }
-        };
-        let task = tokio::spawn(async move { listener.follow(&held, contested, answer).await });
+        let defend = || tokio::spawn(Self::defend(Arc::downgrade(&self.shared), Arc::clone(&held)));
+        self.shared.defender.get_or_init(|| defend().abort_handle());
+        let task = tokio::spawn(async move { listener.follow(&held, contested).await });
         let _ = running.set(task.abort_handle());
         Ok(())
     }
 
     /// From now on other hosts' claims to these addresses are not answered.
     pub(crate) fn set_provisional(&self, all: &BTreeSet<IpAddr>) {
-        self.shared.held.set_provisional(all.iter().copied());
+        lock(&self.shared.held.defence).set_provisional(all);
     }
 
     /// Those of these interfaces that clients cannot reach, with the reasons.
@@ -312,13 +322,8 @@ impl Net {
     }
 
     /// From now on other hosts' claims are answered only as far as this lease allows.
-    pub(crate) fn set_lease(&self, lease: LeaseTimes) {
-        let sender = &self.shared.held.lease;
-        // Notifying takes several locks even if nothing waits.
-        sender.send_if_modified(|known| {
-            *known = Some(lease);
-            sender.receiver_count() > 0
-        });
+    pub(crate) fn set_lease(&self, clock: Clock, lease: Lease) {
+        self.shared.held.set_lease(clock, lease);
     }
 
     /// Returns once an interface has changed since the last call. For one caller only.
@@ -326,9 +331,9 @@ impl Net {
         self.shared.links_changed.notified().await;
     }
 
-    /// When another host last claimed one of them.
-    pub(crate) fn last_provisional_claim(&self) -> Option<std::time::Instant> {
-        self.shared.held.last_claim()
+    /// Whether another host has claimed a provisional address since the last call.
+    pub(crate) fn take_provisional_claim(&self) -> bool {
+        lock(&self.shared.held.defence).take_provisional_claim()
     }
 
     /// The devices that answer for addresses of ours now.
@@ -349,45 +354,19 @@ impl Net {
         }
     }
 
-    /// Another host has said that it has an address of ours: the neighbours hear the last word from here, and after a
-    /// while are asked whether it still says so. A provisional address is announced only if it no longer does.
-    async fn answer_rival(self, address: IpAddr, interface: String, after: Duration) {
-        tokio::time::sleep(after).await;
-        let (held, shared) = (Arc::clone(&self.shared.held), Arc::downgrade(&self.shared));
-        if !held.lease_is_confirmed().await || held.interfaces(address).is_none() {
-            return;
-        }
-        // An address is held from before the kernel has it until after it has gone.
-        if held.provisional(address).is_none() && self.has_address(&interface, address).await {
-            let _ = self.announce(&interface, address).await;
-        }
-        drop(self);
-        let if_held =
-            || shared.upgrade().filter(|_| held.interfaces(address).is_some()).map(|shared| Self { shared });
-        tokio::time::sleep(duplicate_address::LEFTOVER).await;
-        let asked = std::time::Instant::now();
-        if let Some(net) = if_held()
-            && net.has_address(&interface, address).await
-        {
-            net.probe(&interface, address).await;
-        }
-        tokio::time::sleep(duplicate_address::PROBE_TIMEOUT).await;
-        if held.provisional(address).is_some_and(|claimed| claimed < Some(asked))
-            && let Some(net) = if_held()
-            && net.has_address(&interface, address).await
-        {
-            let _ = net.announce(&interface, address).await;
-        }
-        for _ in 1..duplicate_address::PROBES {
-            if held.is_silent(address, asked)
-                && let Some(net) = if_held()
-            {
-                net.probe(&interface, address).await;
+    /// Sends what the defence of the addresses asks for.
+    async fn defend(shared: Weak<Shared>, held: Arc<duplicate_address::Held>) {
+        loop {
+            let packet = held.next_packet().await;
+            let Some(net) = shared.upgrade().map(|shared| Self { shared }) else { return };
+            let (Packet::Announcement(address, interface) | Packet::Probe(address, interface)) = &packet;
+            // An address is held from before the kernel has it until after it has gone.
+            if net.has_address(interface, *address).await {
+                match packet {
+                    Packet::Announcement(..) => _ = net.announce(interface, *address).await,
+                    Packet::Probe(..) => net.probe(interface, *address).await,
+                }
             }
-            tokio::time::sleep(duplicate_address::PROBE_TIMEOUT).await;
-        }
-        if held.is_silent(address, asked) {
-            held.forget_other(address);
         }
     }
 

@@ -110,10 +110,6 @@ pub(super) fn start_job(world: &mut World<impl Simulated>, host: HostId, job: Jo
     if let Job::WatchConnections(place) = &job {
         host::activity_mut(world, host).watched.insert(place.address);
         list(world, host, place.address);
-        let has_clients = |other: HostId| other != host && !sockets(world, other, place.address).is_empty();
-        if world.public_holders(place.address).any(has_clients) {
-            world.report_soon(host, Fact::ProvisionalClaimed);
-        }
     } else if let Job::UnwatchConnections(address) = &job {
         host::activity_mut(world, host).watched.remove(address);
     } else if let Job::CloseConnections(place) = &job {

@@ -98,7 +98,8 @@ const RISKS: [Named<Risk>; 5] = [
     (|it| matches!(it, Risk::SlowLink { .. }), "slow-link"),
 ];
 
-const WARNINGS: [Named<Warning>; 26] = [
+const WARNINGS: [Named<Warning>; 27] = [
+    (|it| matches!(it, Warning::OtherHolder { .. }), "other-holder"),
     (|it| matches!(it, Warning::HookFailed { .. }), "hook-failed"),
     (|it| matches!(it, Warning::GuardMissing { .. }), "guard-missing"),
     (|it| matches!(it, Warning::UnitFailed { .. }), "unit-failed"),

@@ -1,6 +1,7 @@
 //! What a simulated host does for its daemon: its files, health checks, hooks, routes and fence.
 
 mod commands;
+mod driver;
 pub(super) mod systemd;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,17 +12,17 @@ use std::sync::Arc;
 use standin_base::host;
 use standin_base::machine::{Datagram, JobId};
 use standin_base::sorted::{SortedMap, SortedSet};
-use standin_base::time::Duration;
+use standin_base::time::{Duration, Instant};
 use standin_cluster::{
-    Cluster, Config, Done, Fact, Fence, Job, MoveStage, OtherHolder, Request, RequestId, Response,
-    RouteFailure, RouteSet, Startup, Status,
+    Cluster, Config, Done, Fact, Fence, Job, MoveStage, Request, RequestId, Response, RouteFailure, RouteSet,
+    Startup, Status,
 };
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
 use standin_sim_engine::kit_helpers::{STRANGER, second_address, usual_address};
 use standin_sim_engine::world::disk::{Disk, DiskJob};
 use standin_sim_engine::world::fault::interface_name;
-use standin_sim_engine::world::host_model::{Fencing, HostModel};
+use standin_sim_engine::world::host_model::HostModel;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::input_text::Payload;
 use standin_sim_engine::world::kernel::Kernel;
@@ -140,6 +141,7 @@ struct State {
     faults: Faults,
     activity: Activity,
     systemd: Systemd,
+    driver: driver::Driver,
     /// The start of the daemon that `activity` belongs to.
     life: u32,
     /// Only the first host has these, for all.
@@ -484,29 +486,20 @@ impl<M: Simulated> HostModel<M> for Layout {
     fn wake(&self, world: &mut World<M>) {
         provider::apply_calls(world, world.now());
         world.members().for_each(|host| systemd::poll_guard(world, host));
+        world.members().for_each(|host| driver::wake(world, host));
     }
 
-    fn fence<'m>(&self, daemon: &'m M) -> Fencing<'m> {
-        let machine = daemon.cluster();
-        match machine.fence() {
-            Some(Fence::Packets) => Fencing::Packets(machine.blocked_addresses(), machine.blocked_revision()),
-            Some(Fence::Kernel) => Fencing::Lifetimes,
-            // It stays attached while the daemon does not rely on it.
-            _ if machine.fence_fallback() == Some(FENCE_DEFEATED) => {
-                Fencing::Packets(machine.blocked_addresses(), machine.blocked_revision())
-            }
-            _ => Fencing::Guard,
-        }
+    fn turned(&self, world: &mut World<M>, host: HostId, now: Instant) {
+        driver::turned(world, host, now, self.plants);
+    }
+
+    fn announced(&self, world: &mut World<M>, host: HostId, address: IpAddr) {
+        driver::announced(world, host, address);
     }
 
     fn guard_delay(&self, daemon: &M) -> Duration {
         let machine = daemon.cluster();
         machine.config().lease_timing(machine.address(), Fence::Guard).fence
-    }
-
-    fn keeps_addresses_for(&self, daemon: &M) -> Duration {
-        let machine = daemon.cluster();
-        machine.keeps_addresses_for()
     }
 
     fn death_notice(&self, daemon: &M) -> (Vec<Datagram>, bool) {
@@ -534,15 +527,10 @@ pub(super) fn interface_problems(layout: &Layout, lacks_uplink: bool) -> Fact {
     Fact::InterfaceProblems(bridges.map(|name| (name.clone(), "has no working uplink".to_owned())).collect())
 }
 
-/// The hosts that receive a probe on the clients' network, and whose answer arrives.
 fn find_holders(world: &mut World<impl Simulated>, host: HostId, places: &[host::Placed]) -> Done {
-    let network = world.network();
-    let is_reached = |other: HostId| {
-        other != host && network.open(Net::Public, host, other) && network.open(Net::Public, other, host)
-    };
     let holder = |place: &host::Placed| {
-        let other = world.public_holders(place.address).find(|other| is_reached(*other))?;
-        Some(OtherHolder::new(place.address, format!("02:00:00:00:00:{:02x}", other.0)))
+        let other = driver::answering(world, host, place.address).next()?;
+        Some(driver::holder(place.address, driver::mac(other)))
     };
     let holders: Vec<_> = places.iter().filter_map(holder).collect();
     activity_mut(world, host).unanswered_probes += u32::from(holders.is_empty());

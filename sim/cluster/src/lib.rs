@@ -179,6 +179,7 @@ impl Kit for ClusterKit {
         (Plant::DeadPortIsKept.name(), 2_000),
         (Plant::OneLostBeaconBlames.name(), 2_000),
         (Plant::GatewayIsIgnored.name(), 2_000),
+        (Plant::AddedAddressIsNotFenced.name(), 2_000),
     ];
     const RARE_PLANTS: &'static [&'static str] = &[Plant::RestartedVoterObeys.name()];
     const FORMER_PLANTS: &'static [&'static str] = &[

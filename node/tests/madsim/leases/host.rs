@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use standin_core::cluster::{Config, Done, Fact, Job, Notice, WithCtdbTools};
+use standin_core::cluster::{Config, Done, Fact, FenceInstructor, Job, Notice, WithCtdbTools};
 use standin_core::host;
-use standin_core::machine::{JobId, Machine as _};
+use standin_core::machine::JobId;
 use standin_core::time::Duration;
 use standin_node::clock::Clock;
 use standin_node::driver::{ClockFacts, Driver, HostEvent, HostOps};
@@ -21,6 +21,7 @@ pub(super) struct Node {
     pub(super) host: Host,
     /// The fence closes at this time of the run, even if the daemon is frozen.
     open_until: Duration,
+    covered: Vec<IpAddr>,
     blocked: BTreeSet<IpAddr>,
     pub(super) is_leader: bool,
     pub(super) events: Option<UnboundedSender<HostEvent<WithCtdbTools>>>,
@@ -54,8 +55,9 @@ impl World {
 
     /// The addresses for which a host answers clients.
     pub(super) fn served(&self, node: usize) -> impl Iterator<Item = IpAddr> {
-        let (Node { host, blocked, .. }, is_open) = (&self.nodes[node], self.is_open(node));
-        host.served().filter(move |address| is_open && !blocked.contains(address))
+        let (Node { host, covered, blocked, .. }, is_open) = (&self.nodes[node], self.is_open(node));
+        host.served()
+            .filter(move |address| !covered.contains(address) || is_open && !blocked.contains(address))
     }
 
     /// A host begins to answer for an address only in a turn of its daemon, so a check after each misses nothing.
@@ -99,12 +101,21 @@ pub(super) async fn daemon(node: usize, world: Shared) {
     world.lock().nodes[node].events = Some(events.clone());
     let machine = world.lock().nodes[node].host.cluster_machine(address(node));
     let clock = Clock::start();
-    let host = FencedHost { node, world: world.clone(), clock, running: BTreeSet::new(), facts, events };
+    let host = FencedHost {
+        instructor: FenceInstructor::default(),
+        node,
+        world: world.clone(),
+        clock,
+        running: BTreeSet::new(),
+        facts,
+        events,
+    };
     let status = Driver::new(machine, host, clock, fact_receiver, event_receiver).run().await;
     world.lock().nodes[node].exit_status = Some(status);
 }
 
 struct FencedHost {
+    instructor: FenceInstructor,
     node: usize,
     world: Shared,
     clock: Clock,
@@ -141,10 +152,14 @@ impl HostOps<WithCtdbTools> for FencedHost {
         let mut world = self.world.lock();
         let now = world.now();
         let node = &mut world.nodes[self.node];
-        if let Some(lease) = machine.address_lease() {
-            node.open_until = now + lease.end.since(self.clock.now());
+        let told = self.instructor.follow(machine.as_ref(), true);
+        if let Some(cover) = told.cover {
+            node.covered = cover.addresses;
         }
-        node.blocked.clone_from(machine.as_ref().blocked_addresses());
+        if let Some(change) = told.blocking {
+            change.apply(&mut node.blocked);
+        }
+        node.open_until = told.open_until.map_or(now, |end| now + end.since(self.clock.now()));
         node.is_leader = machine.as_ref().is_leader();
         world.check_split_brain();
     }

@@ -233,8 +233,9 @@ impl<M: Machine> World<M> {
                 self.schedule.push(at, Event::Wake { host, life, serial });
             }
         }
-        self.follow_keeping(host);
-        if let Some(lease) = lease {
+        if let Some(model) = self.model.clone() {
+            model.turned(self, host, now);
+        } else if let Some(lease) = lease {
             self.tell_guard(host, born, lease);
         }
         if self.notes.source.is_some() {

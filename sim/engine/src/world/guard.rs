@@ -4,6 +4,7 @@
 
 use std::net::SocketAddr;
 
+use standin_base::host::Placed;
 use standin_base::machine::{AddressLease, Datagram, Machine};
 use standin_base::time::{Duration, Instant};
 
@@ -32,7 +33,7 @@ pub(super) struct Guard {
     /// The process was killed: only the kernel still acts at the lease's end.
     killed: bool,
     /// How long after the lease's end addresses may stay behind the packet fence.
-    keeps: Duration,
+    pub(super) keeps: Duration,
     /// The death notice that is to be sent once the addresses are silent, each datagram with its source.
     notice: Vec<(SocketAddr, Datagram)>,
     /// The source of the datagram that it is sending.
@@ -47,9 +48,7 @@ impl<M: Machine> World<M> {
             // Whatever the daemon believes, only the guard is left.
             lease.fence = lease.fence.max(model.guard_delay(machine));
         }
-        if self.model.is_some() {
-            self.follow_fence(host, there.clock.read(self.now).since(born).0 < lease.end.0);
-        } else if there.expires {
+        if self.model.is_none() && there.expires {
             return;
         }
         let has_packet_fence = self.hosts[host.index()].has_packet_fence();
@@ -74,12 +73,8 @@ impl<M: Machine> World<M> {
     }
 
     /// The daemon tells the guard how long addresses may be kept, with or without a lease.
-    #[inline]
-    pub(super) fn follow_keeping(&mut self, host: HostId) {
-        let there = &mut self.hosts[host.index()];
-        let (Some(model), Some(process)) = (&self.model, &there.process) else { return };
-        let keeps = model.keeps_addresses_for(&process.machine);
-        if std::mem::replace(&mut there.guard.keeps, keeps) > keeps {
+    pub(super) fn keep_addresses_for(&mut self, host: HostId, keeps: Duration) {
+        if std::mem::replace(&mut self.hosts[host.index()].guard.keeps, keeps) > keeps {
             self.guard_sees(host);
         }
     }
@@ -121,8 +116,7 @@ impl<M: Machine> World<M> {
 
     /// The daemon has ended in order: its guard ends too, unless there is something left to take off.
     pub(super) fn dismiss_guard(&mut self, host: HostId) {
-        let watched = self.watched();
-        if !self.hosts[host.index()].kernel.addresses().any(|placed| watched.contains(&placed.address)) {
+        if self.guarded_places(host).is_empty() {
             self.hosts[host.index()].guard.end = None;
             self.detach_packet_fence(host);
         }
@@ -200,10 +194,18 @@ impl<M: Machine> World<M> {
         self.hosts[host.index()].expires &= self.model.is_none();
     }
 
+    /// What the guard would remove. Without a host model it is not told of addresses, and knows all watched ones.
+    fn guarded_places(&self, host: HostId) -> Vec<Placed> {
+        let there = self.host(host);
+        let is_guarded = |placed: &Placed| match self.model {
+            Some(_) => there.fenced.covered.contains(&placed.address),
+            None => self.watched().contains(&placed.address),
+        };
+        there.kernel.addresses().filter(is_guarded).collect()
+    }
+
     fn guard_takes_off(&mut self, host: HostId) {
-        let (kernel, watched) = (&self.hosts[host.index()].kernel, self.watched());
-        let placed: Vec<_> = kernel.addresses().filter(|placed| watched.contains(&placed.address)).collect();
-        for placed in placed {
+        for placed in self.guarded_places(host) {
             let kernel = &mut self.hosts[host.index()].kernel;
             if let Ok(facts) = kernel.take_off(&placed.interface, placed.address) {
                 self.kernel_changed(host, facts);

@@ -16,7 +16,7 @@ use super::host_model::Attachment;
 use super::ids::{HostId, Net};
 use super::kernel::Kernel;
 use super::link_map::LinkMap;
-use super::packet_fence::PacketFence;
+use super::packet_fence::{FencedAddresses, PacketFence};
 use super::scripts::Scripts;
 use super::time::{EPOCH, Moment};
 
@@ -58,6 +58,7 @@ pub struct Host<M: Machine> {
     /// The timer that renews those lifetimes runs.
     pub(super) renews: bool,
     pub(super) packet_fence: Option<PacketFence>,
+    pub(super) fenced: FencedAddresses,
     /// Another program keeps the packet fence from seeing packets. It does so again after a reboot.
     #[doc(hidden, alias = "internal")]
     pub fence_defeated: bool,
@@ -103,6 +104,7 @@ impl<M: Machine> Host<M> {
             expires: false,
             renews: false,
             packet_fence: None,
+            fenced: FencedAddresses::default(),
             fence_defeated: false,
             service_down: false,
             attachment: Attachment::default(),

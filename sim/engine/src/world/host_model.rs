@@ -1,7 +1,6 @@
 //! For kits whose machine has jobs, results and facts that [`standin_base::host`] cannot express.
 
 use std::any::Any;
-use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::net::IpAddr;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -9,11 +8,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use standin_base::machine::{Datagram, JobId, Machine};
-use standin_base::time::Duration;
+use standin_base::time::{Duration, Instant};
 
 use super::disk::Disk;
 use super::host::QueuedInput;
-use super::ids::HostId;
+use super::ids::{HostId, Net};
 use super::jobs::Work;
 use super::time::Moment;
 use super::{Event, World};
@@ -33,28 +32,18 @@ pub trait HostModel<M: Machine>: Debug {
     /// A time that was given to [`World::wake_model_at`] has come. It must not deliver an input itself.
     fn wake(&self, world: &mut World<M>);
 
-    /// The fence that a machine has chosen.
-    fn fence<'m>(&self, machine: &'m M) -> Fencing<'m>;
+    /// A machine has handled an input at this time of its own, and its effects are still to come. This must call
+    /// [`World::instruct_fence`], and must not deliver an input itself.
+    fn turned(&self, world: &mut World<M>, host: HostId, now: Instant);
+
+    /// An announcement has left a host on the public network. It must not deliver an input itself.
+    fn announced(&self, world: &mut World<M>, host: HostId, address: IpAddr);
 
     /// How late a machine's guard may remove addresses.
     fn guard_delay(&self, machine: &M) -> Duration;
 
-    /// How long after the end of the lease the guard leaves addresses behind a packet fence that works.
-    fn keeps_addresses_for(&self, machine: &M) -> Duration;
-
     /// What the guard sends when this machine's process has died, and whether a planted bug makes it do so first.
     fn death_notice(&self, machine: &M) -> (Vec<Datagram>, bool);
-}
-
-/// What keeps addresses off the network after their lease has ended. There is always a guard process.
-#[derive(Clone, Copy, Debug)]
-pub enum Fencing<'m> {
-    /// Only the guard.
-    Guard,
-    /// The kernel drops their packets; those of these addresses even during a lease. The number is their revision.
-    Packets(&'m BTreeSet<IpAddr>, u64),
-    /// They have a lifetime in the kernel.
-    Lifetimes,
 }
 
 /// A value of a kit's own type. It is copied when it is changed after the world was cloned.
@@ -118,6 +107,25 @@ impl<M: Machine> World<M> {
     #[doc(hidden, alias = "internal")]
     pub fn attachment(&mut self, host: HostId) -> &mut Attachment {
         &mut self.hosts[host.index()].attachment
+    }
+
+    /// The same, together with the machine of a running daemon.
+    #[doc(hidden, alias = "internal")]
+    pub fn machine_and_attachment(&mut self, host: HostId) -> Option<(&M, &mut Attachment)> {
+        let there = &mut self.hosts[host.index()];
+        Some((&there.process.as_ref()?.machine, &mut there.attachment))
+    }
+
+    /// A host tells its neighbours on an interface that it has an address.
+    #[doc(hidden, alias = "internal")]
+    pub fn announce(&mut self, host: HostId, interface: &str, address: IpAddr) {
+        let on = self.host(host).kernel.interface(interface);
+        if on.is_some_and(|interface| interface.net == Net::Public && interface.is_up()) {
+            self.prober_hears(host, address);
+            if let Some(model) = self.model.clone() {
+                model.announced(self, host, address);
+            }
+        }
     }
 
     /// Whether the daemon that runs now is started again as soon as it has exited.

@@ -8,7 +8,7 @@ use standin_base::time::Duration;
 use super::disk::DiskJob;
 use super::fault::Target;
 use super::host::{QueuedInput, Running};
-use super::ids::{HostId, Net};
+use super::ids::HostId;
 use super::lock::{self, Taken};
 use super::scripts::{ScriptAction, ScriptRun, ScriptView};
 use super::{Event, World};
@@ -187,10 +187,7 @@ impl<M: Machine> World<M> {
                 Done::Address(facts.map(|facts| self.kernel_changed(host, facts)))
             }
             Job::Announce { interface, address } => {
-                let on = there.kernel.interface(&interface);
-                if on.is_some_and(|interface| interface.net == Net::Public && interface.is_up()) {
-                    self.prober_hears(host, address);
-                }
+                self.announce(host, &interface, address);
                 Done::Announced
             }
             Job::HoldLock { name } => match self.locks.take(&name, host, now) {

@@ -1,29 +1,37 @@
-//! The packet fence: a host's kernel drops the packets of watched addresses once their lease has ended.
+//! The packet fence: a host's kernel drops the packets of covered addresses once their lease has ended.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use standin_base::machine::Machine;
+use standin_base::fencing::Instructions;
+use standin_base::machine::{AddressLease, Machine};
+use standin_base::time::{Duration, Instant};
 
 use super::World;
 use super::host::Host;
-use super::host_model::Fencing;
 use super::ids::{HostId, Net};
 
 /// An attached packet fence. It outlives a daemon that is killed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PacketFence {
     open: bool,
+}
+
+/// The addresses of which a daemon has told its fence and its guard.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FencedAddresses {
+    pub(super) covered: BTreeSet<IpAddr>,
     /// Dropped even while the fence is open.
-    blocked: Vec<IpAddr>,
-    /// The daemon's life and its revision of `blocked`. Like the real driver, this reads them only when that changes.
-    revision: Option<(u32, u64)>,
+    blocked: BTreeSet<IpAddr>,
 }
 
 impl<M: Machine> Host<M> {
-    /// Whether the packet fence drops the packets of a watched address.
+    /// Whether the packet fence drops the packets of an address.
     pub(super) fn drops_packets_of(&self, address: IpAddr) -> bool {
-        let drops = |fence: &PacketFence| !fence.open || fence.blocked.contains(&address);
-        !self.fence_defeated && self.packet_fence.as_ref().is_some_and(drops)
+        let drops = |fence: &PacketFence| !fence.open || self.fenced.blocked.contains(&address);
+        !self.fence_defeated
+            && self.packet_fence.as_ref().is_some_and(drops)
+            && self.fenced.covered.contains(&address)
     }
 
     /// Whether a packet fence is attached and effective.
@@ -47,27 +55,35 @@ impl<M: Machine> Host<M> {
 }
 
 impl<M: Machine> World<M> {
-    /// Sets the host up for the fence that its machine has chosen; called after every input.
-    pub(super) fn follow_fence(&mut self, host: HostId, has_lease: bool) {
+    /// Applies what a daemon tells its fence and its guard after an input.
+    #[doc(hidden, alias = "internal")]
+    pub fn instruct_fence(&mut self, host: HostId, told: Instructions, has_packet_fence: bool) {
         let there = &mut self.hosts[host.index()];
-        let (Some(model), Some(process)) = (&self.model, &there.process) else { return };
-        match model.fence(&process.machine) {
-            Fencing::Guard => {}
-            Fencing::Lifetimes => self.start_lifetimes(host),
-            Fencing::Packets(blocked, revision) => {
-                let fence = there.packet_fence.get_or_insert_default();
-                let revision = (there.lives, revision);
-                let differs =
-                    fence.revision.replace(revision) != Some(revision) && !fence.blocked.iter().eq(blocked);
-                if differs {
-                    fence.blocked = blocked.iter().copied().collect();
-                }
-                // It closes by itself, with the lag that the lease allows for.
-                if has_lease && !fence.open || differs {
-                    fence.open |= has_lease;
-                    self.packet_fence_changed(host);
-                }
-            }
+        let Some(process) = &there.process else { return };
+        let (born, lease) = (process.born, process.machine.address_lease());
+        let now = Instant(there.clock.read(self.now).since(born).0);
+        let mut differs = told.cover.is_some();
+        if let Some(cover) = told.cover {
+            there.fenced.covered = cover.addresses.into_iter().collect();
+        }
+        differs |= told.blocking.is_some_and(|change| change.apply(&mut there.fenced.blocked));
+        if has_packet_fence && let Some(end) = told.open_until {
+            let fence = there.packet_fence.get_or_insert_default();
+            // It closes by itself, with the lag that the lease allows for.
+            differs |= now < end && !std::mem::replace(&mut fence.open, true);
+        }
+        if differs && there.packet_fence.is_some() {
+            self.packet_fence_changed(host);
+        }
+        if let Some(keeps) = told.keep_for {
+            self.keep_addresses_for(host, keeps);
+        }
+        if told.renew_lifetimes.is_some() {
+            self.start_lifetimes(host);
+        }
+        let read_from_fence = told.open_until.filter(|_| self.host(host).guard.keeps > Duration::ZERO);
+        if let Some((end, lease)) = told.guard_until.or(read_from_fence).zip(lease) {
+            self.tell_guard(host, born, AddressLease { end, ..lease });
         }
     }
 
