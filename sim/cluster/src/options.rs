@@ -300,6 +300,11 @@ pub(super) fn members_of_group(config: &Config, address: IpAddr) -> impl Iterato
         .filter(move |one| one.address == address || group.is_some() && one.group.as_ref() == group)
 }
 
+/// An address and the others of its group; empty if the file does not have it.
+pub(super) fn group_of(file: &Config, address: IpAddr) -> Vec<IpAddr> {
+    members_of_group(file, address).map(|one| one.address).collect()
+}
+
 /// Whether any address has `nodes`.
 pub(super) fn limits_nodes(config: &Config) -> bool {
     config.addresses.iter().any(|one| !one.nodes.is_empty())

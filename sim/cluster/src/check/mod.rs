@@ -1,60 +1,12 @@
 //! The invariants of a cluster. They follow the manual, and judge by files, faults, requests, kernels and disks. A
 //! daemon's node list counts only as evidence: of which majority it belongs to, and of a second cluster.
 //!
-//! One [`Observer`] follows the run for all of them, with `eligibility`, `requests`, `pauses`, `lists`, `membership`,
-//! `client_link`, `protection` and `assumptions`. Each of the other files has one family of promises, as a [`Rule`].
+//! One [`Observer`] in `observe/` follows the run for all of them. Each file in `rules/` has one family of promises, as a [`Rule`].
 
-mod address_checks;
-mod adoption;
-mod announced;
-mod assumptions;
-mod backoff;
-mod beacons;
-mod claims;
-mod client_link;
-mod clients;
-mod clocks;
-mod deaths;
-mod downtime;
-mod eligibility;
-mod forced;
-mod green_light;
-mod history;
-mod hooks;
-mod host_set;
-mod lapses;
-mod lease_log;
-mod list_changes;
-mod list_progress;
-mod list_reports;
-mod lists;
-mod losses;
-mod maintenance;
-mod membership;
-mod observer;
-mod one_holder;
-mod overload;
-mod paths;
-mod pauses;
-mod placement;
-mod protection;
-mod protocol;
-mod reachable;
-mod recovery;
-mod reloads;
-mod requests;
-mod reunion;
-mod serials;
-mod served;
-mod stability;
-mod status;
+mod observe;
+mod rules;
 #[cfg(test)]
 mod tests;
-mod timeline;
-mod times;
-mod tolerances;
-mod units;
-mod wire;
 
 use std::cell::{OnceCell, RefCell};
 use std::rc::Rc;
@@ -66,12 +18,11 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
-pub(super) use self::assumptions::ASSUMPTIONS;
-use self::assumptions::Assumption;
-pub(super) use self::clocks::COMPARISON;
-use self::observer::Observer;
-pub(super) use self::overload::tolerated_message_cost;
-use super::settings::Layout;
+pub(super) use self::observe::assumptions::ASSUMPTIONS;
+use self::observe::assumptions::Assumption;
+use self::observe::observer::Observer;
+use self::observe::wire;
+pub(super) use self::rules::{COMPARISON, all, tolerated_message_cost};
 use crate::daemon::Simulated;
 
 /// Every invariant: its name, its checker, and where the manual promises it.
@@ -247,45 +198,6 @@ trait Rule: Default {
     fn coverage(&self) -> Option<(&'static str, Coverage)> {
         None
     }
-}
-
-pub(super) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
-    let observer = Rc::new(RefCell::new(Observer::new(layout.clone())));
-    vec![
-        RuleChecker::<one_holder::OneHolder>::boxed(&observer, true),
-        RuleChecker::<served::Served>::boxed(&observer, false),
-        RuleChecker::<recovery::Recovery>::boxed(&observer, false),
-        RuleChecker::<stability::Stability>::boxed(&observer, false),
-        RuleChecker::<placement::Placement>::boxed(&observer, false),
-        RuleChecker::<maintenance::Maintenance>::boxed(&observer, false),
-        RuleChecker::<status::TrueStatus>::boxed(&observer, false),
-        RuleChecker::<history::History>::boxed(&observer, false),
-        RuleChecker::<downtime::Downtime>::boxed(&observer, false),
-        RuleChecker::<losses::Losses>::boxed(&observer, false),
-        RuleChecker::<serials::Serials>::boxed(&observer, false),
-        RuleChecker::<clocks::Clocks>::boxed(&observer, false),
-        RuleChecker::<announced::Announced>::boxed(&observer, false),
-        RuleChecker::<hooks::Hooks>::boxed(&observer, false),
-        RuleChecker::<reachable::Reachable>::boxed(&observer, false),
-        RuleChecker::<clients::ClientsAreReset>::boxed(&observer, false),
-        RuleChecker::<claims::Claims>::boxed(&observer, false),
-        RuleChecker::<forced::Refusals>::boxed(&observer, false),
-        RuleChecker::<lapses::Lapses>::boxed(&observer, false),
-        RuleChecker::<deaths::Deaths>::boxed(&observer, false),
-        RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
-        RuleChecker::<beacons::Beacons>::boxed(&observer, false),
-        RuleChecker::<reloads::Reloads>::boxed(&observer, false),
-        RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
-        RuleChecker::<units::Units>::boxed(&observer, false),
-        RuleChecker::<overload::Overload>::boxed(&observer, false),
-        RuleChecker::<list_changes::ListChanges>::boxed(&observer, false),
-        RuleChecker::<list_progress::ListProgress>::boxed(&observer, false),
-        RuleChecker::<list_reports::ListReports>::boxed(&observer, false),
-        RuleChecker::<backoff::Backoff>::boxed(&observer, false),
-        RuleChecker::<protocol::Protocol>::boxed(&observer, false),
-        RuleChecker::<tolerances::Tolerances>::boxed(&observer, false),
-        RuleChecker::<lease_log::LeaseLog>::boxed(&observer, false),
-    ]
 }
 
 struct RuleChecker<R> {

@@ -242,7 +242,8 @@ impl<'t, K: Kit> Reader<'t, K> {
             "start" => *starts = any_or_none(&mut rest, "all", "a way to start")?,
             "exits" => *may_exit = any_or_none(&mut rest, "any", "a rule for exits")?,
             "plant" => {
-                setup.plant = Some(known_plant::<K>(rest.take("the name of a planted bug")?)?.text.to_owned())
+                setup.plant =
+                    Some(known_plant::<K>(rest.take("the name of a planted bug")?)?.text.to_owned());
             }
             "protocol" => {
                 let word = rest.take("the name of a protocol")?;

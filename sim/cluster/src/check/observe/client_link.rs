@@ -1,0 +1,195 @@
+//! Between which hosts beacons pass, and since when, judged by their files and the faults of the clients' network.
+
+use standin_base::time::Duration;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::time::Moment;
+
+use super::observer::{Hosts, Link};
+use super::timeline::Since;
+use crate::beacons::Dropped;
+use crate::daemon::Simulated;
+use crate::settings::Layout;
+use crate::{beacons, host};
+
+/// The longest delay that the manual allows for, at `timing = "normal"` and longer ones.
+pub(crate) const NOTICE: Duration = Duration::from_millis(100);
+/// The loss that must not look like a dead port.
+const LOSS_PPM_MAX: u32 = 300_000;
+
+/// How beacons pass between two hosts in the worse direction, from the best to the worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Passage {
+    Clear,
+    Lossy,
+    /// They are late, or many are lost.
+    Poor,
+    #[default]
+    Closed,
+}
+
+/// One host's end of the link.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Port {
+    /// Its file has beacons on, and on some interface the network drops none.
+    has_beacons: bool,
+    /// It has a daemon and a carrier.
+    is_present: bool,
+    reaches_gateway: bool,
+    dropped: Dropped,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ClientLink {
+    ports: Vec<Since<Port>>,
+    /// A row for each host, with the hosts before it. Daemons and carriers do not count here.
+    passages: Vec<Vec<Since<Passage>>>,
+    /// The heartbeat paths on this link, with a full row for each host. Those of a host without beacons count as severed.
+    paths: Vec<Vec<Link>>,
+    network_revision: u64,
+    /// For each host, by the position of the interface in the layout.
+    carriers: Vec<[Since<bool>; 2]>,
+    /// Which of its beacons are dropped, and whether it lacks an uplink.
+    faults: Vec<Since<(Dropped, bool)>>,
+    /// The delays between all hosts, when one last changed, and by when all frames with earlier delays had arrived.
+    delays: Vec<Duration>,
+    pub(crate) delays_since: Moment,
+    drained: Moment,
+}
+
+impl ClientLink {
+    pub(crate) fn new(hosts: usize) -> Self {
+        let passages = (0..hosts).map(|row| vec![Since::default(); row]).collect();
+        Self {
+            ports: vec![Since::default(); hosts],
+            passages,
+            paths: vec![vec![Link::Severed; hosts]; hosts],
+            faults: vec![Since::default(); hosts],
+            carriers: vec![Default::default(); hosts],
+            ..Self::default()
+        }
+    }
+
+    /// Returns whether anything may have changed.
+    pub(crate) fn refresh(&mut self, layout: &Layout, hosts: &Hosts, world: &World<impl Simulated>) -> bool {
+        let (now, network) = (world.now(), world.network());
+        let mut differs =
+            std::mem::replace(&mut self.network_revision, network.revision()) != network.revision();
+        if differs {
+            self.follow_delays(world);
+        }
+        for (host, known) in world.members().zip(&mut self.ports) {
+            let (it, faults) = (hosts.get(host), host::faults(world, host));
+            let is_on = it.file.beacons && !it.file.addresses.is_empty();
+            for (name, carrier) in layout.interfaces.iter().zip(&mut self.carriers[host.index()]) {
+                carrier.set(now, beacons::mac_of(world, host, name).is_some());
+            }
+            self.faults[host.index()].set(now, (faults.dropped_beacons, faults.lacks_uplink));
+            let passes = |name: &String| faults.sends_beacons(name) && faults.receives_beacons(name);
+            let port = Port {
+                dropped: faults.dropped_beacons,
+                has_beacons: is_on && layout.interfaces.iter().any(passes),
+                is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
+                reaches_gateway: beacons::reaches_gateway(layout, world, host),
+            };
+            differs |= known.set(now, port);
+            for (other, known) in world.members().zip(&mut self.paths[host.index()]) {
+                let path = if is_on { hosts.second_path(host, other) } else { Link::Severed };
+                differs |= std::mem::replace(known, path) != path;
+            }
+        }
+        for (one, row) in world.members().zip(&mut self.passages).filter(|_| differs) {
+            for (other, known) in world.members().zip(row) {
+                let is_open = |from: HostId, to| {
+                    self.ports[from.index()].value.has_beacons && network.open(Net::Public, from, to)
+                };
+                let passage = match network.weather(Net::Public, one, other).loss_ppm {
+                    _ if !is_open(one, other) || !is_open(other, one) => Passage::Closed,
+                    loss if loss > LOSS_PPM_MAX || delay(world, one, other) > NOTICE => Passage::Poor,
+                    0 => Passage::Clear,
+                    _ => Passage::Lossy,
+                };
+                known.set(now, passage);
+            }
+        }
+        differs
+    }
+
+    fn follow_delays(&mut self, world: &World<impl Simulated>) {
+        let all =
+            world.members().flat_map(|one| (0..one.0).map(move |other| delay(world, one, HostId(other))));
+        let before = std::mem::replace(&mut self.delays, all.collect());
+        if before != self.delays {
+            self.delays_since = world.now();
+            self.drained = self.drained.max(world.now() + before.into_iter().max().unwrap_or_default());
+        }
+    }
+
+    /// Whether no frame that has arrived since `from` was delayed.
+    pub(crate) fn is_prompt(&self, from: Moment) -> bool {
+        self.drained <= from && self.delays.iter().all(|delay| *delay == Duration::ZERO)
+    }
+
+    pub(crate) fn has_carrier(&self, host: HostId, port: usize) -> bool {
+        self.carriers[host.index()].get(port).is_some_and(|it| it.value)
+    }
+
+    pub(crate) fn carrier_since(&self, host: HostId, port: usize) -> Moment {
+        self.carriers[host.index()][port].since
+    }
+
+    /// When a host's carriers or the faults of its beacons last changed.
+    pub(crate) fn port_since(&self, host: HostId) -> Moment {
+        self.carriers[host.index()]
+            .iter()
+            .map(|it| it.since)
+            .fold(self.faults[host.index()].since, Moment::max)
+    }
+
+    pub(crate) fn passage(&self, one: HostId, other: HostId) -> Since<Passage> {
+        let (low, high) = (one.index().min(other.index()), one.index().max(other.index()));
+        self.passages[high].get(low).copied().unwrap_or_default()
+    }
+
+    /// Whether all beacons between two different hosts have arrived since `from`.
+    pub(crate) fn connects(&self, one: HostId, other: HostId, from: Moment) -> bool {
+        let ports = [one, other].map(|host| self.ports[host.index()]);
+        self.passage(one, other).was(Passage::Clear, from)
+            && ports.iter().all(|port| port.value.is_present && port.since <= from)
+    }
+
+    /// Whether a host may count itself as cut off: it reaches no gateway, and has lost a host that may still reach a third.
+    /// With `may_judge_alone` it is enough that it reaches nobody.
+    pub(crate) fn may_be_cut_off(&self, host: HostId, may_judge_alone: impl FnOnce() -> bool) -> bool {
+        let port = |host: HostId| self.ports[host.index()].value;
+        let others =
+            || (0..self.ports.len() as u32).map(HostId).filter(|it| *it != host && port(*it).is_present);
+        let is_lost = |other: HostId| self.passage(host, other).value > Passage::Lossy;
+        let has_company = |other: HostId| {
+            // A host also counts those for its side that it reaches only by a heartbeat path.
+            let path = |to: HostId| self.paths[other.index()][to.index()];
+            others().any(|third| {
+                self.passage(other, third).value < Passage::Closed
+                    || path(third) < Link::Severed && path(host) != Link::Clear
+            })
+        };
+        !port(host).reaches_gateway
+            && (others().any(|other| is_lost(other) && has_company(other))
+                || port(host).dropped == Dropped::FirstInterface
+                || others().all(is_lost) && may_judge_alone())
+    }
+}
+
+/// Whether a daemon counts itself as cut off. It pings once a second, and so may have missed a short recovery.
+pub(crate) fn is_still_cut_off(world: &World<impl Simulated>, host: HostId) -> bool {
+    let Some(status) = host::status(world, host) else { return false };
+    let mut own =
+        status.nodes.iter().filter(|it| it.number == status.this_node).flat_map(|it| &it.interfaces);
+    own.any(|it| it.problem.as_ref().is_some_and(|problem| problem.contains("cut off")))
+}
+
+/// The longest time that a frame takes between two hosts, beyond that of the wire.
+pub(crate) fn delay(world: &World<impl Simulated>, one: HostId, other: HostId) -> Duration {
+    let weather = world.network().weather(Net::Public, one, other);
+    weather.latency + weather.jitter
+}

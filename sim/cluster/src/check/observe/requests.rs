@@ -1,0 +1,231 @@
+//! What operators have asked for, and what they were answered: drains and moves.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use standin_base::time::Duration;
+use standin_cluster::{Maintenance, Request};
+use standin_leases::Member;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+
+use crate::daemon::{RunsCluster as _, Simulated};
+use crate::host;
+use crate::options::group_of;
+use crate::settings::Layout;
+
+/// A request to move an address.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Move {
+    pub(crate) address: IpAddr,
+    pub(crate) to: HostId,
+    /// The daemon that was asked, and when.
+    pub(crate) on: HostId,
+    pub(crate) asked: Moment,
+    /// When it was answered, and whether it was done.
+    pub(crate) answer: Option<(Moment, bool)>,
+}
+
+/// What is known of one maintenance state of a host.
+#[derive(Clone, Copy, Debug, Default)]
+struct State {
+    /// From when until when the host is surely in it.
+    certain: Option<(Moment, Moment)>,
+    /// Until when it may be in it.
+    possible_until: Moment,
+    /// For drains and undrains: how many may still take effect, and when the last one has.
+    open: [u32; 2],
+    closed: [Moment; 2],
+    /// It surely outlasts a restart.
+    persists: bool,
+}
+
+const DRAINS: usize = 0;
+const UNDRAINS: usize = 1;
+
+#[derive(Clone, Copy, Debug)]
+enum Subject {
+    /// A drain or an undrain, with the index of its state.
+    State { kind: usize, of: HostId, state: usize, seconds: Option<u32>, persists: bool },
+    /// An index into the moves.
+    Move(usize),
+}
+
+/// A request without an answer.
+#[derive(Clone, Copy, Debug)]
+struct Open {
+    on: HostId,
+    life: u32,
+    index: usize,
+    asked: Moment,
+    subject: Subject,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Host {
+    started: Moment,
+    /// How many requests to its daemon have been seen.
+    seen: usize,
+    states: [State; 3],
+}
+
+#[derive(Debug)]
+pub(crate) struct Requests {
+    hosts: Vec<Host>,
+    open: Vec<Open>,
+    pub(crate) moves: Vec<Move>,
+    /// The addresses that those concerned. A move takes a whole group along, and outlasts that group.
+    moved: BTreeSet<IpAddr>,
+}
+
+impl Requests {
+    pub(crate) fn new(hosts: usize) -> Self {
+        Self {
+            hosts: vec![Host::default(); hosts],
+            open: Vec::new(),
+            moves: Vec::new(),
+            moved: BTreeSet::new(),
+        }
+    }
+
+    /// A new daemon is in no maintenance state, unless it starts drained.
+    pub(crate) fn started(&mut self, world: &World<impl Simulated>, host: HostId) {
+        let (now, files, it) = (world.now(), host::files(world, host), &mut self.hosts[host.index()]);
+        let is_promised = it.states[Maintenance::Drained as usize].persists && !files.drain_removed;
+        let drained = files.drained || is_promised || host::has_stored_drain(&world.host(host).disk);
+        (it.started, it.seen) = (now, 0);
+        for state in &mut it.states {
+            (state.certain, state.possible_until) = (None, state.possible_until.min(now));
+        }
+        if drained {
+            let state = &mut it.states[Maintenance::Drained as usize];
+            state.possible_until = Moment::NEVER;
+            state.certain = (state.open[UNDRAINS] == 0).then_some((now, Moment::NEVER));
+        }
+    }
+
+    pub(crate) fn refresh(&mut self, layout: &Layout, world: &World<impl Simulated>) {
+        for on in world.members() {
+            let Some(activity) = host::activity(world, on) else { continue };
+            let seen = std::mem::replace(&mut self.hosts[on.index()].seen, activity.requests.len());
+            for (index, (request, _)) in activity.requests.iter().enumerate().skip(seen) {
+                if let Some(subject) = self.asked(layout, world, on, request) {
+                    self.open.push(Open {
+                        on,
+                        life: world.host(on).lives,
+                        index,
+                        asked: world.now(),
+                        subject,
+                    });
+                }
+            }
+        }
+        for open in std::mem::take(&mut self.open) {
+            let activity = host::activity(world, open.on).filter(|_| world.host(open.on).lives == open.life);
+            match activity.map(|activity| activity.requests[open.index].1) {
+                Some(Some(done)) => self.answered(world.now(), open, done),
+                Some(None) => self.open.push(open),
+                None => {}
+            }
+        }
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other requests move no address")]
+    fn asked(
+        &mut self,
+        layout: &Layout,
+        world: &World<impl Simulated>,
+        on: HostId,
+        request: &Request,
+    ) -> Option<Subject> {
+        let named = |node| match world.host(on).cluster()?.node_list() {
+            Some(list) => layout.host_at(list.get(Member(node))?.address),
+            None => (host::number_after_start(world, on) == Some(node)).then_some(on),
+        };
+        let (kind, node, state, seconds) = match *request {
+            Request::Move { address, node } => {
+                self.moves.push(Move { address, to: named(node)?, on, asked: world.now(), answer: None });
+                let machines = world.members().filter_map(|host| world.host(host).cluster());
+                self.moved.extend(machines.flat_map(|it| group_of(it.config(), address)).chain([address]));
+                return Some(Subject::Move(self.moves.len() - 1));
+            }
+            Request::Drain { node, state, seconds, .. } => (DRAINS, node, state as usize, seconds),
+            Request::DrainPersistently { node, .. } => (DRAINS, node, Maintenance::Drained as usize, None),
+            Request::Undrain { node, state } => (UNDRAINS, node, state as usize, None),
+            _ => return None,
+        };
+        let of = named(node)?;
+        let known = &mut self.hosts[of.index()].states[state];
+        known.open[kind] += 1;
+        if kind == UNDRAINS || seconds.is_some() {
+            (known.certain, known.persists) = (None, false);
+        }
+        Some(Subject::State {
+            kind,
+            of,
+            state,
+            seconds,
+            persists: matches!(request, Request::DrainPersistently { .. }),
+        })
+    }
+
+    fn answered(&mut self, now: Moment, open: Open, done: bool) {
+        let (kind, of, state, seconds, persists) = match open.subject {
+            Subject::Move(index) => return self.moves[index].answer = Some((now, done)),
+            Subject::State { kind, of, state, seconds, persists } => (kind, of, state, seconds, persists),
+        };
+        let it = &mut self.hosts[of.index()];
+        let known = &mut it.states[state];
+        if !done {
+            // A request that was forwarded and has timed out may arrive at any time.
+            known.open[kind] -= u32::from(now == open.asked || of == open.on);
+            if now != open.asked {
+                // It has taken effect if only the disk has failed.
+                known.closed[kind] = now;
+                known.possible_until = if kind == DRAINS { Moment::NEVER } else { known.possible_until };
+            }
+            return;
+        }
+        known.open[kind] -= 1;
+        let is_last = known.open == [0, 0] && known.closed.iter().all(|closed| *closed <= open.asked);
+        known.closed[kind] = now;
+        if kind == DRAINS {
+            // Clocks may run 10 % wrong.
+            let end = |from: Moment, millis: u64| {
+                seconds.map_or(Moment::NEVER, |seconds| {
+                    from + Duration::from_millis(millis).times(seconds.into())
+                })
+            };
+            known.possible_until = end(now, 1_100).max(if is_last { now } else { known.possible_until });
+            known.certain = (is_last && it.started <= open.asked).then(|| (now, end(open.asked, 900)));
+            known.persists |= persists && known.certain.is_some();
+        } else if known.closed[DRAINS] <= open.asked && it.started <= open.asked {
+            known.possible_until = known.possible_until.min(now);
+        }
+    }
+
+    /// Whether a host may have been in a maintenance state at any time since `from`.
+    pub(crate) fn may_be_drained(&self, host: HostId, from: Moment) -> bool {
+        self.hosts[host.index()]
+            .states
+            .iter()
+            .any(|state| state.open[DRAINS] > 0 || from < state.possible_until)
+    }
+
+    /// Whether it has surely been in one from `from` until `now`.
+    pub(crate) fn is_drained(&self, host: HostId, from: Moment, now: Moment) -> bool {
+        let mut spans = self.hosts[host.index()].states.iter().filter_map(|state| state.certain);
+        spans.any(|(begin, end)| begin <= from && now < end)
+    }
+
+    /// Whether it has surely been in one since `from`, for good, or surely in none.
+    pub(crate) fn is_steady(&self, host: HostId, from: Moment) -> bool {
+        !self.may_be_drained(host, from) || self.is_drained(host, from, Moment(Moment::NEVER.0 - 1))
+    }
+
+    /// Whether an operator has ever asked to move one of these addresses.
+    pub(crate) fn was_moved(&self, addresses: &[IpAddr]) -> bool {
+        addresses.iter().any(|address| self.moved.contains(address))
+    }
+}

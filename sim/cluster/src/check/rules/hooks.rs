@@ -1,0 +1,83 @@
+//! Hooks keep their order and their limit, an address's own hooks are covered by a cleanup, and failures are shown.
+
+use standin_base::time::Duration;
+use standin_cluster::{HookConfig, Warning};
+use standin_sim_engine::check::Violation;
+use standin_sim_engine::world::World;
+
+use crate::check::observe::observer::{Daemon, Observer};
+use crate::check::{Rule, TICK, Verdict};
+use crate::daemon::Simulated;
+use crate::hooks::HookRun;
+use crate::host;
+
+const SHOWN_WITHIN: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(super) struct Hooks {
+    looked: u64,
+}
+
+/// The promise that the start of an address's hook has broken.
+fn broken_by(
+    run: &HookRun,
+    earlier: &[HookRun],
+    config: &HookConfig,
+    what: impl Fn() -> String,
+) -> Option<Violation> {
+    let running: Vec<_> = earlier.iter().filter(|one| one.time.end > run.time.start).collect();
+    let is_up = |one: &HookRun| one.name.ends_with("address-up");
+    if running.iter().any(|one| one.address == run.address) {
+        Some(Violation::safety("hooks-run-in-order", what()))
+    } else if is_up(run) && running.iter().filter(|one| is_up(one)).count() >= config.at_once as usize {
+        Some(Violation::safety("hooks-keep-their-limit", what()))
+    } else {
+        let needs_cleanup = run.name.starts_with("address.") && config.own_down.contains_key(&run.address?);
+        (needs_cleanup && !run.has_cleanup).then(|| Violation::safety("own-hook-has-cleanup", what()))
+    }
+}
+
+impl Rule for Hooks {
+    const NAME: &'static str = "hooks";
+    const PROMISE: &'static str =
+        "Hooks run in order and within their limit, and the status shows one that has failed.";
+
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let now = world.now();
+        for host in seen.hosts.running.iter() {
+            let (it, runs) =
+                (seen.hosts.get(host), host::activity(world, host).map_or(&[][..], |it| &it.hook_log.runs));
+            let new = runs
+                .iter()
+                .enumerate()
+                .rev()
+                .take_while(|(_, run)| run.time.start + TICK >= now && run.time.start > it.loaded);
+            for (at, run) in new {
+                let Some(address) = run.address else { continue };
+                self.looked += 1;
+                let what = || format!("{host} has started {} for {address} too early", run.name);
+                broken_by(run, &runs[..at], &it.file.hooks, what).map_or(Ok(()), Err)?;
+            }
+            // The failure of an address's hook ends when the address moves.
+            if let Some(run) =
+                runs.last().filter(|run| run.fails && run.address.is_none() && run.time.start > it.loaded)
+                && (SHOWN_WITHIN..SHOWN_WITHIN + TICK).contains(&now.since(run.time.end.min(now)))
+                && seen.stepped < run.time.start
+                && it.daemon.was(Daemon::Running, run.time.start)
+                && host::status(world, host).is_some_and(|status| {
+                    !status.warnings.iter().any(|one| matches!(one, Warning::HookFailed { .. }))
+                })
+            {
+                return Err(Violation::liveness(
+                    "failed-hook-is-shown",
+                    format!("the status on {host} does not show that {} has failed", run.name),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn looked(&self) -> u64 {
+        self.looked
+    }
+}

@@ -1,0 +1,87 @@
+//! What judges a run. A rule learns of injected faults, and of calm periods, from `observe`.
+
+mod address_checks;
+mod adoption;
+mod announced;
+mod backoff;
+mod beacons;
+mod claims;
+mod clients;
+mod clocks;
+mod deaths;
+mod downtime;
+mod forced;
+mod green_light;
+mod history;
+mod hooks;
+mod lapses;
+mod lease_log;
+mod list_changes;
+mod list_progress;
+mod list_reports;
+mod losses;
+mod maintenance;
+mod one_holder;
+mod overload;
+mod placement;
+mod protocol;
+mod reachable;
+mod recovery;
+mod reloads;
+mod serials;
+mod served;
+mod stability;
+mod status;
+mod tolerances;
+mod units;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use standin_sim_engine::check::Checker;
+
+pub(crate) use self::clocks::COMPARISON;
+pub(crate) use self::overload::tolerated_message_cost;
+use super::RuleChecker;
+use super::observe::observer::Observer;
+use crate::daemon::Simulated;
+use crate::settings::Layout;
+
+pub(crate) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
+    let observer = Rc::new(RefCell::new(Observer::new(layout.clone())));
+    vec![
+        RuleChecker::<one_holder::OneHolder>::boxed(&observer, true),
+        RuleChecker::<served::Served>::boxed(&observer, false),
+        RuleChecker::<recovery::Recovery>::boxed(&observer, false),
+        RuleChecker::<stability::Stability>::boxed(&observer, false),
+        RuleChecker::<placement::Placement>::boxed(&observer, false),
+        RuleChecker::<maintenance::Maintenance>::boxed(&observer, false),
+        RuleChecker::<status::TrueStatus>::boxed(&observer, false),
+        RuleChecker::<history::History>::boxed(&observer, false),
+        RuleChecker::<downtime::Downtime>::boxed(&observer, false),
+        RuleChecker::<losses::Losses>::boxed(&observer, false),
+        RuleChecker::<serials::Serials>::boxed(&observer, false),
+        RuleChecker::<clocks::Clocks>::boxed(&observer, false),
+        RuleChecker::<announced::Announced>::boxed(&observer, false),
+        RuleChecker::<hooks::Hooks>::boxed(&observer, false),
+        RuleChecker::<reachable::Reachable>::boxed(&observer, false),
+        RuleChecker::<clients::ClientsAreReset>::boxed(&observer, false),
+        RuleChecker::<claims::Claims>::boxed(&observer, false),
+        RuleChecker::<forced::Refusals>::boxed(&observer, false),
+        RuleChecker::<lapses::Lapses>::boxed(&observer, false),
+        RuleChecker::<deaths::Deaths>::boxed(&observer, false),
+        RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
+        RuleChecker::<beacons::Beacons>::boxed(&observer, false),
+        RuleChecker::<reloads::Reloads>::boxed(&observer, false),
+        RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
+        RuleChecker::<units::Units>::boxed(&observer, false),
+        RuleChecker::<overload::Overload>::boxed(&observer, false),
+        RuleChecker::<list_changes::ListChanges>::boxed(&observer, false),
+        RuleChecker::<list_progress::ListProgress>::boxed(&observer, false),
+        RuleChecker::<list_reports::ListReports>::boxed(&observer, false),
+        RuleChecker::<backoff::Backoff>::boxed(&observer, false),
+        RuleChecker::<protocol::Protocol>::boxed(&observer, false),
+        RuleChecker::<tolerances::Tolerances>::boxed(&observer, false),
+        RuleChecker::<lease_log::LeaseLog>::boxed(&observer, false),
+    ]
+}
