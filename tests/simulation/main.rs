@@ -2,6 +2,7 @@
 
 mod campaigns;
 mod determinism;
+mod facts;
 /// In `standin-tests` too, which is built without optimisation.
 #[path = "../known_traces.rs"]
 mod known_traces;

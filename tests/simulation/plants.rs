@@ -69,8 +69,9 @@ const FIRST_CLUSTER_SEED: u64 = 1_000_000;
 
 /// For each of them, the offset of a seed that finds it. `sim --protocol cluster --from 1000000 --seeds 2000 --plant NAME`
 /// names one.
-const CLUSTER_SEEDS: [(&str, u64); 68] = [
+const CLUSTER_SEEDS: [(&str, u64); 69] = [
     ("absent-partner-skips-no-serials", 1216),
+    ("added-address-is-not-fenced", 96),
     ("any-two-voters-are-a-pair", 245),
     ("booting-partner-stays", 938),
     ("both-holders-stay", 962),
