@@ -33,6 +33,8 @@ pub mod leases {
 pub mod cluster {
     #[doc(hidden, alias = "internal")]
     pub use standin_cluster::FenceInstructor;
+    #[doc(hidden, alias = "internal")]
+    pub use standin_cluster::Renumbering;
     pub use standin_cluster::{
         AddressConfig, AddressStatus, Alarm, BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon,
         BeaconStatus, CONNECTIONS_MAX, CheckConfig, CheckStatus, ClaimAction, ClaimOptions, ClaimResult,

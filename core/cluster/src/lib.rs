@@ -84,7 +84,7 @@ use standin_leases::node_list::NodeList;
 pub use self::api::beacon_types::{BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus};
 pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::api::config::{
-    AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, LinkConfig, PATHS_MAX, PORT,
+    AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, HostContext, LinkConfig, PATHS_MAX, PORT,
     PRIORITY_DEFAULT, Probe, SCORES, Startup, TimingProfile,
 };
 pub use self::api::control::{Maintenance, Request, RequestId, Response};
@@ -105,6 +105,7 @@ pub use self::api::status::{
 pub use self::api::timing_status::TimingStatus;
 use self::boot::Boot;
 pub use self::clients::resets::{CONNECTIONS_MAX, ConnectionCounts};
+pub use self::commands::renumbering::Renumbering;
 use self::context::{Context, Jobs};
 #[doc(hidden, alias = "internal")]
 pub use self::fence_instructor::FenceInstructor;

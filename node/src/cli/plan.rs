@@ -5,14 +5,13 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::json;
-use standin_core::cluster::Status;
+use standin_core::cluster::{Renumbering, Status};
 
 use super::failure::{Failure, Outcome, WELL};
 use super::preflight::{self, health};
 use super::{beacons, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::{LastReload, planned_restarts};
-use crate::cluster::restart::Renumbering;
 use crate::cluster::{self, sources};
 use crate::os::instance;
 
@@ -33,7 +32,7 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
         status.addresses.iter().map(|one| (one.address, one.node.and_then(address_of))).collect();
     let in_file = Host::read().ok().and_then(|host| file.role_of(&host).node);
     let own = address_of(status.this_node).filter(|_| status.config_file.is_some());
-    let renumbering = own.and_then(|own| Renumbering::of(own, in_file, &file));
+    let renumbering = own.and_then(|own| Renumbering::of(own, in_file, &config));
     let serves = in_file.is_some_and(|node| !config.only_votes(node));
     let checks = if serves {
         health::run(&file.own_part(in_file), Some(status), run_commands)
@@ -65,7 +64,7 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     let removed: Vec<_> = running.iter().filter(|node| !config.nodes.contains(node)).collect();
     let mut restart = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
     if let Some(change) = renumbering {
-        restart.push(change.refusal(&running, &file).unwrap_or_else(|| change.to_string()));
+        restart.push(change.refusal(&running, &config).unwrap_or_else(|| change.to_string()));
     }
     let restart = (!restart.is_empty()).then(|| restart.join("; "));
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();

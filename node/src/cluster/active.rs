@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use standin_core::cluster::{Config, RouteSet};
+use standin_core::cluster::{Config, Renumbering, RouteSet};
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 
@@ -15,7 +15,7 @@ use super::facts::Kernel;
 use super::host::Host;
 use super::last_reload::LastReload;
 use super::reader::parse_sources;
-use super::restart::Renumbering;
+use super::restart::recorder_change;
 use super::sections::sections;
 use super::sources::Sources;
 use super::{Address, ClusterFile};
@@ -45,11 +45,12 @@ pub(super) struct Loaded {
 
 impl Loaded {
     /// Reads and validates the file and the key file that it names, for the daemon that runs as `own` with the `active`
-    /// file. Blocks, and changes nothing.
+    /// file and a recorder of `ring_size`. Blocks, and changes nothing.
     pub(super) fn read(
         path: &Path,
         own: IpAddr,
         active: &ClusterFile,
+        ring_size: u64,
         launcher: &Launcher,
     ) -> Result<(Self, Config), String> {
         let ((file, sources), proposal) = launcher.load(|files| {
@@ -57,23 +58,11 @@ impl Loaded {
             Ok((parse_sources(&sources)?, sources))
         })?;
         let (loaded, mut config) = Self::check(path, file, sources, active, Some(launcher))?;
-        // A renumbered host serves under its old address until it is restarted.
-        if let Some(new) = loaded.node.filter(|new| *new != own) {
-            config
-                .addresses
-                .iter_mut()
-                .filter(|one| one.nodes.contains(&new))
-                .for_each(|one| one.nodes.push(own));
-        }
-        // A named instance has no fence, so it stays a witness while it is removed or renumbered.
-        if instance::name().is_some() && !config.witnesses.contains(&own) {
-            config.witnesses.push(own);
-        }
-        let renumbering = Renumbering::of(own, loaded.node, &loaded.file);
-        match renumbering.and_then(|change| change.refusal(&active.nodes, &loaded.file)) {
-            Some(why) => Err(format!("{}: {why}", path.display())),
-            None => Ok((Self { renumbering, proposal: Some(proposal), ..loaded }, config)),
-        }
+        config.host.node = loaded.node;
+        config.host.is_named_instance = instance::name().is_some();
+        config.host.needs_restart.extend(recorder_change(ring_size, loaded.file.recorder));
+        let renumbering = Renumbering::of(own, loaded.node, &config);
+        Ok((Self { renumbering, proposal: Some(proposal), ..loaded }, config))
     }
 
     /// Validates a file that has been parsed already.

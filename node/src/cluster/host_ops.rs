@@ -115,8 +115,9 @@ impl<E: Extension> ClusterHostOps<E> {
         let (redactor, recorded) = self.recorder.for_loading().unzip();
         let (own, active) = (self.address, Arc::clone(&self.active.file));
         let launcher = self.launcher.clone();
+        let ring_size = self.recorder.ring_size();
         let load = move |path: &Path| {
-            let (loaded, config) = Loaded::read(path, own, &active, &launcher)?;
+            let (loaded, config) = Loaded::read(path, own, &active, ring_size, &launcher)?;
             let encode = |redactor| EncodedDone::new(redactor, Done::Config(Ok(config.clone().into())));
             Ok((loaded, redactor.as_ref().map(encode), config))
         };
@@ -167,12 +168,6 @@ impl<E: Extension> ClusterHostOps<E> {
     fn respond(&self, request: RequestId, mut response: Response) {
         if !matches!(response, Response::Reloaded { .. } | Response::Status { .. }) {
             return self.control.respond(request, response);
-        }
-        if let Response::Reloaded { errors, needs_restart } = &mut response
-            && errors.is_empty()
-        {
-            // The machine's list lacks the recorder and the node address.
-            needs_restart.clone_from(&self.active.last_reload.needs_restart);
         }
         let Some(reply) = self.control.take_reply(request) else { return };
         let edits = self.active.edits.clone();

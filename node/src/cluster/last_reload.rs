@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use standin_core::cluster::{Fence, Status};
+use standin_core::cluster::{Fence, Renumbering, Status};
 
 use super::ClusterFile;
-use super::restart::{FixedOptions, Renumbering};
+use super::restart::FixedOptions;
 pub use super::sources::IN_FORCE;
 use super::sources::Sources;
 use super::timing::fence_to_config;

@@ -49,7 +49,7 @@ mod probes;
 mod programs;
 mod reader;
 pub(crate) mod recorder;
-pub(crate) mod restart;
+mod restart;
 mod sections;
 pub(crate) mod sources;
 pub mod start;

@@ -409,7 +409,7 @@ impl<M: Simulated> HostModel<M> for Layout {
                 Some((world.draw_effort(QUICK), Done::AnnouncementDropped(address)))
             }
             Job::LoadConfig => {
-                let (takes, done) = (world.draw_effort(QUICK), load_config(files(world, host)));
+                let (takes, done) = (world.draw_effort(QUICK), load_config(world, host));
                 world.finish_read_after(host, job, takes, done);
                 None
             }
@@ -537,11 +537,14 @@ fn find_holders(world: &mut World<impl Simulated>, host: HostId, places: &[host:
     Done::Holders(Ok(holders))
 }
 
-fn load_config(files: &Files) -> Done {
-    Done::Config(match files.broken {
-        true => Err(vec![format!("{}:1:1: this is not TOML", files.config.file)]),
-        false => Ok(Box::new(Config::clone(&files.config))),
-    })
+fn load_config(world: &World<impl Simulated>, host: HostId) -> Done {
+    let files = files(world, host);
+    if files.broken {
+        return Done::Config(Err(vec![format!("{}:1:1: this is not TOML", files.config.file)]));
+    }
+    let mut config = Config::clone(&files.config);
+    config.host.node = config.nodes.iter().copied().find(|node| world.host(host).kernel.holds(*node));
+    Done::Config(Ok(config.into()))
 }
 
 /// Routes that are installed stay. New ones fail on an interface that is down, and while the kernel refuses them.

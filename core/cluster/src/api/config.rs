@@ -81,6 +81,23 @@ pub struct Config {
     /// The checks that count only on the holder of an address. They are not in `checks`.
     #[cfg_attr(feature = "serde", serde(default))]
     pub holder_checks: Vec<HolderCheckConfig>,
+    /// Set only while the file is being reloaded.
+    #[doc(hidden, alias = "internal")]
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub host: HostContext,
+}
+
+/// What only the host knows about a file that it has read for a reload.
+#[doc(hidden, alias = "internal")]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct HostContext {
+    /// This host's address among the file's nodes.
+    pub node: Option<IpAddr>,
+    /// Whether the daemon is a named instance, which can only be a witness.
+    pub is_named_instance: bool,
+    /// The changes to this host's own options that need a restart, a line each. The host logs them itself.
+    pub needs_restart: Vec<String>,
 }
 
 #[cfg(feature = "serde")]
@@ -110,6 +127,7 @@ impl Default for Config {
             claims: ClaimOptions::default(),
             file: String::new(),
             sections: BTreeMap::new(),
+            host: HostContext::default(),
         }
     }
 }

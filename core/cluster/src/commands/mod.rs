@@ -5,6 +5,7 @@ mod manual_move;
 mod move_refusals;
 pub(crate) mod reload;
 mod reload_trial;
+pub(crate) mod renumbering;
 
 use alloc::collections::BTreeMap;
 use alloc::format;

@@ -16,6 +16,7 @@ use crate::api::status::OtherHolder;
 use crate::changes::Changed;
 use crate::commands::check_request;
 use crate::commands::reload::Outcome;
+use crate::commands::renumbering;
 use crate::context::Context;
 use crate::health::checks::FirstRuns;
 use crate::maintenance::pause::Phase;
@@ -170,7 +171,7 @@ impl Node {
     }
 
     pub(super) fn config_loaded(&mut self, cx: &mut Context<'_>, result: Result<Box<Config>, Vec<String>>) {
-        match result {
+        match result.and_then(|config| renumbering::adapt(config, &self.settings)) {
             // No check is started on a node that is exiting.
             Ok(config) if self.shutdown.is_releasing() => {
                 self.end_reload(cx, Outcome::Accepted(config, FirstRuns::new()));
@@ -191,14 +192,15 @@ impl Node {
 
     fn end_reload(&mut self, cx: &mut Context<'_>, outcome: Outcome) {
         let response = match outcome {
-            Outcome::Accepted(config, first_runs) => {
+            Outcome::Accepted(mut config, first_runs) => {
                 cx.run(Job::ActivateConfig);
                 cx.notice(Notice::Reloaded { file: config.file.clone() });
-                let needs_restart =
+                let mut needs_restart =
                     config.needs_restart_since(self.settings.configured_fence, self.settings.configured_port);
                 needs_restart
                     .iter()
                     .for_each(|change| cx.notice(Notice::RestartNeeded { change: change.clone() }));
+                needs_restart.extend(core::mem::take(&mut config.host).needs_restart);
                 self.assignment.reloading(&config);
                 self.reconfigure(cx, *config, &first_runs);
                 Response::Reloaded { errors: Vec::new(), needs_restart }
