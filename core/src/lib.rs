@@ -31,10 +31,6 @@ pub mod leases {
 /// The cluster machine: one node of a cluster that `standin.toml` configures.
 #[cfg(feature = "protocols")]
 pub mod cluster {
-    #[doc(hidden, alias = "internal")]
-    pub use standin_cluster::FenceInstructor;
-    #[doc(hidden, alias = "internal")]
-    pub use standin_cluster::Renumbering;
     pub use standin_cluster::{
         AddressConfig, AddressStatus, Alarm, BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon,
         BeaconStatus, CONNECTIONS_MAX, CheckConfig, CheckStatus, ClaimAction, ClaimOptions, ClaimResult,
@@ -47,6 +43,8 @@ pub mod cluster {
         Startup, Status, TimingProfile, TimingStatus, UnitState, Warning, is_peer_port, plan, problem_kinds,
         rounded_up, summarise,
     };
+    #[doc(hidden, alias = "internal")]
+    pub use standin_cluster::{FenceInstructor, Renumbering, ScenarioSettings};
     pub use standin_ctdb_tools::WithCtdbTools;
 }
 

@@ -1,16 +1,16 @@
 //! A cluster as the simulator knows it: the head of a scenario, from `standin.toml` or from CTDB's folder.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use standin_core::cluster::HostName;
-use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
+use standin_core::cluster::{AddressConfig, CheckConfig, Config, HostName, Probe, ScenarioSettings};
+use standin_core::ctdb::files::public_addresses::PublicAddresses;
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
-use crate::cluster::{Check, ClusterFile};
+use crate::cluster::ClusterFile;
 use crate::config::words::joined;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 
@@ -26,16 +26,15 @@ const CLAIM_LATENCY: Duration = Duration::from_secs(1);
 pub(super) const PASS_EVERYWHERE: &str = "the checks of single addresses pass on every node; if one passes on one node \
     only, add the time that your service needs to promote another, or use --live";
 
-/// A configuration as the settings of a scenario, by name.
-type Settings = BTreeMap<&'static str, String>;
-
 /// What a file does not tell about a cluster; none where it is to be assumed.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Surroundings {
+pub(super) struct Surroundings<'a> {
     /// Of each host.
     pub(super) cables: Option<u8>,
     /// How long a call of a claim takes.
     pub(super) claim_latency: Option<Duration>,
+    /// The ordinary checks that pass while no unit runs.
+    pub(super) independent_checks: &'a [String],
 }
 
 /// A cluster to rehearse, and what was assumed of it.
@@ -53,31 +52,21 @@ pub struct Rehearsal {
     pub simulates_checks: bool,
     /// What is not known, and was assumed.
     pub assumed: Vec<String>,
+    /// The simulated units.
+    pub units: Vec<String>,
 }
 
 impl Rehearsal {
-    /// `names` are the protocol's settings for the nodes' addresses, for the floating ones, for none of those, and for the
-    /// number of interfaces.
-    fn new(header: &str, names: [&str; 4], nodes: Vec<(u32, IpAddr)>, public: &[PublicAddress]) -> Self {
-        let [own, floating, none, interfaces] = names;
+    /// `interfaces` has those of each floating address.
+    fn new(header: &str, nodes: Vec<(u32, IpAddr)>, interfaces: &[&Vec<String>]) -> Self {
         let mut new = Self { head: format!("{header}nodes {}\n", nodes.len()), nodes, ..Self::default() };
-        new.set(own, joined(new.nodes.iter().map(|(_, address)| address), ","));
-        let some = &public[..public.len().min(ADDRESSES_MAX)];
-        if some.len() < public.len() {
-            let others = public.len() - some.len();
+        if interfaces.len() > ADDRESSES_MAX {
+            let others = interfaces.len() - ADDRESSES_MAX;
             new.assume(format!(
                 "the other {others} addresses behave like the {ADDRESSES_MAX} that were simulated"
             ));
         }
-        let listed: Vec<_> = some.iter().map(|one| format!("{}/{}", one.address, one.bits)).collect();
-        match &listed[..] {
-            [] => new.set(none, 0),
-            listed => new.set(floating, listed.join(",")),
-        }
-        if !some.is_empty() && some.iter().all(|one| one.interfaces.len() > 1) {
-            new.set(interfaces, 2);
-        }
-        if some.iter().any(|one| one.interfaces != some[0].interfaces) {
+        if interfaces.iter().take(ADDRESSES_MAX).any(|own| *own != interfaces[0]) {
             new.assume("a host's cables to the clients' networks fail together");
         }
         new
@@ -85,13 +74,6 @@ impl Rehearsal {
 
     fn set(&mut self, name: &str, value: impl std::fmt::Display) {
         self.head += &format!("set {name} {value}\n");
-    }
-
-    /// Sets those of `names` that the configuration has.
-    fn copy(&mut self, settings: &Settings, names: &[&str]) {
-        for (name, value) in names.iter().filter_map(|name| settings.get_key_value(*name)) {
-            self.set(name, value);
-        }
     }
 
     fn assume(&mut self, what: impl Into<String>) {
@@ -104,87 +86,62 @@ impl Rehearsal {
         Self::with(file, Surroundings::default())
     }
 
-    /// The same with what is known beyond the file.
-    pub(super) fn with(file: &ClusterFile, Surroundings { cables, claim_latency }: Surroundings) -> Self {
-        // A link-local address with several sections is placed by its first.
-        let (mut file, mut seen) = (file.clone(), BTreeSet::new());
-        // Simulated hosts are alike, so the one with the fewest interfaces stands for all.
-        for (index, by_node) in std::mem::take(&mut file.node_interfaces) {
-            let servers = file
-                .nodes
-                .iter()
-                .filter(|node| file.permits(Some(**node), file.addresses[index].public.address));
-            let fewest =
-                servers.map(|node| by_node.get(node).cloned().unwrap_or_default()).min_by_key(Vec::len);
-            file.addresses[index].public.interfaces = fewest.unwrap_or_default();
-        }
-        file.addresses.retain(|one| seen.insert(one.public.address));
-        let file = &file;
-        let mut config = file.to_config();
-        // A rehearsal makes a check fail by stopping its service, which would make an inverted check pass.
-        config.checks.iter_mut().for_each(|check| check.invert = false);
-        let settings = &Settings::from_iter(config.scenario_settings(&file.nodes, ADDRESSES_MAX));
-        let public: Vec<_> = file.addresses.iter().map(|one| one.public.clone()).collect();
-        let mut new = Self::new(
-            "protocol cluster\n",
-            ["node-addresses", "vips", "vips", "interfaces"],
-            (0..).zip(file.nodes.iter().copied()).collect(),
-            &public,
-        );
-        new.names.clone_from(&file.names);
-        if !file.names.is_empty() {
-            let name =
-                |node: &IpAddr| file.names.get(node).map_or_else(|| node.to_string(), ToString::to_string);
-            new.set("node-names", joined(file.nodes.iter().map(name), ","));
-        }
-        let numbers = |nodes: &[IpAddr]| -> Vec<_> {
-            nodes.iter().filter_map(|node| file.nodes.iter().position(|known| known == node)).collect()
-        };
-        new.set_cables(file, cables);
+    /// The same with what is known beyond the file. All options are translated, after a few have been adapted.
+    pub(super) fn with(file: &ClusterFile, surroundings: Surroundings<'_>) -> Self {
+        let mut config = with_fewest_interfaces(file).to_config();
+        let interfaces: Vec<_> = config.addresses.iter().map(|one| &one.interfaces).collect();
+        let nodes = (0..).zip(config.nodes.iter().copied()).collect();
+        let mut new = Self::new("protocol cluster\n", nodes, &interfaces);
+        new.names.clone_from(&config.names);
+        new.set_cables(&config, surroundings.cables);
         let tolerance = file.tolerance(None);
-        new.copy(settings, &["timing", "return-home"]);
         new.assume(format!(
             "nothing exceeds what the timing `{}` tolerates: {}",
             tolerance.name,
             tolerance.limits()
         ));
-        new.set("return-home-after", file.return_home_after);
-        new.copy(settings, &["fence", "witnesses"]);
-        if file.fence.is_none() {
+        if config.fence.is_none() {
             new.assume(
                 "the hosts' kernels can drop packets when a lease ends (`standin check` verifies this)",
             );
         }
-        let with_paths: Vec<_> = file.additional_addresses.keys().copied().collect();
-        if with_paths.len() > 1 {
-            new.set("second-path", joined(numbers(&with_paths), ","));
-            let is_shared = |all: &Vec<IpAddr>| matches!(all[..], [second] if public.iter().any(|one| is_in_network(second, one)));
-            if !file.additional_addresses.values().all(is_shared) {
-                new.assume("there are two heartbeat paths, and the second uses the cables to the clients");
-            }
+        new.adapt_paths(&mut config);
+        new.adapt_beacons(&mut config);
+        new.adapt_claims(&mut config, surroundings.claim_latency.unwrap_or(CLAIM_LATENCY));
+        new.adapt_checks(&mut config, surroundings.independent_checks);
+        new.units = config.addresses.iter().take(ADDRESSES_MAX).flat_map(|one| one.units.clone()).collect();
+        new.units.sort();
+        new.units.dedup();
+        if !new.units.is_empty() || !config.holder_checks.is_empty() {
+            new.assume(
+                "services that follow an address start and stop at once; add the time that yours need",
+            );
         }
-        new.set_beacons(file);
-        new.copy(settings, &["prefer", "groups", "address-nodes"]);
-        new.set_claims(file, settings, claim_latency.unwrap_or(CLAIM_LATENCY));
-        new.set_checks(&file.checks, settings);
-        new.set_address_checks(settings);
-        if let Some(hooks) = settings.get("hooks") {
-            new.set("hooks", hooks);
-            new.set("hook-timeout", file.commands.timeout);
+
+        let mut translated = config.scenario_settings(&config.nodes, ADDRESSES_MAX);
+        omit_host_options(file, &mut translated);
+        for (name, value) in &translated.settings {
+            new.set(name, value);
+        }
+        if !translated.not_simulated.is_empty() {
+            new.assume(format!(
+                "what is not simulated makes no difference: {}",
+                translated.not_simulated.join(", ")
+            ));
         }
         new
     }
 
     /// A node in the network of a virtual IP most likely has one cable for both. A host route says nothing about its
     /// network, so the worse case is assumed.
-    fn set_cables(&mut self, file: &ClusterFile, given: Option<u8>) {
-        let public = || file.addresses.iter().map(|one| &one.public);
-        let mut servers = file.nodes.iter().filter(|node| !file.witnesses.contains(node));
+    fn set_cables(&mut self, config: &Config, given: Option<u8>) {
+        let public = || config.addresses.iter();
+        let mut servers = config.nodes.iter().filter(|node| !config.witnesses.contains(node));
         let is_shared = servers.any(|node| public().any(|one| is_in_network(*node, one)));
-        let is_host_route = |one: &PublicAddress| one.bits == if one.address.is_ipv4() { 32 } else { 128 };
+        let is_host_route = |one: &AddressConfig| one.prefix == if one.address.is_ipv4() { 32 } else { 128 };
         let (cables, why) = match given {
             Some(cables) => (cables, ""),
-            None if file.additional_addresses.len() > 1 => (2, ", since `nodes` has two paths"),
+            None if config.additional_addresses.len() > 1 => (2, ", since `nodes` has two paths"),
             None if is_shared => (1, ", since the nodes are in a virtual IP's network"),
             None if public().any(is_host_route) => (1, ", since a /32 or /128 does not show its network"),
             None => (2, ", since the nodes are in no virtual IP's network"),
@@ -197,86 +154,103 @@ impl Rehearsal {
         self.assume("clients still reach both sides when the nodes' network splits");
     }
 
+    fn adapt_paths(&mut self, config: &mut Config) {
+        // A path needs two ends.
+        if config.additional_addresses.len() == 1 {
+            config.additional_addresses.clear();
+        }
+        let is_public = |node: &IpAddr| config.addresses.iter().any(|one| is_in_network(*node, one));
+        if !config.additional_addresses.values().flatten().all(is_public) {
+            self.assume("there are two heartbeat paths, and the second uses the cables to the clients");
+        }
+    }
+
     /// Providers pass no beacons, and an address that is routed to its host has no link to send them on.
-    fn set_beacons(&mut self, file: &ClusterFile) {
-        let mut interfaces = file.addresses.iter().flat_map(|one| &one.public.interfaces);
-        let is_routed =
-            !file.claims.is_empty() || interfaces.any(|name| name == "lo" || name.starts_with("dummy"));
-        if file.no_beacons {
-            self.set("beacons", false);
-        } else if is_routed {
-            self.set("beacons", false);
+    fn adapt_beacons(&mut self, config: &mut Config) {
+        let is_routed = config.addresses.iter().any(|one| {
+            one.claim.is_some() || one.interfaces.iter().any(|name| name == "lo" || name.starts_with("dummy"))
+        });
+        if config.beacons && is_routed {
+            config.beacons = false;
             self.assume("no beacons pass, since addresses are routed to their hosts");
-        } else if file.nodes.len() > 1 {
+        } else if config.beacons && config.nodes.len() > 1 {
             self.assume(
                 "beacons pass between all nodes on the clients' link (`standin status` shows this), also when the nodes' \
                  network splits",
             );
         }
-        if let Some(check) = file.checks.iter().find(|check| check.name.contains("gateway")) {
+        if let Some(check) = config.checks.iter().find(|check| check.name.contains("gateway")) {
             self.assume(format!("check {} fails without delay behind a dead switch port", check.name));
         }
     }
 
-    fn set_claims(&mut self, file: &ClusterFile, settings: &Settings, latency: Duration) {
-        let claimed = settings.get("claims").map_or(0, |all| all.split(',').count());
-        if claimed < file.claims.len() {
+    fn adapt_claims(&mut self, config: &mut Config, latency: Duration) {
+        let all = config.addresses.iter().filter(|one| one.claim.is_some()).count();
+        let simulated = config.addresses.iter().take(ADDRESSES_MAX).filter(|one| one.claim.is_some()).count();
+        if simulated < all {
             self.assume(format!(
                 "{} claims that were not simulated only make the queue of calls longer",
-                file.claims.len() - claimed
+                all - simulated
             ));
         }
-        if claimed == 0 {
+        if simulated == 0 {
             return;
         }
-        self.copy(settings, &["claims", "claim-timeout", "claim-verify-every", "claim-verify-after-move"]);
         // Fewer addresses need as many rounds of calls as all would.
-        self.set(
-            "claims-at-once",
-            (file.claim_options.at_once as usize * claimed / file.claims.len()).max(1),
-        );
+        config.claims.at_once = (config.claims.at_once * simulated as u32 / all as u32).max(1);
         self.set("provider-latency", format_args!("{}ms", latency.as_millis()));
         self.assume(format!("each call of a `claim` takes {latency:?} and has taken effect by then (otherwise use `--claim-latency`)"));
     }
 
-    fn set_checks(&mut self, checks: &[Check], settings: &Settings) {
-        let time = |check: &Check, runs: u32| Duration::from_micros(check.every.as_micros()) * runs;
+    fn adapt_checks(&mut self, config: &mut Config, independent: &[String]) {
+        let time = |check: &CheckConfig, runs: u32| Duration::from_micros(check.every.as_micros()) * runs;
         // The exit of a process is its check's first failure.
-        let runs = |check: &Check| check.down_after - u32::from(check.test.to_probe().watches_process());
-        self.checks = checks.iter().map(|check| (check.name.clone(), time(check, runs(check)))).collect();
-        if checks.len() > 1 {
+        let runs = |check: &CheckConfig| check.down_after - u32::from(check.probe.watches_process());
+        self.checks =
+            config.all_checks().map(|check| (check.name.clone(), time(check, runs(check)))).collect();
+        if self.checks.len() > 1 {
             self.assume(
                 "each check watches a service of its own; of two checks of one service, the faster decides",
             );
         }
-        let is_slow = |check: &Check| time(check, check.down_after.max(check.up_after)) > CHECK_TIME_MAX;
-        if checks.iter().any(is_slow) {
-            self.set("checks", "monitor down-after=1 up-after=1");
+        let is_slow =
+            |check: &CheckConfig| time(check, check.down_after.max(check.up_after)) > CHECK_TIME_MAX;
+        let mut need_units = Vec::new();
+        for check in config.checks.iter().filter(|check| may_need_units(config, check)) {
+            let name = &check.name;
+            if independent.contains(name) {
+                self.assume(format!("check {name} passes while no unit runs"));
+            } else {
+                self.assume(format!(
+                    "check {name} tests a service in `units`, so it needs `only-on-holder = true` (otherwise use \
+                     `--independent-check {name}`)"
+                ));
+                need_units.push(name.clone());
+            }
+        }
+        let has_address_checks =
+            config.addresses.iter().take(ADDRESSES_MAX).any(|one| {
+                one.checks.iter().chain(one.weights.keys()).any(|name| !need_units.contains(name))
+            });
+        if config.all_checks().any(is_slow) {
             self.assume(
                 "a check that takes over a minute notices a stopped service after `every` times `down-after`",
             );
-        } else if !checks.is_empty() {
-            self.simulates_checks = true;
-            self.copy(settings, &["checks"]);
-        }
-    }
-
-    fn set_address_checks(&mut self, settings: &Settings) {
-        let naming_checks = ["address-checks", "weights"];
-        if naming_checks.iter().any(|name| settings.contains_key(name)) {
-            self.assume(if self.simulates_checks {
-                PASS_EVERYWHERE
-            } else {
-                "the checks of single addresses count for the whole host"
-            });
-        }
-        for name in ["address-checks", "priority", "weights", "no-preempt"] {
-            if let Some(items) = settings.get(name)
-                && (self.simulates_checks || !naming_checks.contains(&name))
-            {
-                self.set(name, items.replace(',', ", "));
+            if has_address_checks {
+                self.assume("the checks of single addresses count for the whole host");
+            }
+            replace_checks_by_monitor(config, &need_units);
+        } else {
+            self.simulates_checks = !self.checks.is_empty();
+            if has_address_checks {
+                self.assume(PASS_EVERYWHERE);
             }
         }
+        if !need_units.is_empty() {
+            self.set("checks-need-units", need_units.join(","));
+        }
+        // A rehearsal makes a check fail by stopping its service, which would make an inverted check pass.
+        config.all_checks_mut().for_each(|check| check.invert = false);
     }
 
     /// What a cluster by CTDB's own files does, if its daemons run with `--quorum` or without.
@@ -291,8 +265,20 @@ impl Rehearsal {
         let nodes = parsed(&folder.join(nodes), Nodes::parse)?;
         let nodes = nodes.iter().filter_map(|(number, address)| Some((number, address?))).collect();
         let public = parsed_if_there(&folder.join("public_addresses"), PublicAddresses::parse)?;
-        let names = ["addresses", "public-addresses", "public", "public-interfaces"];
-        let mut new = Self::new("", names, nodes, public.unwrap_or_default().entries());
+        let public = public.unwrap_or_default();
+        let interfaces: Vec<_> = public.entries().iter().map(|one| &one.interfaces).collect();
+        let mut new = Self::new("", nodes, &interfaces);
+        new.set("addresses", joined(new.nodes.iter().map(|(_, address)| address), ","));
+        let simulated = &public.entries()[..interfaces.len().min(ADDRESSES_MAX)];
+        if simulated.is_empty() {
+            new.set("public", 0);
+        } else {
+            let listed = simulated.iter().map(|one| format!("{}/{}", one.address, one.bits));
+            new.set("public-addresses", joined(listed, ","));
+            if simulated.iter().all(|one| one.interfaces.len() > 1) {
+                new.set("public-interfaces", 2);
+            }
+        }
         let files = tunables_files(folder).into_iter().filter_map(|path| read_if_there(&path).ok()?);
         let all: Vec<String> = files.map(|bytes| decode(&bytes).into_owned()).collect();
         let (tuned, _) = tunables::parse_lenient(all.join("\n").as_bytes());
@@ -322,13 +308,103 @@ impl Rehearsal {
     }
 }
 
-fn is_in_network(node: IpAddr, of: &PublicAddress) -> bool {
+/// Simulated hosts are alike, so the one with the fewest interfaces stands for all.
+fn with_fewest_interfaces(file: &ClusterFile) -> ClusterFile {
+    let mut common = file.clone();
+    for (index, by_node) in std::mem::take(&mut common.node_interfaces) {
+        let public = &mut common.addresses[index].public;
+        let servers = file.nodes.iter().filter(|node| file.permits(Some(**node), public.address));
+        let fewest = servers.map(|node| by_node.get(node).cloned().unwrap_or_default()).min_by_key(Vec::len);
+        public.interfaces = fewest.unwrap_or_default();
+    }
+    common
+}
+
+/// Lists the options that never reach the machine. A new field does not compile until it is sorted in here.
+#[expect(deprecated, reason = "every field is named")]
+fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
+    let ClusterFile {
+        key_file,
+        accept_without_key,
+        status_group,
+        metrics,
+        addresses,
+        recorder,
+        fragments: _,
+        // `Config` has the rest.
+        nodes: _,
+        additional_addresses: _,
+        names: _,
+        witnesses: _,
+        join_only: _,
+        no_beacons: _,
+        port: _,
+        timing: _,
+        fence: _,
+        kernel_fence: _,
+        return_home: _,
+        return_home_after: _,
+        reset_clients: _,
+        checks: _,
+        commands: _,
+        address_checks: _,
+        address_nodes: _,
+        node_interfaces: _,
+        check_options: _,
+        claims: _,
+        claim_options: _,
+    } = file;
+    translated.omit_if(key_file.is_some(), "`key-file`");
+    translated.omit_if(*accept_without_key, "`accept-without-key`");
+    translated.omit_if(status_group.is_some(), "`status-group`");
+    translated.omit_if(metrics.is_some(), "`metrics`");
+    translated.omit_if(addresses.iter().any(|one| one.label.is_some()), "`label`");
+    translated.omit_if(!recorder.is_default(), "`[recorder]`");
+}
+
+/// Whether some units start only after this check has passed, although it may well test them.
+fn may_need_units(config: &Config, check: &CheckConfig) -> bool {
+    if check.serve_last
+        || check.invert
+        || check.name.contains("gateway")
+        || matches!(check.probe, Probe::File(_))
+    {
+        return false;
+    }
+    let requiring: Vec<_> = config.addresses.iter().filter(|one| one.checks.contains(&check.name)).collect();
+    let is_for_host =
+        requiring.is_empty() && !config.addresses.iter().any(|one| one.weights.contains_key(&check.name));
+    config.addresses.iter().take(ADDRESSES_MAX).filter(|one| !one.units.is_empty()).any(|one| {
+        is_for_host
+            || requiring
+                .iter()
+                .any(|other| other.address == one.address || one.group.is_some() && other.group == one.group)
+    })
+}
+
+/// One check that fails at once stands for all but the `kept` ones.
+fn replace_checks_by_monitor(config: &mut Config, kept: &[String]) {
+    config.checks.retain(|check| kept.contains(&check.name));
+    config.holder_checks.clear();
+    for one in &mut config.addresses {
+        one.checks.retain(|name| kept.contains(name));
+        one.weights.clear();
+        one.holder_checks.clear();
+    }
+    let mut monitor = CheckConfig::new("monitor".to_owned(), Probe::Command(String::new()));
+    monitor.down_after = 1;
+    monitor.up_after = 1;
+    config.checks.retain(|check| check.name != monitor.name);
+    config.checks.push(monitor);
+}
+
+fn is_in_network(node: IpAddr, of: &AddressConfig) -> bool {
     let common = match (node, of.address) {
         (IpAddr::V4(node), IpAddr::V4(address)) => (node.to_bits() ^ address.to_bits()).leading_zeros(),
         (IpAddr::V6(node), IpAddr::V6(address)) => (node.to_bits() ^ address.to_bits()).leading_zeros(),
         _ => return false,
     };
-    common >= of.bits.into()
+    common >= of.prefix.into()
 }
 
 #[cfg(test)]
@@ -389,7 +465,7 @@ mod tests {
             let file = format!("nodes = {nodes}\n[[address]]\naddress = '{address}'\ninterface = 'eth0'\n");
             let Rehearsal { head, assumed, .. } = Rehearsal::with(
                 &cluster::parse(&file).unwrap(),
-                Surroundings { cables: given, claim_latency: None },
+                Surroundings { cables: given, ..Surroundings::default() },
             );
             assert!(head.contains(&format!("set cables {cables}\n")), "{file}{head}");
             assert_eq!(assumed[0].contains("one cable"), cables == 1, "{assumed:?}");
@@ -423,8 +499,8 @@ mod tests {
         let file =
             format!("nodes = ['10.0.0.1', '10.0.0.2']\n{}", (1..=100).map(section).collect::<String>());
         let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(&file).unwrap());
-        assert!(head.contains(",192.0.2.50\nset claim-timeout 30s\n"), "{head}");
-        assert!(head.contains("set claims-at-once 4\nset provider-latency 1000ms\n"), "{head}");
+        assert!(head.contains(",192.0.2.50\nset claims-at-once 4\n"), "{head}");
+        assert!(head.contains("set provider-latency 1000ms\n"), "{head}");
         assert!(assumed.iter().any(|one| one.contains("`claim` takes 1s")), "{assumed:?}");
     }
 

@@ -44,6 +44,9 @@ pub(crate) struct Rehearse {
     /// How long one call of an address's `claim` takes [default: 1s]
     #[arg(long, value_name = "TIME", value_parser = claim_latency, conflicts_with = "base")]
     claim_latency: Option<Duration>,
+    /// This check passes while no unit runs [default: a check that an address with `units` requires tests those units]
+    #[arg(long, value_name = "CHECK", conflicts_with = "base")]
+    independent_check: Vec<String>,
     /// Simulate only this fault: the node loses power
     #[arg(long, value_name = "NODE")]
     off: Vec<String>,
@@ -53,7 +56,7 @@ pub(crate) struct Rehearse {
     /// Simulate only this fault: the two nodes cannot reach each other
     #[arg(long, value_names = ["NODE", "NODE"], num_args = 2)]
     cut: Vec<String>,
-    /// Simulate only this fault: the service behind the health check stops on the node
+    /// Simulate only this fault: the service behind the health check, or the unit of that name, stops on the node
     #[arg(long, value_names = ["CHECK", "NODE"], num_args = 2)]
     stop_service: Vec<String>,
     /// Exit with 1 if a single fault causes more downtime than this (such as `2s`), or split brain
@@ -86,7 +89,11 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
             .insert_str(0, &format!("# {}\n", path.display().to_string().replace(char::is_control, " ")));
         cluster
     };
-    let surroundings = Surroundings { cables: args.cables, claim_latency: args.claim_latency };
+    let surroundings = Surroundings {
+        cables: args.cables,
+        claim_latency: args.claim_latency,
+        independent_checks: &args.independent_check,
+    };
     let of_file =
         |path: &Path| cluster::read(path).map(|file| titled(path, Rehearsal::with(&file, surroundings)));
     let of_directory = |path: &Path| Rehearsal::of_folder(path, quorum).map(|cluster| titled(path, cluster));
@@ -101,6 +108,9 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
         (.., None) => of_file(instance::config_file()),
     };
     let mut cluster = cluster.map_err(Failure::config)?;
+    for check in &args.independent_check {
+        detection_time(&cluster, check)?;
+    }
     if let Some(now) = &now {
         as_it_is(&mut cluster, now);
     }
@@ -175,22 +185,21 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
     }
     for pair in args.stop_service.chunks_exact(2) {
         let (check, node) = (&pair[0], node(&pair[1])?);
-        let Some((_, noticed)) = cluster.checks.iter().find(|(name, _)| name == check) else {
-            let all = joined(cluster.checks.iter().map(|(name, _)| name), ", ");
-            let all =
-                if all.is_empty() { "none is configured".into() } else { format!("expected one of: {all}") };
-            return Err(Failure::usage(format!("unknown check {check}; {all}")));
-        };
+        if cluster.units.contains(check) {
+            steps.push((at, format!("service-stop n{node} {check}")));
+            continue;
+        }
+        let noticed = detection_time(cluster, check)?;
         if cluster.simulates_checks {
             steps.push((at, format!("service-stop n{node} {check}")));
-            steps.push((at + *noticed, "look".into()));
+            steps.push((at + noticed, "look".into()));
         } else {
             // Clients wait from when it stops on.
             let has_services = cluster.head.lines().any(|line| line == "protocol cluster");
             let stop =
                 if has_services { format!("service-stop n{node} without-a-check") } else { "look".into() };
             steps.push((at, stop));
-            steps.push((at + *noticed, format!("script-fail n{node} monitor 1")));
+            steps.push((at + noticed, format!("script-fail n{node} monitor 1")));
         }
     }
     steps.sort();
@@ -198,6 +207,16 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
     let end = format!("end {}ms\n", (*last + Duration::from_secs(60)).as_millis());
     let lines = steps.iter().map(|(at, step)| format!("at {}ms {step}\n", at.as_millis()));
     Ok(lines.collect::<String>() + &end)
+}
+
+/// How long the check of this name needs to notice a stopped service.
+fn detection_time(cluster: &Rehearsal, check: &str) -> Outcome<Duration> {
+    if let Some((_, time)) = cluster.checks.iter().find(|(name, _)| name == check) {
+        return Ok(*time);
+    }
+    let all = joined(cluster.checks.iter().map(|(name, _)| name), ", ");
+    let all = if all.is_empty() { "none is configured".into() } else { format!("expected one of: {all}") };
+    Err(Failure::usage(format!("unknown check {check}; {all}")))
 }
 
 /// Hands a scenario to the simulator, which prints what came of it.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::{Alarm, Config, HolderCheckConfig};
+use standin_core::cluster::{Alarm, Config};
 use standin_core::time::Duration;
 
 use super::{Address, ClusterFile};
@@ -74,16 +74,8 @@ impl ClusterFile {
             (check.invert, check.alarm) = (options.invert, options.alarm);
             check.alarm_is_explicit = options.alarm_is_explicit;
         }
-        for check in config.checks.extract_if(.., |check| self.is_only_on_holder(&check.name)) {
-            let is_named = config.addresses.iter().any(|one| one.checks.contains(&check.name));
-            for one in config.addresses.iter_mut().filter(|one| !is_named || one.checks.contains(&check.name))
-            {
-                one.checks.retain(|name| *name != check.name);
-                one.holder_checks.push(check.name.clone());
-            }
-            let mut one = HolderCheckConfig::new(check);
-            one.start_within = self.check_options[&one.check.name].start_within.unwrap_or(one.start_within);
-            config.holder_checks.push(one);
+        for check in self.checks.iter().filter(|check| self.is_only_on_holder(&check.name)) {
+            config.run_only_on_holder(&check.name, self.check_options[&check.name].start_within);
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Fact, Maintenance, Order, Request, RequestId};
+use standin_cluster::{AddressConfig, Cluster, Fact, Maintenance, Order, Request, RequestId};
 use standin_sim_engine::kit_helpers::{able, hosts};
 use standin_sim_engine::world::fault::{Fault, Target};
 use standin_sim_engine::world::ids::HostId;
@@ -252,15 +252,16 @@ fn service(world: &mut World<impl Simulated>, host: HostId, check: &str, runs: b
         checks.remove(check);
     }
     show_services_to_clients(world, host);
-    let mut checks = host::active_config(world, host).checks.iter();
-    if changed && !runs && checks.any(|one| one.name == check && one.probe.watches_process()) {
+    host::systemd::follow_service(world, host, check, runs);
+    let config = host::active_config(world, host);
+    if changed && !runs && config.all_checks().any(|one| one.name == check && one.probe.watches_process()) {
         world.report(host, Fact::ProcessExited(check.to_owned()));
     }
 }
 
 fn hang_service(world: &mut World<impl Simulated>, host: HostId, check: &str) {
-    let mut checks = host::active_config(world, host).checks.iter();
-    let times_out = checks.any(|one| one.name == check && options::awaits_an_answer(one));
+    let config = host::active_config(world, host);
+    let times_out = config.all_checks().any(|one| one.name == check && options::awaits_an_answer(one));
     let faults = host::faults_mut(world, host);
     faults.hung.insert(check.to_owned());
     faults.checks.extend(times_out.then(|| (check.to_owned(), ScriptFault::Hangs)));
@@ -270,8 +271,9 @@ fn hang_service(world: &mut World<impl Simulated>, host: HostId, check: &str) {
 fn show_services_to_clients(world: &mut World<impl Simulated>, host: HostId) {
     let (faults, config) = (host::faults(world, host), host::active_config(world, host));
     let failed = || faults.stopped.iter().chain(&faults.hung);
-    let is_down = failed().any(|check| !options::is_for_addresses(config, check));
-    let served = config.addresses.iter().filter(|one| failed().any(|check| options::names(one, check)));
+    let needs = |one: &AddressConfig, name: &String| options::names(one, name) || one.units.contains(name);
+    let is_down = failed().any(|name| !config.addresses.iter().any(|one| needs(one, name)));
+    let served = config.addresses.iter().filter(|one| failed().any(|name| needs(one, name)));
     let addresses: Vec<_> = served
         .flat_map(|one| options::members_of_group(config, one.address))
         .map(|one| one.address)

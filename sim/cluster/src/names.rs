@@ -23,9 +23,11 @@ pub(super) fn existing(world: &World<impl Simulated>) -> Vec<Name> {
     let mut names = Vec::new();
     for host in world.members() {
         let file = &host::files(world, host).config;
-        let checks = file.checks.iter().chain(file.holder_checks.iter().map(|one| &one.check));
-        names.extend(checks.map(|check| Name::Check(check.name.clone())));
-        names.extend(file.addresses.iter().flat_map(|one| &one.units).cloned().map(Name::Unit));
+        names.extend(file.all_checks().map(|check| Name::Check(check.name.clone())));
+        for unit in file.addresses.iter().flat_map(|one| &one.units) {
+            // `service-stop` takes a unit in place of a check.
+            names.extend([Name::Unit(unit.clone()), Name::Check(unit.clone())]);
+        }
     }
     names
 }

@@ -1,14 +1,16 @@
 //! The options of `standin.toml` in the words of a scenario: each changes a typed [`Config`]. A `set` line applies one to
 //! every host's file, the verb `edit` to some.
 
+mod services;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use standin_base::time::Duration;
 use standin_cluster::{
-    AddressConfig, Alarm, CheckConfig, Config, Fence, FileProbe, HolderCheckConfig, HookConfig, Probe,
-    ProgramProbe, TimingProfile,
+    AddressConfig, Alarm, CheckConfig, Config, Fence, FileProbe, HookConfig, Probe, ProgramProbe,
+    TimingProfile,
 };
 use standin_leases::lists::digest;
 use standin_leases::timing::Timing;
@@ -16,6 +18,8 @@ use standin_sim_engine::kit_helpers::{
     self, VIPS_MAX, choice, host_number, host_numbers, number, switch, usual_address, usual_vip4, usual_vip6,
 };
 use standin_sim_engine::world::ids::{HostId, Net};
+
+pub use self::services::needs_units;
 
 /// The options with what each can be, in the order in which settings are applied.
 pub(crate) const OPTIONS: &[(&str, &str)] = &[
@@ -71,9 +75,14 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("claim-verify-every", "a time from `2s` to `1h`"),
     ("claim-verify-after-move", "a time from `1500ms` to `60s`"),
     ("claims-at-once", "a number from 1 to 64"),
-    ("units", "an address and one of its units, `10.1.0.10 db.service`, with commas between them, or `none`"),
-    ("stop-timeout", "a time from `1s` to `10m`"),
-    ("holder-checks", "as `checks`; they count on the holders of all addresses"),
+    (
+        "units",
+        "an address and one of up to 200 units, `10.1.0.10 db.service`, with commas between them, or `none`",
+    ),
+    ("stop-timeout", "a time from `1s` to `10m`, or `10.1.0.10 5s` with commas between them"),
+    ("holder-checks", "as `checks`, and also `start-within=10s`"),
+    ("address-holder-checks", "as `address-checks`, with names from `holder-checks`"),
+    ("checks-need-units", "names from `checks` with commas between them, or `none`"),
     ("reset-clients", "`true` or `false`"),
     ("hook-timeout", "a time from `100ms` to `1h`"),
     ("hooks-at-once", "a number from 1 to 1024"),
@@ -210,17 +219,11 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             let all: Vec<IpAddr> = items(value).map(|word| word.parse().ok()).collect::<Option<_>>()?;
             config.addresses.iter_mut().for_each(|one| one.preempt = !all.contains(&one.address));
         }
-        "units" => set_lines(config, value, |one| &mut one.units)?,
-        "stop-timeout" => {
-            let limit = time(value, Duration::from_secs(1)..=Duration::from_secs(600))?;
-            config.addresses.iter_mut().for_each(|one| one.stop_timeout = limit);
-        }
-        "holder-checks" => {
-            config.holder_checks =
-                items(value).map(|text| check(text).map(HolderCheckConfig::new)).collect::<Option<_>>()?;
-            let names: Vec<_> = config.holder_checks.iter().map(|one| one.check.name.clone()).collect();
-            config.addresses.iter_mut().for_each(|one| one.holder_checks.clone_from(&names));
-        }
+        "units" => services::set_units(config, value)?,
+        "stop-timeout" => services::set_stop_timeouts(config, value)?,
+        "holder-checks" => services::set_holder_checks(config, value)?,
+        "address-holder-checks" => services::assign_holder_checks(config, value)?,
+        "checks-need-units" => services::set_checks_that_need_units(config, value)?,
         "claims" => set_claims(config, value)?,
         "claim-timeout" => {
             config.claims.timeout = time(value, Duration::from_secs(1)..=Duration::from_secs(300))?;
@@ -288,11 +291,12 @@ pub fn is_for_addresses(config: &Config, check: &str) -> bool {
 }
 
 pub fn names(address: &AddressConfig, check: &str) -> bool {
-    address.checks.iter().any(|name| name == check) || address.weights.contains_key(check)
+    address.checks.iter().chain(&address.holder_checks).any(|name| name == check)
+        || address.weights.contains_key(check)
 }
 
 /// The sections of an address and the others of its group; none if the file does not have it.
-pub(super) fn members_of_group(config: &Config, address: IpAddr) -> impl Iterator<Item = &AddressConfig> {
+pub fn members_of_group(config: &Config, address: IpAddr) -> impl Iterator<Item = &AddressConfig> {
     let group = config.addresses.iter().find(|one| one.address == address).and_then(|own| own.group.as_ref());
     config
         .addresses
@@ -487,6 +491,10 @@ fn check(text: &str) -> Option<CheckConfig> {
 
 pub(crate) fn is_mistyped(probe: &Probe) -> bool {
     matches!(probe, Probe::Command(text) if text == MISTYPED)
+}
+
+pub(crate) fn never_passes(probe: &Probe) -> bool {
+    is_mistyped(probe) || needs_units(probe)
 }
 
 /// Whether a probe belongs to an inverted check. During a reload that check is not among the `active` ones yet.

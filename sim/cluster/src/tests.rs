@@ -1,7 +1,9 @@
 use proptest::prelude::*;
 use standin_base::text::lines;
+use standin_sim_engine::campaign::prepare;
 use standin_sim_engine::kit_helpers::setup;
 use standin_sim_engine::outcome::{Outcome, Verdict};
+use standin_sim_engine::plan::Overrides;
 use standin_sim_engine::scenario::command::{Show, run_text};
 
 use super::settings::HOST_SETTINGS;
@@ -206,10 +208,6 @@ proptest! {
 
 #[test]
 fn settings_give_the_configuration_that_they_were_made_of() {
-    let layout = |settings: Vec<(&str, String)>| {
-        let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        Layout::new(&Setup { seed: 1, nodes: 4, settings, plant: None }).unwrap()
-    };
     let given = [
         ("nodes", "n2 n0 n1"),
         ("witnesses", "n1"),
@@ -228,7 +226,49 @@ fn settings_give_the_configuration_that_they_were_made_of() {
         ("hooks", "fit,node-lost"),
         ("claims", "10.1.0.10"),
         ("claims-at-once", "3"),
+        ("units", "10.1.0.10 db.service,10.1.0.10 app.service"),
+        ("stop-timeout", "10.1.0.10 3s"),
+        ("holder-checks", "app tcp start-within=30s every=5s, api"),
+        ("address-holder-checks", "10.1.0.10 app api,10.1.0.11 api"),
     ];
-    let original = layout(given.map(|(name, value)| (name, value.to_owned())).into());
-    assert_eq!(layout(original.files[0].scenario_settings(&original.hosts, 10)).files[0], original.files[0]);
+    assert!(round_trip(&Layout::draft(&setup(1, 4, &given)).unwrap()));
+}
+
+#[test]
+fn the_configurations_of_seeds_survive_their_translation() {
+    let calm = Overrides { families: Some(Vec::new()), ..Overrides::default() };
+    let kits = (0..500).map(|seed| prepare::<ClusterKit>(seed, &calm).unwrap().0);
+    assert!(kits.filter(|kit| round_trip(&kit.layout)).count() > 450);
+}
+
+/// Compares the first host's file with its translation. False if that lists an option as not simulated.
+fn round_trip(layout: &Layout) -> bool {
+    // Groups are named by their position, and a command of an address that the file lacks never runs.
+    let normalised = |file: &standin_cluster::Config| {
+        let mut config = file.clone();
+        config.sections.clear();
+        for one in config.addresses.iter_mut().filter(|one| one.group.is_some()) {
+            one.group = options::members_of_group(file, one.address).next().map(|it| it.address.to_string());
+        }
+        for hooks in [&mut config.hooks.own_up, &mut config.hooks.own_down] {
+            hooks.retain(|address, _| file.addresses.iter().any(|one| one.address == *address));
+        }
+        config
+    };
+    let translated = layout.files[0].scenario_settings(&layout.hosts, usize::MAX);
+    let settings: Vec<_> = translated.settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let copy = Layout::draft(&setup(1, layout.hosts.len() as u32, &settings)).unwrap();
+    let is_complete = translated.not_simulated.is_empty();
+    if is_complete {
+        assert_eq!(normalised(&copy.files[0]), normalised(&layout.files[0]));
+    }
+    is_complete
+}
+
+#[test]
+fn a_scenario_has_at_most_200_units() {
+    for count in [200, 201] {
+        let units: Vec<_> = (0..count).map(|unit| format!("10.1.0.10 u{unit}.service")).collect();
+        assert_eq!(Layout::draft(&setup(1, 2, &[("units", &units.join(","))])).is_ok(), count == 200);
+    }
 }

@@ -363,8 +363,10 @@ fn detection_time(config: &Outline, name: &str, is_up: bool, run_time: u64) -> u
 
 /// A check's timeout, which recorded events have only among the settings of their scenario.
 fn timeout(config: &Outline, name: &str) -> Option<u64> {
-    let (_, checks) = config.scenario.iter().find(|(setting, _)| setting == "checks")?;
-    let options = checks.split(", ").find_map(|check| check.strip_prefix(name)?.strip_prefix(' '))?;
+    let lists =
+        config.scenario.iter().filter(|(setting, _)| setting == "checks" || setting == "holder-checks");
+    let mut checks = lists.flat_map(|(_, list)| list.split(", "));
+    let options = checks.find_map(|check| check.strip_prefix(name)?.strip_prefix(' '))?;
     let time = options.split(' ').find_map(|option| option.strip_prefix("timeout="))?;
     Some(parse_duration(time).ok()?.0)
 }

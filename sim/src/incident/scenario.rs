@@ -25,6 +25,8 @@ const SEEDS: u64 = 4;
 /// So many faults before the incident may be left out.
 const LATER_STARTS: usize = 2;
 
+type Settings<'a> = Vec<(&'a str, String)>;
+
 /// How exactly a scenario expects what has happened.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Expects {
@@ -145,12 +147,25 @@ impl Incident<'_> {
             time(BEGINS_AT),
             self.utc(start)
         );
-        text += "# The faults are inferred from what the nodes saw. Reloads, routes and second heartbeat paths are left out.\n";
+        let (mut settings, mut left_out) = self.settings_at(start)?;
+        // An inferred fault hits one link, but stands for the loss of all.
+        for (setting, verbs, words) in [
+            ("second-path", &["cut ", "partition "][..], "the second heartbeat path"),
+            ("interfaces", &["cable-pull "][..], "spare interfaces"),
+        ] {
+            let has_failed =
+                self.faults.iter().any(|fault| verbs.iter().any(|verb| fault.step.starts_with(verb)));
+            if has_failed && let Some(index) = settings.iter().position(|(name, _)| *name == setting) {
+                settings.remove(index);
+                left_out.push(words);
+            }
+        }
+        left_out.insert(0, "reloads");
+        text += "# The faults are inferred from what the nodes saw.\n";
+        let _ = writeln!(text, "# Not simulated: {}.", left_out.join(", "));
         let _ = writeln!(text, "protocol cluster\nnodes {}\nseed {seed}", self.len());
-        for (name, value) in self
-            .settings_at(start)?
-            .into_iter()
-            .chain(self.leader_at(start).map(|host| ("first-leader", host.to_string())))
+        for (name, value) in
+            settings.into_iter().chain(self.leader_at(start).map(|host| ("first-leader", host.to_string())))
         {
             let _ = writeln!(text, "set {} {}", line(name), line(&value));
         }
@@ -163,15 +178,20 @@ impl Incident<'_> {
         self.runs.iter().find(|run| (run.start()..=run.end()).contains(&at)).unwrap_or(&self.runs[0])
     }
 
-    fn settings_at(&self, at: Moment) -> Option<Vec<(&str, String)>> {
+    /// The settings, and the options that they lack.
+    fn settings_at(&self, at: Moment) -> Option<(Settings<'_>, Vec<&str>)> {
         let (run, nodes) = (self.run_at(at), self.hosts.iter().map(|host| host.node).collect::<Vec<_>>());
         let (local, full) = (run.clock.local(at), &run.seen.full_configs);
         if let Some((_, config)) = full.iter().rfind(|(since, _)| *since <= local).or(full.first()) {
-            return Some(config.scenario_settings(&nodes, ADDRESSES_MAX));
+            let mut all = config.scenario_settings(&nodes, ADDRESSES_MAX);
+            all.omit_if(config.addresses.len() > ADDRESSES_MAX, "the other addresses");
+            return Some((all.settings, all.not_simulated));
         }
         let outline = run.seen.config_at(local);
-        (outline.nodes == nodes && !outline.scenario.is_empty())
-            .then(|| outline.scenario.iter().map(|(name, value)| (&name[..], value.clone())).collect())
+        let settings: Vec<_> =
+            outline.scenario.iter().map(|(name, value)| (&name[..], value.clone())).collect();
+        let unknown = vec!["any options that the recording's build did not translate"];
+        (outline.nodes == nodes && !settings.is_empty()).then_some((settings, unknown))
     }
 
     fn leader_at(&self, at: Moment) -> Option<HostId> {

@@ -22,7 +22,7 @@ use standin_core::time::Duration;
 
 use self::advice::{Change, Suggestion};
 use self::report::Report;
-use self::troubles::{Claims, Service, Times, Trouble};
+use self::troubles::{Claims, Service, Times, Trouble, Watcher};
 use crate::kit::Kit;
 use crate::outcome::Outcome;
 use crate::plan::{Setup, StepAction};
@@ -182,17 +182,27 @@ impl<K: Rehearsable> Rehearsal<K> {
         &self.assumed
     }
 
-    /// Whether the cluster has health checks of its own that notice a stopped service.
+    /// Whether the cluster has health checks or units, by which it notices a stopped service.
     #[must_use]
     pub fn has_checks(&self) -> bool {
         self.profile.services.iter().any(|service| service.check.is_some())
+    }
+
+    /// Whether a check notices a stopped service, and not only systemd.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn has_probes(&self) -> bool {
+        self.profile
+            .services
+            .iter()
+            .any(|service| service.check.is_some() && service.watcher != Watcher::Systemd)
     }
 
     /// Everything that is tried, and whether some of it is only sampled. With `monitor` the event of that name fails in
     /// place of a service.
     #[must_use]
     pub fn troubles(&self, monitor: bool) -> (Vec<Trouble>, bool) {
-        troubles::list(&self.cluster, &self.profile, monitor)
+        troubles::list::<K>(&self.cluster, &self.profile, monitor)
     }
 
     /// The changes that this cluster can have, each after its description. `noticed_after` is the time that is added to

@@ -230,6 +230,13 @@ impl Report {
                 if row.kind.name == DEAD_PORT && !row.twice_until_mended { " after its repair" } else { "" }
             ),
         };
+        if let Some(checks) = cluster.setting("checks-need-units").filter(|checks| *checks != "none") {
+            let _ = writeln!(
+                text,
+                "No host can acquire an address with `units`: they start only after check {checks} has passed, which is \
+                 assumed to need them."
+            );
+        }
         if let Some(limit) = self.limit.filter(|limit| worst.worst.out > Outage::For(*limit)) {
             let _ = writeln!(text, "The downtime exceeds the limit of {limit}.");
         }

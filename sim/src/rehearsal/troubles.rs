@@ -2,10 +2,14 @@
 
 use std::net::IpAddr;
 
+use standin_core::cluster::Notice;
 use standin_core::time::Duration;
 
-use super::{Cluster, Profile};
+use super::{Cluster, Profile, play};
 pub use crate::compat::rehearsal::former::all;
+use crate::kit::Kit;
+use crate::trace::Line;
+use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
 /// From this second on a scenario asks one question; before, it says what is out of order already.
@@ -64,12 +68,24 @@ pub(super) const UNCHECKED: &str = "without-a-check";
 pub(crate) struct Service {
     /// How it fails.
     pub(crate) kind: Kind,
-    /// The name of the check that watches it.
+    /// The name of the check that watches it, or of its unit.
     pub(crate) check: Option<String>,
+    pub(crate) watcher: Watcher,
     /// The time between two of that check's runs, in milliseconds.
     pub(crate) every: u64,
     /// How long it takes at most to go down, or up again.
     pub(crate) takes: u64,
+}
+
+/// What notices that a service has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Watcher {
+    /// It runs from the daemon's start.
+    Check,
+    /// It runs from the arrival of the address.
+    HolderCheck,
+    /// The daemon polls the unit's state.
+    Systemd,
 }
 
 /// The addresses with a claim.
@@ -84,8 +100,7 @@ pub(crate) struct Claims {
 /// What may happen to a host, which steps call `n#`.
 struct OfOne {
     kind: Kind,
-    /// The check that is meant.
-    check: Option<String>,
+    service: Option<Service>,
     does: String,
     undo: String,
     /// Seconds until systemd undoes it; else it lasts.
@@ -101,7 +116,7 @@ fn faults_of_one(profile: &Profile, times: Times, monitor: bool) -> Vec<OfOne> {
     let of_any = |name, does: &str, undo: &str, soon| {
         let (does, undo, in_pairs) =
             (does.to_owned(), undo.to_owned(), matches!(name, POWER | NETWORK | SERVICE));
-        OfOne { kind: single(name), check: None, does, undo, soon, to_witnesses: true, in_pairs, times }
+        OfOne { kind: single(name), service: None, does, undo, soon, to_witnesses: true, in_pairs, times }
     };
     let of_servers =
         |name, does: &str, undo: &str| OfOne { to_witnesses: false, ..of_any(name, does, undo, None) };
@@ -111,15 +126,22 @@ fn faults_of_one(profile: &Profile, times: Times, monitor: bool) -> Vec<OfOne> {
         let fault = of_servers(SERVICE, "script-fail n# monitor 1", "script-fine n# monitor");
         vec![OfOne { times: Times { at, ..times }, ..fault }]
     } else {
-        let fails = |(place, Service { kind, check, every, takes }): (usize, &Service)| {
+        let fails = |(place, service): (usize, &Service)| {
+            let Service { kind, check, every, takes, .. } = service;
             // At worst it fails just after a run has begun.
             let times =
                 Times { at: times.at.next_multiple_of(*every), settles: times.settles + takes, ..times };
             let verbs = [if kind.name == HANG { "hang" } else { "stop" }, "start"];
             let [fail, start] =
                 verbs.map(|verb| format!("service-{verb} n# {}", check.as_deref().unwrap_or(UNCHECKED)));
-            let (in_pairs, check) = (place == 0 && kind.single, check.clone());
-            OfOne { kind: *kind, check, in_pairs, times, ..of_servers(kind.name, &fail, &start) }
+            let in_pairs = place == 0 && kind.single;
+            OfOne {
+                kind: *kind,
+                service: Some(service.clone()),
+                in_pairs,
+                times,
+                ..of_servers(kind.name, &fail, &start)
+            }
         };
         profile.services.iter().enumerate().map(fails).collect()
     };
@@ -211,8 +233,28 @@ impl OfOne {
     }
 
     fn on(&self, host: u32) -> String {
-        let check = self.check.as_ref().map(|check| format!(" (check \"{check}\")")).unwrap_or_default();
+        let check = match &self.service {
+            Some(Service { check: Some(unit), watcher: Watcher::Systemd, .. }) => format!(" (unit {unit})"),
+            Some(Service { check: Some(check), .. }) => format!(" (check \"{check}\")"),
+            _ => String::new(),
+        };
         format!("n{host} {}", self.kind.name.replacen("a host ", "", 1)).replacen(" a ", ": its ", 1) + &check
+    }
+
+    /// The delays, in milliseconds, with which a service fails just after it was checked.
+    fn delays(&self, host: u32, calm_log: &[Line]) -> Vec<u64> {
+        match &self.service {
+            Some(Service { watcher: Watcher::Systemd, every, .. }) if self.kind.single => {
+                (0..PHASES).map(|phase| every * phase / PHASES).collect()
+            }
+            Some(Service { watcher: Watcher::HolderCheck, check: Some(check), every, .. }) => {
+                let passed = Notice::CheckUp { check: check.clone() }.to_string();
+                let line =
+                    calm_log.iter().rfind(|line| line.host == Some(HostId(host)) && line.text == passed);
+                vec![line.map_or(0, |line| line.at.0 / 1_000 % every)]
+            }
+            _ => vec![0],
+        }
     }
 
     fn trouble(&self, cluster: &Cluster, times: Times, host: u32) -> Trouble {
@@ -231,10 +273,21 @@ impl OfOne {
 }
 
 /// Everything that is tried, and whether some of it is only sampled.
-pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<Trouble>, bool) {
+pub(super) fn list<K: Kit>(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<Trouble>, bool) {
     let at = if cluster.before.is_empty() { profile.times.at } else { AT * 1_000 };
     let (hosts, times) = (cluster.running(), Times { at, ..profile.times });
     let of_one = faults_of_one(profile, times, monitor);
+    let mut calm_log = Vec::new();
+    if profile.services.iter().any(|service| service.watcher == Watcher::HolderCheck) {
+        let calm = format!(
+            "{}{}{}at {at}ms look\nend {}ms\n",
+            profile.header,
+            cluster.head(),
+            cluster.before,
+            at + 1
+        );
+        calm_log = play::<K>(&calm).map(|outcome| outcome.lines).unwrap_or_default();
+    }
     let few = cluster.setup.nodes <= ALL_HOSTS;
     let mut all = Vec::new();
     for one in &of_one {
@@ -245,7 +298,10 @@ pub(super) fn list(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<
             let is_scheduled = matches!(name, SERVICE | HANG) && times.monitor_every.is_some();
             let phase = if is_scheduled { 0 } else { place as u64 };
             let phases = if by_silence && few { 0..PHASES } else { phase..phase + 1 };
-            all.extend(phases.map(|phase| one.trouble(cluster, one.times.shifted(phase), *host)));
+            for delay in one.delays(*host, &calm_log) {
+                let delayed = Times { at: one.times.at + delay, ..one.times };
+                all.extend(phases.clone().map(|phase| one.trouble(cluster, delayed.shifted(phase), *host)));
+            }
             if name == POWER && times.home > 0 {
                 all.push(one.trouble(cluster, times, *host));
             }

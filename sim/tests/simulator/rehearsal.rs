@@ -51,6 +51,10 @@ fn downtimes_follow_the_cabling_and_the_kind_of_check() {
         ("set cables 1", DEAD_PORT, millis(320..520)),
         ("set cables 2", DEAD_PORT, lasting()),
         ("", SERVICE, lasting()),
+        ("set holder-checks app every=5s down-after=4", SERVICE, millis(19_950..20_100)),
+        ("set holder-checks app", HANG, millis(6_950..7_100)),
+        ("set units 10.1.0.10 app.service", SERVICE, millis(1..600)),
+        ("set units 10.1.0.10 app.service", HANG, lasting()),
     ] {
         let downtime = report_on(&pair(settings), &[kind]).rows[0].worst.out;
         assert!(expected.contains(&downtime), "{settings}: {kind}: {downtime:?}");
@@ -107,6 +111,13 @@ fn changes_to_checks_are_advised_with_their_gain() {
         ("web", "`every = \"250ms\"` in check web", "s instead of 2.0"),
         ("web", "`timeout = \"1s\"` in check web", "s instead of 7.0"),
         ("web, db every=3s", "`every = \"1s\"`, `down-after = 2` in check db", "s instead of 6.0"),
+        ("none\nset holder-checks app", "`down-after = 1` in check app", "s instead of 2.0"),
+        ("none\nset units 10.1.0.10 a.service", "a `[[check]]` with `only-on-holder", "of until repaired"),
+        (
+            "a\nset units 10.1.0.10 a.service\nset checks-need-units a",
+            "`only-on-holder",
+            "s instead of permanent",
+        ),
     ] {
         let rehearsal = pair(&format!("set checks {checks}"));
         let (_, found) =

@@ -13,7 +13,7 @@ pub(crate) mod probe;
 pub(crate) mod problem_counts;
 mod problems;
 pub(crate) mod risks;
-mod scenario_settings;
+pub(crate) mod scenario_settings;
 pub(crate) mod service_types;
 pub(crate) mod status;
 pub(crate) mod timing_status;

@@ -5,7 +5,7 @@ use core::fmt;
 
 use standin_base::time::Duration;
 
-use super::config::CheckConfig;
+use super::config::{CheckConfig, Config};
 
 /// A check that runs only on the node that holds one of its addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +23,39 @@ impl HolderCheckConfig {
     #[must_use]
     pub const fn new(check: CheckConfig) -> Self {
         Self { check, start_within: Duration::from_secs(10) }
+    }
+}
+
+impl Config {
+    /// The most units in a cluster. The state of all must fit into the output that is kept of one command.
+    #[doc(hidden, alias = "internal")]
+    pub const UNITS_MAX: usize = 200;
+
+    /// The ordinary checks, and then those that run only on a holder.
+    #[doc(hidden, alias = "internal")]
+    pub fn all_checks(&self) -> impl Iterator<Item = &CheckConfig> {
+        self.checks.iter().chain(self.holder_checks.iter().map(|one| &one.check))
+    }
+
+    /// The same for changing them.
+    #[doc(hidden, alias = "internal")]
+    pub fn all_checks_mut(&mut self) -> impl Iterator<Item = &mut CheckConfig> {
+        self.checks.iter_mut().chain(self.holder_checks.iter_mut().map(|one| &mut one.check))
+    }
+
+    /// Applies `only-on-holder` to an ordinary check. It then counts for the addresses that name it, or else for all.
+    #[doc(hidden, alias = "internal")]
+    pub fn run_only_on_holder(&mut self, name: &str, start_within: Option<Duration>) {
+        for check in self.checks.extract_if(.., |check| check.name == name) {
+            let is_named = self.addresses.iter().any(|one| one.checks.contains(&check.name));
+            for one in self.addresses.iter_mut().filter(|one| !is_named || one.checks.contains(&check.name)) {
+                one.checks.retain(|name| *name != check.name);
+                one.holder_checks.push(check.name.clone());
+            }
+            let mut one = HolderCheckConfig::new(check);
+            one.start_within = start_within.unwrap_or(one.start_within);
+            self.holder_checks.push(one);
+        }
     }
 }
 

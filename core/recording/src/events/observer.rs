@@ -120,13 +120,13 @@ impl Outline {
     #[must_use]
     pub fn of(config: &Config, node: IpAddr) -> Self {
         let timing = config.lease_timing(node, Fence::Packets);
-        let checks = config.checks.iter().map(|check| Check {
+        let checks = config.all_checks().map(|check| Check {
             name: check.name.clone(),
             every: check.every.0,
             down_after: check.down_after,
             up_after: check.up_after,
         });
-        let settings = config.scenario_settings(&config.nodes, SCENARIO_ADDRESSES_MAX);
+        let settings = config.scenario_settings(&config.nodes, SCENARIO_ADDRESSES_MAX).settings;
         Self {
             nodes: config.nodes.clone(),
             names: config.names.iter().map(|(node, name)| (*node, name.to_string())).collect(),

@@ -1,5 +1,6 @@
 //! The options that make a service follow its address.
 
+use standin_core::cluster::Config;
 use standin_core::time::Duration;
 
 use super::super::option_values::duration;
@@ -9,8 +10,7 @@ use crate::config::toml_value::{InvalidValue, Value};
 const UNIT_TYPES: [&str; 9] =
     ["service", "socket", "target", "mount", "automount", "swap", "timer", "path", "slice"];
 const NAME_MAX: usize = 255;
-/// The state of all units must fit into the output that is kept of one command.
-const UNITS_MAX: usize = 200;
+const UNITS_MAX: usize = Config::UNITS_MAX;
 
 pub(super) const UNITS: Spec = Spec::new("units")
     .takes_list("a list of systemd units, each with its type: [\"data.mount\", \"app.service\"]")

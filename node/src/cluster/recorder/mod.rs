@@ -88,6 +88,11 @@ impl RecorderOptions {
         }
     }
 
+    /// Whether the file changes none of them.
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self { ring_size: self.ring_size, ..Self::default() }
+    }
+
     /// Whether a ring of this size does without a restart. A default ring grows at a reload, and never shrinks.
     pub(super) fn accepts(&self, ring_size: u64) -> bool {
         ring_size == self.ring_size || !self.has_fixed_size && DEFAULT_SIZES.contains(&ring_size)

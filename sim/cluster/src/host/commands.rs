@@ -9,7 +9,7 @@ use standin_sim_engine::world::{News, World};
 use super::{COMMAND, HOOKS_KEPT, QUICK, active_config, activity_mut, faults};
 use crate::compat::leases_only;
 use crate::daemon::Simulated;
-use crate::options::{is_inverted, is_mistyped};
+use crate::options::{is_inverted, is_mistyped, needs_units};
 
 pub(super) fn run_check(
     world: &mut World<impl Simulated>,
@@ -24,7 +24,7 @@ pub(super) fn run_check(
         return (takes, Done::Command(CommandEnd::NotStarted("no such file".to_owned()), String::new()));
     }
     let (faults, checks) = (faults(world, host), &active_config(world, host).checks);
-    let (takes, done) = if faults.stopped.contains(name) {
+    let (takes, done) = if faults.stopped.contains(name) || needs_units(probe) {
         let end = if is_process { CommandEnd::NoProcess } else { CommandEnd::Exited(1) };
         (takes, Done::Command(end, String::new()))
     } else {

@@ -11,7 +11,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
-use super::{COMMAND, State, faults, faults_mut};
+use super::{COMMAND, State, active_config, faults, faults_mut};
 use crate::daemon::{Simulated, daemon};
 
 const GUARD_EVERY: Duration = Duration::from_millis(100);
@@ -178,6 +178,19 @@ pub(super) fn poll_guard(world: &mut World<impl Simulated>, host: HostId) {
     if it.next_poll <= now {
         it.next_poll = now + GUARD_EVERY;
         world.wake_model_at(now + GUARD_EVERY);
+    }
+}
+
+/// If `service-stop` names a unit, that exits, and cannot be started until `service-start`.
+pub(crate) fn follow_service(world: &mut World<impl Simulated>, host: HostId, name: &str, works: bool) {
+    if !active_config(world, host).addresses.iter().flat_map(|one| &one.units).any(|unit| unit == name) {
+        return;
+    }
+    if works {
+        act(world, host, name, UnitEvent::Fine);
+    } else {
+        act(world, host, name, UnitEvent::Broken);
+        act(world, host, name, UnitEvent::Kill);
     }
 }
 

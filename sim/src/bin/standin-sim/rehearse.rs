@@ -182,10 +182,11 @@ fn notes<K: Rehearsable>(
     if args.service_noticed_after.is_none() && !rehearsal.has_checks() {
         text += "No health check is configured: if a service stops, its addresses do not fail over.\n";
     }
-    if report.worst().is_some_and(|row| row.kind.name == troubles::SERVICE) {
+    let has_probes = rehearsal.has_probes() || args.service_noticed_after.is_some();
+    if has_probes && report.worst().is_some_and(|row| row.kind.name == troubles::SERVICE) {
         text += "Most of the worst downtime is the time that a health check needs (`every` times `down-after`).\n";
     }
-    if helps.iter().any(|(_, gain, _)| advice::is_about_checks(&[gain.when])) && rehearsal.has_checks() {
+    if helps.iter().any(|(_, gain, _)| advice::is_about_checks(&[gain.when])) && rehearsal.has_probes() {
         text +=
             "A check that fails sooner also causes a failover when its service is only slow for a moment.\n";
     }

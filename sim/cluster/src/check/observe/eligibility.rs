@@ -18,7 +18,7 @@ use super::timeline::{Lingering, Since};
 use crate::compat::leases_only;
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
-use crate::options::{is_for_addresses, is_mistyped};
+use crate::options::{is_for_addresses, never_passes};
 
 /// The longest pause before an address that the kernel has refused is tried again, if no other node can serve it.
 const RETRY_MAX: Duration = Duration::from_secs(16);
@@ -77,7 +77,7 @@ impl Eligibility {
     ) {
         let (now, there, faults) = (world.now(), world.host(host), host::faults(world, host));
         let fault =
-            |check: &CheckConfig| match faults.stopped.contains(&check.name) || is_mistyped(&check.probe) {
+            |check: &CheckConfig| match faults.stopped.contains(&check.name) || never_passes(&check.probe) {
                 true => Some(ScriptFault::Fails(1)),
                 false => (faults.checks.get(&check.name).copied())
                     .or_else(|| leases_only::check_fault(&there.scripts, checks, &check.name)),
