@@ -12,12 +12,12 @@ use tokio::task::spawn_local;
 
 use super::edits::Edits;
 use super::facts::Kernel;
-use super::host::Host;
+use super::file::host::Host;
+use super::file::reader::parse_sources;
+use super::file::sections::sections;
+use super::file::sources::Sources;
 use super::last_reload::LastReload;
-use super::reader::parse_sources;
 use super::restart::recorder_change;
-use super::sections::sections;
-use super::sources::Sources;
 use super::{Address, ClusterFile};
 use crate::net::Net;
 use crate::net::routes::worker::WithAddress;

@@ -15,8 +15,8 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::ClusterFile;
-use super::reader::parse_sources;
-use super::sources::{self, Source, Sources};
+use super::file::reader::parse_sources;
+use super::file::sources::{self, Source, Sources};
 use crate::os::blocking::on_file;
 use crate::os::mutex::lock;
 
@@ -185,7 +185,7 @@ fn meaning(file: &ClusterFile) -> ClusterFile {
 
 #[cfg(test)]
 mod tests {
-    use super::super::reader::read_with_sources;
+    use super::super::file::reader::read_with_sources;
     use super::*;
 
     const MAIN: &str = "nodes = ['10.0.0.1']\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use standin_core::cluster::{Fence, Renumbering, Status};
 
 use super::ClusterFile;
+pub use super::file::sources::IN_FORCE;
+use super::file::sources::Sources;
+use super::file::timing::fence_to_config;
 use super::restart::FixedOptions;
-pub use super::sources::IN_FORCE;
-use super::sources::Sources;
-use super::timing::fence_to_config;
 use crate::os::instance;
 use crate::os::run_files;
 use crate::runtime::jobs::files::read_json;

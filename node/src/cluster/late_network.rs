@@ -12,7 +12,7 @@ use std::time::Instant;
 
 use nix::libc;
 
-use super::host::Host;
+use super::file::host::Host;
 use super::{ClusterFile, effective_port};
 use crate::net::{has_tentative, try_to_listen};
 use crate::os::startup_error::{StartupError, Status};

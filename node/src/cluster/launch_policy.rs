@@ -11,8 +11,8 @@ use std::sync::Mutex;
 use standin_core::cluster::ClaimAction;
 use standin_core::time::Duration;
 
-use super::reader::parse_sources;
-use super::sources::Sources;
+use super::file::reader::parse_sources;
+use super::file::sources::Sources;
 use super::{ClusterFile, Commands, claims, commands, probes, units};
 use crate::net::guard;
 use crate::os::launcher::{Files, Policy, Program};

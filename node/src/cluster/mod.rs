@@ -2,14 +2,11 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | this file, `options`, `option_values`, `ip_words`, `link_sections`, `reader` | the file: its content, options, template and parser |
-//! | `sources`, `address_ranges`, `names` | the files in `standin.d`; ranges of addresses; names of nodes in messages and hooks |
-//! | `timing` | the option `timing`, and what its values tolerate |
-//! | `address_checks` | the checks and scores of single addresses in the file |
-//! | [`host`], `own_part`, `late_network`, `network_warnings` | what the file means on this host |
+//! | `file` | the file: its content, parser and validation, and what it means on this [`host`] |
+//! | `late_network` | waiting for the network at boot |
 //! | [`start`] | from the command line to a running driver |
 //! | `host_ops`, `facts`, `beacons` | the machine's jobs and facts |
-//! | `active`, `restart`, `sections`, `status_access`, [`last_reload`] | loading and activating a configuration |
+//! | `active`, `restart`, `status_access`, [`last_reload`] | loading and activating a configuration |
 //! | `probes`, `commands`, `claims`, `programs` | running checks, hooks and claims |
 //! | `launch_policy` | what the launcher may run |
 //! | `edits` | noticing files that were changed and not reloaded |
@@ -20,8 +17,6 @@
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
 
 mod active;
-mod address_checks;
-mod address_ranges;
 mod beacons;
 pub mod checks;
 mod claims;
@@ -31,59 +26,37 @@ pub(crate) mod control;
 mod edits;
 mod facts;
 mod fencing;
-pub mod host;
+mod file;
 mod host_ops;
-mod ip_words;
 pub mod last_reload;
 pub(crate) mod late_network;
 pub(crate) mod launch_policy;
-mod link_sections;
 pub(crate) mod log;
 mod maintenance_files;
-mod names;
-mod network_warnings;
-mod option_values;
-mod options;
-mod own_part;
 mod probes;
 mod programs;
-mod reader;
 pub(crate) mod recorder;
 mod restart;
-mod sections;
-pub(crate) mod sources;
 pub mod start;
 mod status_access;
-mod timing;
 mod units;
 mod upkeep;
 mod views;
 
-use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
-
-use standin_core::address_syntax::PublicAddress;
-use standin_core::cluster::{self as machine, AddressConfig, CheckConfig, Config, HostName, Probe};
-use standin_core::time::Duration;
-
-use crate::net::fence::Fence;
-use crate::net::routes::{Route, Rule};
-use crate::os::instance;
-use crate::os::services::service_port;
-use crate::runtime::cluster_key::{Keys, key_file};
-
-pub use self::address_checks::{AddressChecks, CheckOptions};
-pub(crate) use self::options::man_page;
-pub use self::options::template;
+pub use self::file::address_checks::{AddressChecks, CheckOptions};
+pub(crate) use self::file::options::man_page;
+pub use self::file::options::template;
+pub(crate) use self::file::reader::read_with_sources;
+pub use self::file::reader::{parse, read};
+pub use self::file::recorder_options::RecorderOptions;
+pub use self::file::timing::Profile;
+pub(crate) use self::file::timing::Tolerance;
+pub use self::file::{Address, Check, ClusterFile, Commands, IfDown, Test, host};
+pub(crate) use self::file::{effective_port, sources};
 pub(crate) use self::probes::trial::{Trial, TrialEnd};
-pub(crate) use self::reader::read_with_sources;
-pub use self::reader::{parse, read};
-pub use self::recorder::RecorderOptions;
-pub use self::timing::Profile;
-pub(crate) use self::timing::Tolerance;
 #[doc(hidden)]
 pub use crate::compat::cluster_file::base;
+use crate::os::instance;
 
 /// Where the file is, unless a command line says otherwise.
 pub const PATH: &str = instance::CONFIG;
@@ -94,312 +67,3 @@ pub const RUN: &str = instance::RUN;
 /// The file in [`RUN`] that makes the next start begin drained: for as many seconds as it holds, or else until an
 /// operator ends that.
 pub const DRAINED: &str = "drained";
-
-/// The most nodes a file may name.
-const NODES_MAX: usize = 250;
-
-/// The most checks: each is a process every few seconds.
-const CHECKS_MAX: usize = 100;
-
-/// What a file says: complete, and right as far as it can be known without the host.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ClusterFile {
-    /// The nodes' private addresses. A node's number, which other programs show, is its place here, from 0.
-    pub nodes: Vec<IpAddr>,
-    /// The other addresses of the nodes that have several: one for each additional heartbeat path.
-    pub additional_addresses: BTreeMap<IpAddr, Vec<IpAddr>>,
-    /// The names of the nodes that have one.
-    pub names: BTreeMap<IpAddr, HostName>,
-    /// The nodes that only vote: they serve no address.
-    pub witnesses: Vec<IpAddr>,
-    /// Whether the file has `new-cluster = false`.
-    pub join_only: bool,
-    /// Whether the file has `beacons = false`.
-    pub no_beacons: bool,
-    /// The files that were read from `standin.d`, by the number that their first line has in [`Address::line`].
-    pub fragments: BTreeMap<usize, PathBuf>,
-    /// The port of all nodes, TCP and UDP; none for the default.
-    pub port: Option<u16>,
-    /// The file with the secret that all nodes share; without one every host that can send from a node's address is heard.
-    pub key_file: Option<PathBuf>,
-    /// Nodes without the key are heard all the same.
-    pub accept_without_key: bool,
-    /// The group whose members may ask how the cluster is.
-    pub status_group: Option<String>,
-    /// How soon a silent node counts as lost.
-    pub timing: Profile,
-    /// What keeps addresses off the network after their lease; none for the best that a host has.
-    pub fence: Option<Fence>,
-    /// Whether the file says `fence = "kernel"`.
-    #[deprecated(note = "now `fence`")]
-    pub kernel_fence: bool,
-    /// Where each node's metrics are.
-    pub metrics: Option<SocketAddr>,
-    /// The addresses that the cluster serves, in the order of the file.
-    pub addresses: Vec<Address>,
-    /// Whether an address goes back when a node that it prefers is there again.
-    pub return_home: bool,
-    /// For how long that node has to be well before.
-    pub return_home_after: Duration,
-    /// Whether connections are tracked, and their clients reset when an address moves.
-    pub reset_clients: bool,
-    /// What a node has to pass to have addresses.
-    pub checks: Vec<Check>,
-    /// What is run when an address comes or goes.
-    pub commands: Commands,
-    /// The checks, priorities and weights of the addresses that have any.
-    pub address_checks: BTreeMap<IpAddr, AddressChecks>,
-    /// The nodes of each address that is limited to some, by itself or by its group.
-    pub address_nodes: BTreeMap<IpAddr, Vec<IpAddr>>,
-    /// For each index in `addresses` whose `interface` is a table or unset: the interfaces of the nodes in that table.
-    /// The parser leaves the interfaces of such an address empty.
-    pub node_interfaces: BTreeMap<usize, BTreeMap<IpAddr, Vec<String>>>,
-    /// How the results of checks count, by name, where the file specifies it.
-    pub check_options: BTreeMap<String, CheckOptions>,
-    /// The option `claim` of the addresses that have it.
-    pub claims: BTreeMap<IpAddr, machine::ProgramProbe>,
-    /// The options of `[claims]`.
-    pub claim_options: machine::ClaimOptions,
-    /// The options of `[recorder]`.
-    pub recorder: RecorderOptions,
-}
-
-/// An address that the cluster serves.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Address {
-    /// The address, its network's bits, and the interfaces it may be on.
-    pub public: PublicAddress,
-    /// The nodes that it prefers, the best first; none if it may be anywhere.
-    pub prefer: Vec<IpAddr>,
-    /// Addresses of one group are on one node.
-    pub group: Option<String>,
-    /// What tools call it.
-    pub label: Option<String>,
-    /// Routes that come and go with it.
-    pub routes: Vec<Route>,
-    /// Rules that come and go with it.
-    pub rules: Vec<Rule>,
-    /// The line that its section begins in. The count continues through [`ClusterFile::fragments`].
-    pub line: usize,
-}
-
-/// What says whether this node may have addresses.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Check {
-    /// Unique in the file.
-    pub name: String,
-    /// What is looked at.
-    pub test: Test,
-    /// What this node does while it is down.
-    pub if_down: IfDown,
-    /// Time between two starts.
-    pub every: Duration,
-    /// When it is ended, and has failed.
-    pub timeout: Duration,
-    /// The check is down after so many failures in a row.
-    pub down_after: u32,
-    /// The check is up again after so many successes in a row.
-    pub up_after: u32,
-}
-
-/// What a check looks at.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Test {
-    /// A command for `/bin/sh -c`, which has to succeed.
-    Command(String),
-    /// A process of this name, which has to run.
-    Process(String),
-    /// Any other probe.
-    Other(Probe),
-}
-
-impl Test {
-    pub(crate) fn to_probe(&self) -> Probe {
-        match self.clone() {
-            Self::Command(command) => Probe::Command(command),
-            Self::Process(name) => Probe::Process(name),
-            Self::Other(probe) => probe,
-        }
-    }
-}
-
-/// What a node does while a check is down there.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IfDown {
-    /// The node has no addresses.
-    ServeNothing,
-    /// The node has the addresses that no other node can serve.
-    ServeLast,
-}
-
-/// Commands for `/bin/sh -c`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Commands {
-    /// Run when an address has come to this node.
-    pub address_up: Option<String>,
-    /// Run when an address has left this node.
-    pub address_down: Option<String>,
-    /// Run when the daemon has started.
-    pub start: Option<String>,
-    /// Run when this node may not have addresses any more.
-    pub unfit: Option<String>,
-    /// Run when it may have some.
-    pub fit: Option<String>,
-    /// Run when another node has been lost.
-    pub node_lost: Option<String>,
-    /// When such a command is ended.
-    pub timeout: Duration,
-    /// The option `at-once`; none for the default.
-    pub at_once: Option<u32>,
-    /// The option `address-up` of the addresses that have it.
-    pub own_up: BTreeMap<IpAddr, String>,
-    /// The option `address-down` of the addresses that have it.
-    pub own_down: BTreeMap<IpAddr, String>,
-}
-
-/// The port on which nodes with this option `port` listen.
-pub(crate) fn effective_port(configured: Option<u16>) -> u16 {
-    configured.or_else(service_port).unwrap_or(machine::PORT)
-}
-
-impl Address {
-    /// Whether anything comes along with it.
-    #[must_use]
-    pub const fn has_routes(&self) -> bool {
-        !self.routes.is_empty() || !self.rules.is_empty()
-    }
-
-    fn to_config(&self) -> AddressConfig {
-        let PublicAddress { address, bits, interfaces } = self.public.clone();
-        let mut config = AddressConfig::new(address, bits, interfaces);
-        config.prefer.clone_from(&self.prefer);
-        config.group.clone_from(&self.group);
-        config.routes = self.routes.iter().map(|route| route.text.clone()).collect();
-        config.rules = self.rules.iter().map(|rule| rule.text.clone()).collect();
-        config
-    }
-}
-
-impl Check {
-    fn to_config(&self) -> CheckConfig {
-        let mut config = CheckConfig::new(self.name.clone(), self.test.to_probe());
-        config.serve_last = self.if_down == IfDown::ServeLast;
-        (config.every, config.timeout) = (self.every, self.timeout);
-        (config.down_after, config.up_after) = (self.down_after, self.up_after);
-        config
-    }
-}
-
-impl ClusterFile {
-    /// All addresses of a node, its identity first.
-    pub(crate) fn addresses_of_node(&self, node: IpAddr) -> impl Iterator<Item = IpAddr> {
-        [node].into_iter().chain(self.additional_addresses.get(&node).into_iter().flatten().copied())
-    }
-
-    /// The node that has this address, on any path.
-    fn node_at(&self, address: IpAddr) -> Option<IpAddr> {
-        self.nodes.iter().copied().find(|node| self.addresses_of_node(*node).any(|own| own == address))
-    }
-
-    /// The keys that count by this file, read from the file that it names.
-    ///
-    /// # Errors
-    /// What is wrong with that file.
-    pub fn keys(&self) -> Result<Keys, String> {
-        let all = self.key_file.as_deref().map(key_file::read).transpose()?.unwrap_or_default();
-        Ok(Keys { all, file: self.key_file.clone(), or_none: self.accept_without_key })
-    }
-
-    /// The file as the machine and the simulator take it, without the file's path and section digests.
-    #[must_use]
-    pub fn to_config(&self) -> Config {
-        let mut config = Config::default();
-        config.nodes.clone_from(&self.nodes);
-        config.additional_addresses.clone_from(&self.additional_addresses);
-        config.names.clone_from(&self.names);
-        config.witnesses.clone_from(&self.witnesses);
-        config.new_cluster = !self.join_only;
-        config.beacons = !self.no_beacons;
-        config.timing = self.timing.to_config();
-        config.fence = self.fence.map(timing::fence_to_config);
-        config.addresses = link_sections::merged(&self.addresses);
-        (config.return_home, config.return_home_after) = (self.return_home, self.return_home_after);
-        config.reset_clients = self.reset_clients;
-        config.checks = self.checks.iter().map(Check::to_config).collect();
-        self.add_address_checks(&mut config);
-        self.add_node_limits(&mut config);
-        config.addresses.iter_mut().for_each(|one| one.claim = self.claims.get(&one.address).cloned());
-        config.claims = self.claim_options;
-        let (
-            hooks,
-            Commands {
-                address_up,
-                address_down,
-                start,
-                unfit,
-                fit,
-                node_lost,
-                timeout,
-                at_once,
-                own_up,
-                own_down,
-            },
-        ) = (&mut config.hooks, self.commands.clone());
-        (hooks.address_up, hooks.address_down) = (address_up, address_down);
-        (hooks.start, hooks.unfit, hooks.fit, hooks.timeout) = (start, unfit, fit, timeout);
-        (hooks.at_once, hooks.own_up, hooks.own_down) = (at_once.unwrap_or(hooks.at_once), own_up, own_down);
-        (hooks.node_lost, config.port) = (node_lost, self.port);
-        config
-    }
-
-    /// The warning that every two-node cluster gets.
-    pub(crate) fn pair_warning(&self) -> Option<String> {
-        let paths = if self.additional_addresses.len() == 2 { "all heartbeat paths" } else { "heartbeats" };
-        let beacons = match self.no_beacons {
-            true => ", because of `beacons = false` (expected beacons,",
-            false => {
-                ", unless beacons pass on the clients' link (expected `standin status` to call the pair protected,"
-            }
-        };
-        (self.nodes.len() == 2).then(|| format!(
-                "a two-node cluster permits split brain if {paths} fail{beacons} or a third node, which may be one of \
-                 `witnesses`)"
-            ))
-    }
-
-    /// What is odd and no mistake, a line each.
-    #[must_use]
-    pub fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        let count = |node: &IpAddr| self.addresses_of_node(*node).count();
-        let has_most =
-            |node: &&IpAddr| self.nodes.iter().all(|other| other == *node || count(other) < count(node));
-        if let Some(node) = self.additional_addresses.keys().find(has_most) {
-            warnings.push(format!(
-                "no other node has as many addresses as {node}, so its last one is not used (expected the same \
-                 number in each entry of `nodes`: a path joins the addresses at one position)"
-            ));
-        }
-        warnings.extend(self.pair_warning());
-        warnings.extend(self.floating_target_warnings());
-        if self.key_file.is_some() && self.accept_without_key {
-            warnings.push(
-                "`accept-without-key`: nodes without the key are accepted too (remove this option once all nodes \
-                 have it)".into(),
-            );
-        }
-        for Check { name, test, .. } in &self.checks {
-            warnings.extend(
-                probes::self_match_warning(&test.to_probe()).map(|why| format!("check {name}: {why}")),
-            );
-        }
-        if self.addresses.is_empty() {
-            warnings.push("there is no address to serve (expected an [[address]])".into());
-        }
-        warnings.extend(self.address_check_warnings());
-        warnings
-    }
-}
-
-#[cfg(test)]
-mod tests;

@@ -2,7 +2,7 @@
 
 use standin_core::cluster::{Config, Fence};
 
-use super::timing::fence_to_config;
+use super::file::timing::fence_to_config;
 use super::{ClusterFile, RecorderOptions};
 
 /// The options of a running daemon that a reload cannot change.

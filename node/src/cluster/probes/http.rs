@@ -11,52 +11,19 @@ use hyper::body::{Body as _, Incoming};
 use hyper::client::conn::http1;
 use hyper::header::{ACCEPT, CONNECTION, CONTENT_LENGTH, HOST, TRANSFER_ENCODING, USER_AGENT};
 use hyper::rt::{Read, ReadBufCursor, Write};
-use hyper::{Request, Response, Uri};
+use hyper::{Request, Response};
 use standin_core::cluster::{CommandEnd, HttpProbe};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsConnector;
 
-use super::network::Server;
 use super::{Verdict, failed, not_started, tls};
+use crate::cluster::file::servers::{Server, Url};
 use crate::config::words::joined;
 
 /// The most bytes of a response, with its headers.
 const RESPONSE_MAX: usize = 1024 * 1024;
 /// The most bytes of a response that are in memory, and so the limit for its headers.
 const BUFFER_MAX: usize = 64 * 1024;
-
-/// A URL that a check can request.
-#[derive(Debug)]
-pub(in crate::cluster) struct Url {
-    pub(in crate::cluster) is_https: bool,
-    pub(super) server: Server,
-    authority: String,
-    /// The path and the query.
-    target: String,
-}
-
-impl Url {
-    /// An error continues a sentence about the text.
-    pub(in crate::cluster) fn parse(text: &str) -> Result<Self, &'static str> {
-        let (is_https, port) = match text.split_once("://") {
-            Some((scheme, _)) if scheme.eq_ignore_ascii_case("http") => (false, 80),
-            Some((scheme, _)) if scheme.eq_ignore_ascii_case("https") => (true, 443),
-            _ => return Err("does not start with http:// or https://"),
-        };
-        let uri: Uri = text.parse().or(Err("is not a valid URL"))?;
-        let authority = uri.authority().ok_or("has no host")?.as_str();
-        if authority.contains('@') {
-            return Err("has a user name, which is not supported");
-        }
-        let target = uri.query().map_or_else(|| uri.path().into(), |query| format!("{}?{query}", uri.path()));
-        Ok(Self {
-            is_https,
-            server: Server::parse(authority, Some(port))?,
-            authority: authority.into(),
-            target,
-        })
-    }
-}
 
 pub(super) async fn get(probe: HttpProbe, limit: Duration) -> Verdict {
     let url = Url::parse(&probe.url).map_err(not_started)?;

@@ -7,7 +7,6 @@
 //! | `network`, `http`, `tls` | TCP, HTTP and HTTPS |
 //! | `file` | files |
 //! | `requirements` | what checks need of this host |
-//! | `targets` | checks that test a floating address |
 //! | `trial` | one run of all checks outside the daemon |
 
 mod command;
@@ -17,7 +16,6 @@ mod http;
 mod network;
 mod process;
 mod requirements;
-mod targets;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -30,12 +28,10 @@ use standin_core::cluster::{CommandEnd, Fact, Probe};
 use tokio::sync::mpsc::UnboundedSender;
 
 use self::command::CommandRunner;
-pub(super) use self::command::{program_of, self_match_warning};
-pub(super) use self::http::Url;
-pub(super) use self::network::Server;
+pub(super) use self::command::program_of;
 use self::process::Processes;
-pub(crate) use self::requirements::check_requirements;
 use super::ClusterFile;
+use super::file::check_commands::of_shell;
 use crate::os::launcher::{Launcher, last_line};
 
 /// The result of a built-in probe: it passes, or ends like this.
@@ -69,7 +65,7 @@ impl Probes {
     /// Runs a check. Returns how it ended, and the last line that it printed.
     pub(super) async fn run(&self, check: String, probe: Probe, limit: Duration) -> (CommandEnd, String) {
         let verdict = match probe {
-            Probe::Command(text) => return self.commands.run(check, &command::of_shell(text), limit).await,
+            Probe::Command(text) => return self.commands.run(check, &of_shell(text), limit).await,
             Probe::Program(program) => return self.commands.run(check, &program, limit).await,
             Probe::Process(name) => return self.processes.run(check, name, false, limit).await,
             Probe::ProcessAnywhere(name) => return self.processes.run(check, name, true, limit).await,

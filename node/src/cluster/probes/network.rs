@@ -9,13 +9,15 @@ use std::sync::{LazyLock, Mutex, mpsc};
 use std::thread;
 use std::time::Duration;
 
-use standin_core::cluster::CommandEnd;
+use standin_core::cluster::{CommandEnd, Probe};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Verdict, failed, not_started, within};
+use crate::cluster::file::check_warnings::server;
+use crate::cluster::file::servers::Server;
 use crate::os::blocking::on_file;
 use crate::os::mutex::lock;
 
@@ -62,41 +64,15 @@ pub(super) async fn accepts(server: String, limit: Duration) -> Verdict {
     Server::parse(&server, None).map_err(not_started)?.connect(limit).await.map(drop)
 }
 
-/// A host and a port.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::cluster) struct Server {
-    /// A name, or an address without brackets.
-    pub(super) host: String,
-    port: u16,
+/// The addresses of the server that a built-in probe specifies by name.
+pub(super) async fn resolved(probe: &Probe) -> Vec<IpAddr> {
+    let Some(server) = server(probe).filter(|server| server.host.parse::<IpAddr>().is_err()) else {
+        return Vec::new();
+    };
+    server.resolve().await.unwrap_or_default().iter().map(SocketAddr::ip).collect()
 }
 
 impl Server {
-    /// Parses `host:port`, or `host` if there is a default port. An error continues a sentence about the text.
-    pub(in crate::cluster) fn parse(text: &str, default_port: Option<u16>) -> Result<Self, &'static str> {
-        let (host, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
-            Some((host, port)) => {
-                let port = port.parse().ok().filter(|number| *number > 0 && !port.starts_with('+'));
-                (host, port.ok_or("has an invalid port")?)
-            }
-            None => (text, default_port.ok_or("has no port")?),
-        };
-        let in_name = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
-        let is_label = |label: &str| (1..=63).contains(&label.len()) && label.chars().all(in_name);
-        let host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
-            Some(inner) => inner.parse::<Ipv6Addr>().map(|_| inner).or(Err("has an invalid IPv6 address"))?,
-            None if host.is_empty() => return Err("has no host"),
-            None if host.parse::<Ipv6Addr>().is_ok() => return Err("has an IPv6 address without brackets"),
-            None if host.chars().all(|letter| letter.is_ascii_digit() || letter == '.') => {
-                host.parse::<Ipv4Addr>().map(|_| host).or(Err("has an invalid IPv4 address"))?
-            }
-            None if host.len() <= 253 && host.strip_suffix('.').unwrap_or(host).split('.').all(is_label) => {
-                host
-            }
-            None => return Err("has an invalid host name"),
-        };
-        Ok(Self { host: host.to_owned(), port })
-    }
-
     /// Tries each address of the host in turn; each but the last gets an equal share of `limit`.
     pub(super) async fn connect(&self, limit: Duration) -> Result<TcpStream, CommandEnd> {
         let addresses = self.resolve().await.map_err(|error| failed(format!("{}: {error}", self.host)))?;

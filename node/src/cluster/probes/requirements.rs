@@ -5,16 +5,28 @@ use std::path::Path;
 use standin_core::text::Problem;
 use toml::de::{DeTable, DeValue};
 
-use super::http::Url;
 use super::tls::Trusted;
+use crate::cluster::ClusterFile;
+use crate::cluster::file::servers::Url;
+use crate::cluster::file::sources::Sources;
 use crate::config::toml_value::{in_order, problem, text_of};
 use crate::os::launcher::Account;
+
+impl Sources {
+    /// Looks for the users and CA files that this host's `own` checks need. Blocks.
+    pub(crate) fn check_requirements(&self, own: &ClusterFile) -> Result<(), String> {
+        let runs = |name: &str| own.checks.iter().any(|check| check.name == name);
+        let unmet: Vec<_> =
+            self.all().filter_map(|one| check_requirements(&one.path, &one.bytes, runs).err()).collect();
+        if unmet.is_empty() { Ok(()) } else { Err(unmet.join("\n")) }
+    }
+}
 
 /// Looks for those of the checks that this host `runs`. Blocks.
 ///
 /// # Errors
 /// Each that is missing, with its place in the file at `path`, which has these bytes.
-pub(crate) fn check_requirements(
+pub(super) fn check_requirements(
     path: &Path,
     bytes: &[u8],
     runs: impl Fn(&str) -> bool,

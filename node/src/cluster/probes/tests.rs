@@ -18,7 +18,10 @@ use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use super::super::parse;
+use super::requirements::check_requirements;
 use super::*;
+use crate::cluster::file::check_commands::self_match_warning;
+use crate::cluster::file::servers::{Server, Url};
 
 /// A busy machine is no failure.
 const LONG: Duration = Duration::from_secs(60);

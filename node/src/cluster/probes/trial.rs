@@ -9,8 +9,9 @@ use tokio::runtime::{Builder, LocalOptions};
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::timeout;
 
+use super::super::file::check_commands::of_probe;
 use super::super::{ClusterFile, programs};
-use super::{Probes, command, targets};
+use super::{Probes, network};
 use crate::os::instance;
 
 /// What one run of a check has shown.
@@ -77,7 +78,7 @@ impl ClusterFile {
 
 /// The result of a command that is not run.
 fn inspect(check: &CheckConfig, run_commands: bool) -> Option<TrialEnd> {
-    let command = command::of_probe(&check.probe)?;
+    let command = of_probe(&check.probe)?;
     let may_go_on = command.shell && command.words.concat().trim().contains(['|', ';', '\n']);
     match programs::defect(&command) {
         None => (!run_commands).then_some(TrialEnd::Skipped),
@@ -92,7 +93,7 @@ async fn run(probes: &Probes, check: CheckConfig) -> (TrialEnd, Vec<IpAddr>) {
     let limit = Duration::from_micros(check.timeout.0);
     let ((end, output), targets) = tokio::join!(
         probes.run(check.name, check.probe.clone(), limit),
-        timeout(limit, targets::resolved(&check.probe))
+        timeout(limit, network::resolved(&check.probe))
     );
     let end = match (end, check.invert) {
         (CommandEnd::NotStarted(why), _) if nix::unistd::geteuid().is_root() => TrialEnd::Unrunnable(why),

@@ -253,6 +253,8 @@ const TABLE: &[Row] = &[
             &["node::reference_pages"],
         ],
     },
+    // Parsing and validation know nothing of the daemon that runs by the file.
+    Row { module: "node::cluster::file", may: &[HOST, &["node::cluster::PATH"]] },
     Row { module: "node::cluster", may: &[HOST] },
     Row { module: "node::ctdb", may: &[HOST] },
     Row { module: "node::gossip", may: &[HOST] },
@@ -481,6 +483,7 @@ mod tests {
     #[test]
     fn the_daemons_modes_are_strangers_and_its_layers_point_down() {
         assert_eq!(refused("node/src/cluster/start.rs", "use crate::{ctdb, net};"), ["crate::ctdb"]);
+        assert_eq!(refused("node/src/cluster/file/mod.rs", "use super::probes;"), ["crate::cluster::probes"]);
         assert_eq!(refused("node/src/os/log.rs", "use crate::{clock, runtime};"), ["crate::runtime"]);
     }
 

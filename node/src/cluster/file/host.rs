@@ -111,7 +111,7 @@ fn gateways() -> Vec<(IpAddr, String)> {
 }
 
 /// Whether two addresses are in one network of so many bits.
-pub(super) fn share_network(one: IpAddr, other: IpAddr, bits: u8) -> bool {
+pub(in crate::cluster) fn share_network(one: IpAddr, other: IpAddr, bits: u8) -> bool {
     let bits = u32::from(bits);
     match (one, other) {
         (IpAddr::V4(one), IpAddr::V4(other)) => (one.to_bits() ^ other.to_bits()).leading_zeros() >= bits,

@@ -13,7 +13,10 @@ use super::address_ranges::AddressRange;
 ///
 /// The order of options, comments, blanks, names of nodes, ranges and the division into files do not matter: the result
 /// is that of one file without names and ranges, also in releases that have neither.
-pub(super) fn sections(texts: &[impl AsRef<str>], file: &ClusterFile) -> BTreeMap<String, String> {
+pub(in crate::cluster) fn sections(
+    texts: &[impl AsRef<str>],
+    file: &ClusterFile,
+) -> BTreeMap<String, String> {
     let mut parts = BTreeMap::<String, Vec<String>>::new();
     let mut tables = BTreeMap::<String, Options>::new();
     for text in texts {

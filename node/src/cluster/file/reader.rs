@@ -30,7 +30,7 @@ pub(crate) fn read_with_sources(file: &Path) -> Result<(ClusterFile, Sources), S
 }
 
 /// Parses files that have been read.
-pub(super) fn parse_sources(sources: &Sources) -> Result<ClusterFile, String> {
+pub(in crate::cluster) fn parse_sources(sources: &Sources) -> Result<ClusterFile, String> {
     let mut texts = Vec::new();
     for source in sources.all() {
         texts.push(text_of(&source.bytes).map_err(|problem| source.render(&problem.into()))?);

@@ -54,7 +54,7 @@ impl ClusterFile {
     }
 
     /// The first address of each section, for warnings that would otherwise repeat for a whole range.
-    pub(super) fn first_addresses(&self) -> impl Iterator<Item = &Address> {
+    pub(in crate::cluster) fn first_addresses(&self) -> impl Iterator<Item = &Address> {
         self.addresses.chunk_by(|one, next| one.line == next.line).map(|all| &all[0])
     }
 

@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 use standin_core::text::Problems;
 
 use super::ClusterFile;
-use super::probes::check_requirements;
 use crate::config::toml_value::text_of;
 use crate::os::instance;
 use crate::os::launcher::Files;
@@ -24,7 +23,7 @@ const DIRECTORY: &str = "standin.d";
 
 const FRAGMENTS_MAX: usize = 1_000;
 /// The most bytes in all files together.
-pub(super) const SIZE_MAX: usize = 16 << 20;
+pub(in crate::cluster) const SIZE_MAX: usize = 16 << 20;
 
 /// The end of the error for a missing or empty configuration.
 pub(super) fn how_to_create() -> &'static str {
@@ -43,13 +42,13 @@ pub(crate) fn is_unconfigured(path: &Path) -> bool {
 
 /// One file as it was read.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Source {
-    pub(super) path: PathBuf,
-    pub(super) bytes: Vec<u8>,
+pub(in crate::cluster) struct Source {
+    pub(in crate::cluster) path: PathBuf,
+    pub(in crate::cluster) bytes: Vec<u8>,
 }
 
 impl Source {
-    pub(super) fn render(&self, problems: &Problems) -> String {
+    pub(in crate::cluster) fn render(&self, problems: &Problems) -> String {
         problems.render(&self.path.to_string_lossy(), &self.bytes)
     }
 }
@@ -57,13 +56,13 @@ impl Source {
 /// All files of a configuration as they were read.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Sources {
-    pub(super) main: Source,
+    pub(in crate::cluster) main: Source,
     fragments: Vec<Source>,
 }
 
 impl Sources {
     /// Reads the main file at `path`, and its fragments. Blocks.
-    pub(super) fn read(path: &Path) -> Result<Self, String> {
+    pub(in crate::cluster) fn read(path: &Path) -> Result<Self, String> {
         let failed = |path: &Path, error: io::Error| format!("{}: {error}", path.display());
         let bytes = read_now(path).map_err(|error| {
             let advice = if error.kind() == ErrorKind::NotFound { how_to_create() } else { "" };
@@ -90,17 +89,17 @@ impl Sources {
     }
 
     /// The form in which the daemon and its launcher exchange them.
-    pub(super) fn to_files(&self) -> Files {
+    pub(in crate::cluster) fn to_files(&self) -> Files {
         self.all().map(|one| (one.path.clone().into(), one.bytes.clone())).collect()
     }
 
-    pub(super) fn from_files(files: Files) -> Result<Self, String> {
+    pub(in crate::cluster) fn from_files(files: Files) -> Result<Self, String> {
         let mut all = files.into_iter().map(|(path, bytes)| Source { path: path.into(), bytes });
         Ok(Self { main: all.next().ok_or("the configuration has no file")?, fragments: all.collect() })
     }
 
     /// The main file first.
-    pub(super) fn all(&self) -> impl Iterator<Item = &Source> {
+    pub(in crate::cluster) fn all(&self) -> impl Iterator<Item = &Source> {
         [&self.main].into_iter().chain(&self.fragments)
     }
 
@@ -111,20 +110,12 @@ impl Sources {
     }
 
     /// The texts of files that have been parsed.
-    pub(super) fn texts(&self) -> Vec<Cow<'_, str>> {
+    pub(in crate::cluster) fn texts(&self) -> Vec<Cow<'_, str>> {
         self.all().map(|source| text_of(&source.bytes).unwrap_or_default()).collect()
     }
 
-    /// Looks for the users and CA files that this host's `own` checks need. Blocks.
-    pub(crate) fn check_requirements(&self, own: &ClusterFile) -> Result<(), String> {
-        let runs = |name: &str| own.checks.iter().any(|check| check.name == name);
-        let unmet: Vec<_> =
-            self.all().filter_map(|one| check_requirements(&one.path, &one.bytes, runs).err()).collect();
-        if unmet.is_empty() { Ok(()) } else { Err(unmet.join("\n")) }
-    }
-
     /// Replaces the copy in the run directory, which can be read like any configuration. Blocks.
-    pub(super) fn write_copy(&self, run: &Path) -> io::Result<()> {
+    pub(in crate::cluster) fn write_copy(&self, run: &Path) -> io::Result<()> {
         let write = |path: PathBuf, bytes: &[u8]| {
             // An existing copy would keep its mode.
             let _ = fs::set_permissions(&path, fs::Permissions::from_mode(0o600));
@@ -150,7 +141,7 @@ impl Sources {
 
 impl ClusterFile {
     /// `FILE:LINE` for a line that is counted through all files, given the main file's path.
-    pub(super) fn place(&self, main: &Path, line: usize) -> String {
+    pub(in crate::cluster) fn place(&self, main: &Path, line: usize) -> String {
         let fragment = self.fragments.range(..=line).next_back();
         let (first, path) = fragment.map_or((1, main), |(first, path)| (*first, path));
         format!("{}:{}", path.display(), line + 1 - first)

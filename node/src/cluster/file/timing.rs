@@ -136,7 +136,7 @@ impl ClusterFile {
     }
 }
 
-pub(super) const fn fence_to_config(fence: Fence) -> machine::Fence {
+pub(in crate::cluster) const fn fence_to_config(fence: Fence) -> machine::Fence {
     match fence {
         Fence::Packets => machine::Fence::Packets,
         Fence::Guard => machine::Fence::Guard,

@@ -1,13 +1,11 @@
 //! Finds checks that test a floating address whose placement depends on them.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use standin_core::cluster::Probe;
 
-use super::super::{AddressChecks, Check, ClusterFile, IfDown};
-use super::command;
-use super::http::Url;
-use super::network::Server;
+use super::servers::{Server, Url};
+use super::{AddressChecks, Check, ClusterFile, IfDown, check_commands};
 
 impl ClusterFile {
     /// A line for each such check, as far as the file shows it: no name is resolved.
@@ -19,7 +17,11 @@ impl ClusterFile {
     }
 
     /// The line for a check that tests these addresses.
-    pub(super) fn floating_target_warning(&self, check: &Check, targets: &[IpAddr]) -> Option<String> {
+    pub(in crate::cluster) fn floating_target_warning(
+        &self,
+        check: &Check,
+        targets: &[IpAddr],
+    ) -> Option<String> {
         let name = Some(&check.name).filter(|name| !self.is_only_on_holder(name))?;
         let names = |it: &AddressChecks| it.required.contains(name) || it.weights.contains_key(name);
         // One address may well depend on another.
@@ -41,15 +43,7 @@ impl ClusterFile {
     }
 }
 
-/// The addresses of the server that a built-in probe specifies by name.
-pub(super) async fn resolved(probe: &Probe) -> Vec<IpAddr> {
-    let Some(server) = server(probe).filter(|server| server.host.parse::<IpAddr>().is_err()) else {
-        return Vec::new();
-    };
-    server.resolve().await.unwrap_or_default().iter().map(SocketAddr::ip).collect()
-}
-
-fn server(probe: &Probe) -> Option<Server> {
+pub(in crate::cluster) fn server(probe: &Probe) -> Option<Server> {
     if let Probe::Http(http) = probe {
         return Some(Url::parse(&http.url).ok()?.server);
     }
@@ -58,11 +52,11 @@ fn server(probe: &Probe) -> Option<Server> {
 }
 
 fn written_in(probe: &Probe) -> Vec<IpAddr> {
-    let Some(program) = command::of_probe(probe) else {
+    let Some(program) = check_commands::of_probe(probe) else {
         return server(probe).and_then(|server| server.host.parse().ok()).into_iter().collect();
     };
     // Such a command asks whether this host has the address, or uses it only as a name.
-    let words = command::words(&program);
+    let words = check_commands::words(&program);
     if ["ip", "Host:", "--resolve", "--connect-to"].iter().any(|word| words.contains(word)) {
         return Vec::new();
     }

@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn the_example_is_a_valid_file() {
-        let file = crate::cluster::parse(EXAMPLE).unwrap_or_else(|wrong| panic!("{wrong}"));
+        let file = super::super::super::parse(EXAMPLE).unwrap_or_else(|wrong| panic!("{wrong}"));
         assert_eq!((file.nodes.len(), file.addresses.len(), file.checks.len()), (3, 1, 1));
     }
 }

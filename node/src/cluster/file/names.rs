@@ -22,7 +22,11 @@ impl ClusterFile {
     }
 
     /// Adds the variables that identify this node, and the name of a lost node, to a command's environment.
-    pub(super) fn add_node_variables(&self, own: IpAddr, environment: &mut Vec<(String, String)>) {
+    pub(in crate::cluster) fn add_node_variables(
+        &self,
+        own: IpAddr,
+        environment: &mut Vec<(String, String)>,
+    ) {
         let name = |node: IpAddr| self.names.get(&node).map_or_else(|| node.to_string(), ToString::to_string);
         let lost = environment.iter().find(|(variable, _)| variable == "STANDIN_LOST_NODE");
         if let Some(lost) = lost.and_then(|(_, node)| node.parse().ok()) {
@@ -36,7 +40,7 @@ impl ClusterFile {
 
     /// Adds names to a log event for the nodes in its fields `at` and `voters`: to the first mention of each in its
     /// message, and for `at` to its facts.
-    pub(super) fn name_subject(&self, facts: &mut Value, message: &mut String) {
+    pub(in crate::cluster) fn name_subject(&self, facts: &mut Value, message: &mut String) {
         for voter in facts["voters"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             self.name_mention(voter, message);
         }

@@ -1,5 +1,6 @@
 use proptest::prelude::*;
 
+use super::options::template;
 use super::*;
 use crate::net::fence::Fence;
 
@@ -144,7 +145,7 @@ fn more_addresses_than_nodes_can_tell_each_other_of_are_refused() {
 #[test]
 fn readme_and_getting_started_show_the_smallest_cluster_with_a_key() {
     let with_key = SMALL.replacen('\n', "\nkey-file = \"/etc/standin/key\"\n", 1);
-    for page in [include_str!("../../../README.md"), include_str!("../../../docs/getting-started.md")] {
+    for page in [include_str!("../../../../README.md"), include_str!("../../../../docs/getting-started.md")] {
         let first = page.split("```toml\n").nth(1).and_then(|text| text.split("```").next()).unwrap();
         // A comment would shift the line numbers, which are part of the result.
         let first: String = first.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect();
@@ -302,7 +303,7 @@ proptest! {
 /// The simulator's own tests check that seeds draw what this table says.
 #[test]
 fn every_option_is_drawn_by_seeds_or_listed_with_a_reason() {
-    let (_, manual) = include_str!("../../../sim/cluster/src/seeds/options.md")
+    let (_, manual) = include_str!("../../../../sim/cluster/src/seeds/options.md")
         .split_once("| options of `standin.toml` |")
         .expect("the file has the table");
     let rows = manual.lines().skip(2).take_while(|line| line.starts_with('|'));

@@ -4,7 +4,7 @@ use standin_core::cluster::{FileProbe, HttpProbe, Probe, ProgramProbe};
 
 use super::super::Test;
 use super::super::option_values::{command, name, one_line, path, process};
-use super::super::probes::{Server, Url};
+use super::super::servers::{Server, Url};
 use super::{Parsed, Spec};
 use crate::config::toml_value::{InvalidValue, Value};
 

@@ -14,8 +14,8 @@ use crate::config::words::joined;
 /// An address without `interface` that has none in its network, or several.
 #[derive(Debug)]
 pub(crate) struct NoChoice {
-    pub(super) address: IpAddr,
-    pub(super) is_ambiguous: bool,
+    pub(in crate::cluster) address: IpAddr,
+    pub(in crate::cluster) is_ambiguous: bool,
     /// `4: …`, with the line of the file.
     pub(crate) finding: String,
 }
@@ -89,7 +89,7 @@ impl ClusterFile {
     }
 
     /// A host that this file removes hands its addresses over from the interfaces that it has used so far.
-    pub(super) fn keep_interfaces(&mut self, active: &Self) {
+    pub(in crate::cluster) fn keep_interfaces(&mut self, active: &Self) {
         let mut known = BTreeMap::<_, Vec<_>>::new();
         for Address { public, .. } in active.addresses.iter().rev() {
             known.entry(public.address).or_default().push(&public.interfaces);
