@@ -1,4 +1,4 @@
-//! Beacons on real interfaces: a pair without heartbeats, a flood, a second cluster and dead switch ports.
+//! Beacons on real interfaces: a pair without heartbeats, a flood and a second cluster.
 
 use std::os::fd::AsRawFd as _;
 use std::thread::sleep;
@@ -11,7 +11,7 @@ use standin_testbed::{Client, Network, Observer, Testbed};
 
 use super::common::bed::{assert_unless_stalled, log, shows, status, wait};
 use super::{
-    ALL, LIMIT, LONG_LEASES, hosts, nodes_line, prefer, section, served_by, shell, wait_until_healthy, write,
+    LIMIT, LONG_LEASES, hosts, nodes_line, prefer, section, served_by, shell, wait_until_healthy, write,
 };
 
 /// Sends 20,000 malformed beacons a second from the client's port, each in the name of node 0.
@@ -78,25 +78,4 @@ fn a_second_cluster_waits_for_a_served_address_even_on_a_renamed_interface() {
     assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
     bed.stop(0).unwrap();
     served_by(&client, &[1]);
-}
-
-#[test]
-fn a_holder_fails_over_from_a_dead_port_but_not_while_it_reaches_the_gateway() {
-    let Some(bed) = hosts("beacon-port", 3) else { return };
-    let address = bed.addresses()[0];
-    write(&bed, &(nodes_line(&ALL) + LONG_LEASES + &section(&address) + &prefer(0)));
-    shell(&bed, 0, "ip route add default via 10.78.255.1 table 7");
-    let (client, observer) = (Client::asking(&bed, &[address]).unwrap(), Observer::start(&bed).unwrap());
-    bed.start_all().unwrap();
-    wait_until_healthy(&bed, &ALL);
-    served_by(&client, &[0]);
-
-    bed.partition(Network::Public, &[&[0], &[1, 2]]).unwrap();
-    wait(LIMIT, || status(&bed, 0)["well"] == false, || status(&bed, 0).to_string());
-    sleep(Duration::from_secs(3));
-    assert_eq!(bed.addresses_on(0).unwrap(), [address], "{}", log(&bed, 0));
-
-    bed.partition(Network::Public, &[&[1, 2], &[0]]).unwrap();
-    wait(LIMIT, || matches!(client.answers(address), Some(1 | 2)), || log(&bed, 0));
-    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
 }

@@ -7,164 +7,152 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use standin_testbed::test_network::{http_get, ip, wait_until_safe};
-use standin_testbed::{Client, Error, Namespace, Observer, Testbed, test_has};
+use standin_testbed::{Cluster, Error, Namespace, test_has};
 
-use super::common::bed::{served_by_any, wait};
+use super::common::bed::{status, wait};
 use super::common::tcx::{accept_all_by_tcx, has_tcx, without_tcx};
-use super::{FILE, LIMIT, STANDIN, hosts, nodes_line, prefer, section, shell, write};
+use super::{FILE, LIMIT, STANDIN, one_address, prefer, shell, write};
 
 const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
 const BANDWIDTH: &str = "/usr/lib/cni/bandwidth";
 const AS_NOBODY: &str = "setpriv --reuid 65534 --regid 65534 --clear-groups";
 
 /// Hosts with one floating address, which prefers the first.
-struct Cluster {
-    // First: they must stop before the hosts are torn down.
-    observer: Observer,
-    client: Client,
-    bed: Testbed,
+fn configured(name: &str, count: usize) -> Option<Cluster> {
+    let cluster = one_address(name, count)?;
+    write(&cluster.bed, &(cluster.bed.cluster_file("metrics = '127.0.0.1:4380'") + &prefer(0)));
+    Some(cluster)
 }
 
-impl Cluster {
-    fn new(name: &str, count: usize) -> Option<Self> {
-        let bed = hosts(name, count)?;
-        let head = nodes_line(&Vec::from_iter(0..count)) + "metrics = \"127.0.0.1:4380\"\n";
-        write(&bed, &(head + &section(&bed.addresses()[0]) + &prefer(0)));
-        let client = Client::asking(&bed, &bed.addresses()[..1]).unwrap();
-        Some(Self { observer: Observer::start(&bed).unwrap(), client, bed })
-    }
+/// Runs a script on the first host.
+fn on_first(cluster: &Cluster, script: &str) -> String {
+    shell(&cluster.bed, 0, script)
+}
 
-    /// Runs a script on the first host.
-    fn shell(&self, script: &str) -> String {
-        shell(&self.bed, 0, script)
-    }
+/// Starts a daemon under a command that `wraps` it.
+fn start(cluster: &Cluster, node: usize, wraps: &str) {
+    shell(
+        &cluster.bed,
+        node,
+        &format!("setsid {wraps} {STANDIND} --config {FILE} </dev/null >>/run/log 2>&1 &"),
+    );
+}
 
-    /// Starts a daemon under a command that `wraps` it.
-    fn start(&self, node: usize, wraps: &str) {
-        shell(
-            &self.bed,
-            node,
-            &format!("setsid {wraps} {STANDIND} --config {FILE} </dev/null >>/run/log 2>&1 &"),
-        );
-    }
+/// Signals the first host's daemon and its guard.
+fn send_signal(cluster: &Cluster, signal: &str) {
+    on_first(
+        cluster,
+        &format!("daemon=$(cat /run/standin/standind.pid); kill -s {signal} $(pgrep -P $daemon) $daemon"),
+    );
+}
 
-    fn served_by(&self, nodes: &[usize]) {
-        served_by_any(&self.client, nodes, LIMIT);
-    }
+/// Asserts that the first host, which still has the address, answers neither ARP nor the client after its lease.
+#[track_caller]
+fn assert_silent_after(cluster: &Cluster, signal: &str) {
+    let address = cluster.bed.addresses()[0];
+    wait(LIMIT, || cluster.observer.hosts(address).contains(&0), || "the host answers no ARP".into());
+    send_signal(cluster, signal);
+    wait_until_safe("the host stops answering ARP", || !cluster.observer.hosts(address).contains(&0));
+    sleep(Duration::from_millis(200));
+    let silent = Instant::now();
+    sleep(Duration::from_millis(300));
+    assert!(cluster.client.last_answer_of(0).unwrap() < silent, "the host answers after its lease");
+    wait(
+        Duration::ZERO,
+        || cluster.bed.addresses_on(0).unwrap() == [address],
+        || "released too early".into(),
+    );
+}
 
-    /// Signals the first host's daemon and its guard.
-    fn signal(&self, signal: &str) {
-        self.shell(&format!(
-            "daemon=$(cat /run/standin/standind.pid); kill -s {signal} $(pgrep -P $daemon) $daemon"
-        ));
-    }
+/// Waits until the first host's metrics have this line.
+#[track_caller]
+fn has_metric(cluster: &Cluster, line: &str) {
+    let page = || cluster.bed.inside(0, || http_get("127.0.0.1:4380", "/metrics")).unwrap();
+    wait(LIMIT, || page().lines().any(|one| one == line), || format!("no `{line}` in {}", page()));
+}
 
-    /// Asserts that the first host, which still has the address, answers neither ARP nor the client after its lease.
-    #[track_caller]
-    fn assert_silent_after(&self, signal: &str) {
-        let address = self.bed.addresses()[0];
-        wait(LIMIT, || self.observer.hosts(address).contains(&0), || "the host answers no ARP".into());
-        self.signal(signal);
-        wait_until_safe("the host stops answering ARP", || !self.observer.hosts(address).contains(&0));
-        sleep(Duration::from_millis(200));
-        let silent = Instant::now();
-        sleep(Duration::from_millis(300));
-        assert!(self.client.last_answer_of(0).unwrap() < silent, "the host answers after its lease");
-        wait(
-            Duration::ZERO,
-            || self.bed.addresses_on(0).unwrap() == [address],
-            || "released too early".into(),
-        );
-    }
-
-    fn json(&self, node: usize, command: &str) -> Value {
-        serde_json::from_str(&self.bed.shell(node, &format!("{STANDIN} {command} --json")).unwrap().out)
-            .unwrap_or_default()
-    }
-
-    /// Waits until the first host's metrics have this line.
-    #[track_caller]
-    fn has_metric(&self, line: &str) {
-        let page = || self.bed.inside(0, || http_get("127.0.0.1:4380", "/metrics")).unwrap();
-        wait(LIMIT, || page().lines().any(|one| one == line), || format!("no `{line}` in {}", page()));
-    }
-
-    /// A container behind the first host's interface `pod0`, which routes for it.
-    fn container(&self) -> Namespace {
-        let container = Namespace::new();
-        let plug = format!("link add pod0 up type veth peer name eth0 netns {}", container.path());
-        self.bed.inside(0, || ip(&plug)).unwrap();
-        self.shell("ip address add 10.79.7.1/24 dev pod0 && echo 1 >/proc/sys/net/ipv4/ip_forward");
-        let setup =
-            ["link set eth0 up", "address add 10.79.7.2/24 dev eth0", "route add default via 10.79.7.1"];
-        container.inside(|| setup.map(ip));
-        container
-    }
+/// A container behind the first host's interface `pod0`, which routes for it.
+fn add_container(cluster: &Cluster) -> Namespace {
+    let container = Namespace::new();
+    let plug = format!("link add pod0 up type veth peer name eth0 netns {}", container.path());
+    cluster.bed.inside(0, || ip(&plug)).unwrap();
+    on_first(cluster, "ip address add 10.79.7.1/24 dev pod0 && echo 1 >/proc/sys/net/ipv4/ip_forward");
+    let setup = ["link set eth0 up", "address add 10.79.7.2/24 dev eth0", "route add default via 10.79.7.1"];
+    container.inside(|| setup.map(ip));
+    container
 }
 
 #[test]
 fn the_fence_holds_beside_an_ingress_qdisc_and_programs_that_come_before_and_after_it() {
-    let Some(cluster) = Cluster::new("fence-tcx", 1).filter(|_| has_tcx()) else { return };
-    cluster.shell("tc qdisc add dev eth1 ingress && tc filter add dev eth1 parent ffff: prio 1 bpf da bytecode '1,6 0 0 0'");
+    let Some(cluster) = configured("fence-tcx", 1).filter(|_| has_tcx()) else { return };
+    on_first(
+        &cluster,
+        "tc qdisc add dev eth1 ingress && tc filter add dev eth1 parent ffff: prio 1 bpf da bytecode '1,6 0 0 0'",
+    );
     accept_all_by_tcx(&cluster.bed, 0);
-    cluster.start(0, "");
+    start(&cluster, 0, "");
     cluster.served_by(&[0]);
     accept_all_by_tcx(&cluster.bed, 0);
-    cluster.has_metric("standin_fence_repairs_total 1");
-    cluster.has_metric("standin_fence{fence=\"packets\"} 1");
-    assert_eq!(cluster.json(0, "status")["fence"], json!({ "uses": "packets", "why": null }));
-    cluster.assert_silent_after("KILL");
+    has_metric(&cluster, "standin_fence_repairs_total 1");
+    has_metric(&cluster, "standin_fence{fence=\"packets\"} 1");
+    assert_eq!(status(&cluster.bed, 0)["fence"], json!({ "uses": "packets", "why": null }));
+    assert_silent_after(&cluster, "KILL");
 }
 
 #[test]
 fn without_tcx_the_fence_gets_ahead_of_a_later_filter() {
-    let Some(cluster) = Cluster::new("fence-filter", 1) else { return };
-    without_tcx(|| cluster.start(0, ""));
+    let Some(cluster) = configured("fence-filter", 1) else { return };
+    without_tcx(|| start(&cluster, 0, ""));
     cluster.served_by(&[0]);
-    cluster.shell("for way in ingress egress; do tc filter add dev eth1 $way prio 1 handle 1 bpf da bytecode '1,6 0 0 0'; done");
+    on_first(
+        &cluster,
+        "for way in ingress egress; do tc filter add dev eth1 $way prio 1 handle 1 bpf da bytecode '1,6 0 0 0'; done",
+    );
     let is_first = |way| {
-        cluster.shell(&format!("tc filter show dev eth1 {way} | grep -m 1 handle")).contains("standin-fence")
+        on_first(&cluster, &format!("tc filter show dev eth1 {way} | grep -m 1 handle"))
+            .contains("standin-fence")
     };
     wait_until_safe("the fence runs first again", || is_first("ingress") && is_first("egress"));
-    cluster.assert_silent_after("STOP");
+    assert_silent_after(&cluster, "STOP");
 }
 
 #[test]
 fn a_fallback_on_the_guard_is_shown_everywhere_until_its_cause_is_gone() {
-    let Some(cluster) = Cluster::new("fence-fallback", 3) else { return };
+    let Some(cluster) = configured("fence-fallback", 3) else { return };
     let why = "eth1: a `u32` filter has priority 1";
     let (packets, guard) =
         (json!({ "uses": "packets", "why": null }), json!({ "uses": "guard", "why": why }));
     let block =
         "tc qdisc add dev eth1 clsact && tc filter add dev eth1 egress prio 1 u32 match ip dport 9 0xffff";
-    let check = || without_tcx(|| cluster.json(0, &format!("check {FILE}")))["fence"].take();
+    let check =
+        || without_tcx(|| cluster.bed.json::<Value>(0, &format!("check {FILE}")).unwrap())["fence"].take();
     let peer_sees = |fence: &Value| {
-        let shown = || cluster.json(1, "status")["nodes"][0]["fence"].take();
+        let shown = || status(&cluster.bed, 1)["nodes"][0]["fence"].take();
         wait(LIMIT, || shown() == *fence, || shown().to_string());
     };
     assert_eq!(check(), packets);
-    cluster.shell(block);
+    on_first(&cluster, block);
     assert_eq!(check(), guard);
-    without_tcx(|| cluster.start(0, ""));
-    [1, 2].into_iter().for_each(|node| cluster.start(node, ""));
+    without_tcx(|| start(&cluster, 0, ""));
+    [1, 2].into_iter().for_each(|node| start(&cluster, node, ""));
     cluster.served_by(&[0]);
     peer_sees(&guard);
     let status = cluster.bed.shell(1, &format!("{STANDIN} status")).unwrap().out;
     assert!(status.contains(&format!("guard; packets cannot be dropped: {why}.")), "{status}");
-    cluster.has_metric(&format!("standin_fence_fallback{{reason=\"{why}\"}} 1"));
+    has_metric(&cluster, &format!("standin_fence_fallback{{reason=\"{why}\"}} 1"));
 
-    cluster.shell("tc filter del dev eth1 egress prio 1");
+    on_first(&cluster, "tc filter del dev eth1 egress prio 1");
     peer_sees(&packets);
-    cluster.has_metric("standin_fence{fence=\"packets\"} 1");
+    has_metric(&cluster, "standin_fence{fence=\"packets\"} 1");
     // The daemon must not get between the two commands.
     let replace = "printf 'qdisc del dev eth1 clsact\\nqdisc add dev eth1 ingress\\n' | tc -batch -";
     wait(LIMIT, || cluster.bed.shell(0, replace).unwrap().ok(), || "no ingress qdisc".into());
     peer_sees(
         &json!({ "uses": "guard", "why": "eth1: its `ingress` qdisc leaves no place for a filter on outgoing packets" }),
     );
-    cluster.shell("kill -s STOP $(cat /run/standin/standind.pid)");
+    on_first(&cluster, "kill -s STOP $(cat /run/standin/standind.pid)");
     cluster.served_by(&[1, 2]);
-    assert_eq!(cluster.observer.ever_twice(), [], "two hosts answered for one address");
+    cluster.assert_no_split_brain();
 }
 
 #[test]
@@ -173,19 +161,19 @@ fn the_fence_opens_and_closes_on_time_in_a_time_namespace() {
         let has_namespaces = Path::new("/proc/self/ns/time").exists().then_some(());
         let has_namespaces =
             || test_has(has_namespaces.ok_or(Error::new("the kernel has no time namespaces")));
-        let Some(cluster) = Cluster::new(name, 1).filter(|_| has_namespaces()) else { return };
-        cluster.start(0, &format!("unshare --fork --time --boottime {offset}"));
+        let Some(cluster) = configured(name, 1).filter(|_| has_namespaces()) else { return };
+        start(&cluster, 0, &format!("unshare --fork --time --boottime {offset}"));
         cluster.served_by(&[0]);
-        cluster.assert_silent_after("STOP");
+        assert_silent_after(&cluster, "STOP");
     }
 }
 
 #[test]
 fn a_user_who_holds_names_and_locks_does_not_keep_a_new_daemon_from_serving() {
-    let Some(cluster) = Cluster::new("fence-user", 1) else { return };
-    cluster.start(0, "");
+    let Some(cluster) = configured("fence-user", 1) else { return };
+    start(&cluster, 0, "");
     cluster.served_by(&[0]);
-    cluster.assert_silent_after("KILL");
+    assert_silent_after(&cluster, "KILL");
     let squat = r#"
 import fcntl, glob, socket, time
 name = socket.socket(socket.AF_UNIX)
@@ -200,12 +188,15 @@ for path in glob.glob("/run/standin*.lock") + glob.glob("/run/standin/*.pid"):
         pass
 print("holds", len(files), flush=True)
 time.sleep(120)"#;
-    cluster.shell(&format!("setsid {AS_NOBODY} /usr/bin/python3 -c '{squat}' </dev/null >/run/user 2>&1 &"));
-    let said = || cluster.shell("cat /run/user");
+    on_first(
+        &cluster,
+        &format!("setsid {AS_NOBODY} /usr/bin/python3 -c '{squat}' </dev/null >/run/user 2>&1 &"),
+    );
+    let said = || on_first(&cluster, "cat /run/user");
     wait(LIMIT, || said() == "holds 1\n", said);
-    cluster.start(0, "");
+    start(&cluster, 0, "");
     cluster.served_by(&[0]);
-    assert_eq!(cluster.json(0, "status")["fence"]["uses"], "packets");
+    assert_eq!(status(&cluster.bed, 0)["fence"]["uses"], "packets");
 }
 
 #[test]
@@ -215,12 +206,12 @@ fn the_cni_plugin_bandwidth_limits_a_container_beside_the_daemon() {
         return;
     }
     for (name, tcx) in [("fence-cni", true), ("fence-cni-old", false)] {
-        let Some(cluster) = Cluster::new(name, 1) else { return };
-        let container = cluster.container();
+        let Some(cluster) = configured(name, 1) else { return };
+        let container = add_container(&cluster);
         if tcx {
-            cluster.start(0, "");
+            start(&cluster, 0, "");
         } else {
-            without_tcx(|| cluster.start(0, ""));
+            without_tcx(|| start(&cluster, 0, ""));
         }
         cluster.served_by(&[0]);
         let namespace = container.path();
@@ -237,7 +228,7 @@ fn the_cni_plugin_bandwidth_limits_a_container_beside_the_daemon() {
         let added = cluster.bed.inside(0, run).unwrap();
         assert!(added.status.success(), "{}", String::from_utf8_lossy(&added.stdout));
         assert!(reaches(&container, &cluster), "the container does not reach the address");
-        let counted = cluster.shell("tc -s filter show dev pod0 parent ffff:");
+        let counted = on_first(&cluster, "tc -s filter show dev pod0 parent ffff:");
         assert!(counted.split("Sent ").nth(1).is_some_and(|sent| !sent.starts_with('0')), "{counted}");
     }
 }
@@ -252,76 +243,68 @@ fn reaches(container: &Namespace, cluster: &Cluster) -> bool {
 
 #[test]
 fn a_container_reaches_the_new_holder_through_a_host_whose_daemon_is_dead() {
-    let Some(cluster) = Cluster::new("fence-forward", 3) else { return };
-    let container = cluster.container();
+    let Some(cluster) = configured("fence-forward", 3) else { return };
+    let container = add_container(&cluster);
     for node in 0..3 {
         if node > 0 {
             shell(&cluster.bed, node, "ip route add 10.79.7.0/24 via 10.78.0.1");
         }
-        cluster.start(node, "");
+        start(&cluster, node, "");
     }
     cluster.served_by(&[0]);
-    cluster.shell("kill -s KILL $(cat /run/standin/standind.pid)");
+    on_first(&cluster, "kill -s KILL $(cat /run/standin/standind.pid)");
     cluster.served_by(&[1, 2]);
     wait(LIMIT, || reaches(&container, &cluster), || "the container is cut off".into());
 }
 
 #[test]
-fn a_host_that_drops_its_own_announcements_gives_the_address_up() {
-    let Some(cluster) = Cluster::new("fence-mute", 3) else { return };
-    cluster.shell("tc qdisc add dev eth1 clsact && tc filter add dev eth1 egress protocol arp bpf da bytecode '1,6 0 0 2'");
-    (0..3).for_each(|node| cluster.start(node, ""));
-    let troubles = || cluster.json(1, "status")["troubles"].to_string();
-    wait(LIMIT, || troubles().contains("drops its own announcements"), troubles);
-    cluster.served_by(&[1, 2]);
-    assert_eq!(cluster.bed.addresses_on(0).unwrap(), [] as [std::net::Ipv4Addr; 0]);
-}
-
-#[test]
 fn without_tcx_new_uplinks_are_fenced_or_reported() {
-    let Some(cluster) = Cluster::new("fence-uplink", 1) else { return };
-    without_tcx(|| cluster.start(0, ""));
+    let Some(cluster) = configured("fence-uplink", 1) else { return };
+    without_tcx(|| start(&cluster, 0, ""));
     cluster.served_by(&[0]);
-    cluster.shell("echo 0 >/proc/sys/net/ipv4/ip_forward; for name in pod0 eth7 wan; do ip link add $name up type veth; done");
-    cluster.shell("ip address add 10.79.8.1/24 dev wan");
+    on_first(
+        &cluster,
+        "echo 0 >/proc/sys/net/ipv4/ip_forward; for name in pod0 eth7 wan; do ip link add $name up type veth; done",
+    );
+    on_first(&cluster, "ip address add 10.79.8.1/24 dev wan");
     let is_fenced =
-        |name| cluster.shell(&format!("tc filter show dev {name} egress")).contains("standin-fence");
+        |name| on_first(&cluster, &format!("tc filter show dev {name} egress")).contains("standin-fence");
     wait_until_safe("the uplinks are fenced", || ["eth0", "eth7", "wan"].into_iter().all(is_fenced));
     assert!(!is_fenced("pod0"));
-    cluster.shell("ip link add eth8 type veth && tc qdisc add dev eth8 ingress && ip link set eth8 up");
-    cluster.has_metric("standin_fence{fence=\"guard\"} 1");
+    on_first(&cluster, "ip link add eth8 type veth && tc qdisc add dev eth8 ingress && ip link set eth8 up");
+    has_metric(&cluster, "standin_fence{fence=\"guard\"} 1");
 }
 
 #[test]
 fn a_stalled_guard_is_gone_before_the_next_daemon_serves() {
-    let Some(cluster) = Cluster::new("fence-stall", 1) else { return };
-    cluster.start(0, "");
+    let Some(cluster) = configured("fence-stall", 1) else { return };
+    start(&cluster, 0, "");
     cluster.served_by(&[0]);
-    let guard = cluster.shell("pgrep -x standind-guard -P $(cat /run/standin/standind.pid)");
+    let guard = on_first(&cluster, "pgrep -x standind-guard -P $(cat /run/standin/standind.pid)");
     let guard = guard.trim();
-    cluster.shell(&format!("kill -s STOP {guard}; kill -s KILL $(cat /run/standin/standind.pid)"));
-    cluster.start(0, "");
-    wait(LIMIT, || cluster.json(0, "status")["well"] == true, || cluster.shell("cat /run/log"));
-    assert_eq!(cluster.shell(&format!("cat /proc/{guard}/cmdline 2>/dev/null || true")), "");
+    on_first(&cluster, &format!("kill -s STOP {guard}; kill -s KILL $(cat /run/standin/standind.pid)"));
+    start(&cluster, 0, "");
+    wait(LIMIT, || status(&cluster.bed, 0)["well"] == true, || on_first(&cluster, "cat /run/log"));
+    assert_eq!(on_first(&cluster, &format!("cat /proc/{guard}/cmdline 2>/dev/null || true")), "");
 }
 
 #[test]
 fn the_fence_of_a_running_daemon_is_not_cleared_from_another_run_directory() {
-    let Some(cluster) = Cluster::new("fence-clear", 1) else { return };
-    cluster.shell("echo 1 >/proc/sys/net/core/somaxconn");
-    cluster.start(0, "");
+    let Some(cluster) = configured("fence-clear", 1) else { return };
+    on_first(&cluster, "echo 1 >/proc/sys/net/core/somaxconn");
+    start(&cluster, 0, "");
     cluster.served_by(&[0]);
     let clear = format!("for run in 1 2 3; do {STANDIND} --clear-fence 2>/dev/null; echo $?; done");
     assert_eq!(
-        cluster.shell(&format!("unshare -m sh -c 'mount -t tmpfs none /run; {clear}'")),
+        on_first(&cluster, &format!("unshare -m sh -c 'mount -t tmpfs none /run; {clear}'")),
         "78\n".repeat(3)
     );
 }
 
 #[test]
 fn a_new_mac_address_is_announced() {
-    let Some(cluster) = Cluster::new("fence-mac", 1) else { return };
-    cluster.start(0, "");
+    let Some(cluster) = configured("fence-mac", 1) else { return };
+    start(&cluster, 0, "");
     cluster.served_by(&[0]);
     // From now on, four regular rounds would take more than ten seconds.
     sleep(Duration::from_millis(1_200));
@@ -332,5 +315,5 @@ os.system("ip link set eth1 address 02:00:00:00:00:77")
 for _ in range(4):
     while frames.recv(22).hex() != "ffffffffffff" "020000000077" "0806" "000108000604" "0002":
         pass"#;
-    cluster.shell(&format!("timeout 9 /usr/bin/python3 -c '{four_rounds}'"));
+    on_first(&cluster, &format!("timeout 9 /usr/bin/python3 -c '{four_rounds}'"));
 }

@@ -10,147 +10,113 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::sys::socket::{setsockopt, sockopt};
-use serde_json::Value;
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::ctdb::types::{Generation, Pnn, RequestId};
 use standin_core::ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
-use standin_testbed::{Client, Observer, Options, Testbed, assert_in_time, test_has, usable};
+use standin_testbed::{Cluster, Options, assert_in_time, test_has, usable};
 
-use crate::common::bed::{
-    assert_unless_stalled, log, out_less_than, served_by_any, shows, standind, unique, wait,
-};
-use crate::{ALL, LIMIT, NODES, wait_out_start_up, wait_until_healthy};
+use crate::common::bed::{assert_unless_stalled, log, out_less_than, shows, standind, unique, wait};
+use crate::{ALL, LIMIT, NODES, status_shows, wait_out_start_up, wait_until_healthy};
 
 const PORT: u16 = 4379;
 /// The folder of a node's files, as the node sees it.
 const FILES: &str = "/etc/ctdb";
 
-/// The cluster, with a client and an observer.
-struct Cluster {
-    // First: it must stop before the hosts are torn down one by one.
-    observer: Observer,
-    client: Client,
-    bed: Testbed,
-}
-
 fn private(node: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 77, 0, node as u8 + 1)
 }
 
-impl Cluster {
-    fn up() -> Self {
-        let mut bed = Testbed::up(&unique("key"), &Options::new(NODES, &standind())).unwrap();
-        bed.set_arguments(&["--config", &format!("{FILES}/standin.toml")]).unwrap();
-        let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
-        let cluster = Self { bed, client, observer };
-        (0..NODES).for_each(|node| cluster.configure(node, ""));
-        cluster.bed.start_all().unwrap();
-        served_by_any(&cluster.client, &[0, 1, 2], LIMIT);
-        cluster
-    }
+/// Writes a node's file, with these lines about the key.
+fn configure(cluster: &Cluster, node: usize, key: &str) {
+    let text = cluster.bed.cluster_file(&format!("status-group = 'games'\n{key}"));
+    cluster.bed.write_file(node, &text).unwrap();
+}
 
-    /// Writes a node's file, with these lines about the key.
-    fn configure(&self, node: usize, key: &str) {
-        let text = self.bed.cluster_file(&format!("status-group = 'games'\n{key}"));
-        fs::write(self.bed.folder(node).join("etc/standin.toml"), text).unwrap();
-    }
+/// The status and what is said by a script that finds `standin`.
+fn shell(cluster: &Cluster, node: usize, script: &str) -> (i32, String) {
+    let folder = Path::new(env!("CARGO_BIN_EXE_standin")).parent().expect("it is in a folder").display();
+    let script = format!("exec 2>&1; PATH={folder}:$PATH; {script}");
+    let said = cluster.bed.shell(node, &script).unwrap();
+    (said.status, said.out)
+}
 
-    /// The status and what is said by a script that finds `standin`.
-    fn shell(&self, node: usize, script: &str) -> (i32, String) {
-        let folder = Path::new(env!("CARGO_BIN_EXE_standin")).parent().expect("it is in a folder").display();
-        let script = format!("exec 2>&1; PATH={folder}:$PATH; {script}");
-        let said = self.bed.shell(node, &script).unwrap();
-        (said.status, said.out)
-    }
+fn copy_key(cluster: &Cluster, from: usize, to: usize) {
+    let key = |node: usize| cluster.bed.folder(node).join("etc/key");
+    // With its mode.
+    fs::copy(key(from), key(to)).unwrap();
+}
 
-    fn status(&self, node: usize) -> Value {
-        let (_, said) = self.shell(node, "standin status --json");
-        serde_json::from_str(&said).unwrap_or_else(|error| panic!("{error}: {said}"))
-    }
+/// Runs a script that has to succeed.
+#[track_caller]
+fn run(cluster: &Cluster, node: usize, script: &str) {
+    let (status, said) = shell(cluster, node, script);
+    assert_eq!(status, 0, "{script}: {said}");
+}
 
-    fn wait_for_status(&self, node: usize, what: &str, is: impl Fn(&Value) -> bool) {
-        let instead = || format!("{what}: {}", self.shell(node, "standin status").1);
-        wait(LIMIT, || is(&self.status(node)), instead);
-    }
+fn reload(cluster: &Cluster, node: usize) {
+    run(cluster, node, "standin reload");
+}
 
-    fn copy_key(&self, from: usize, to: usize) {
-        let key = |node: usize| self.bed.folder(node).join("etc/key");
-        // With its mode.
-        fs::copy(key(from), key(to)).unwrap();
-    }
+/// Waits until `standin status` on node 0 has these words.
+#[track_caller]
+fn tells(cluster: &Cluster, words: &str) {
+    shows(|| shell(cluster, 0, "standin status").1, words);
+}
 
-    /// Runs a script that has to succeed.
-    #[track_caller]
-    fn run(&self, node: usize, script: &str) {
-        let (status, said) = self.shell(node, script);
-        assert_eq!(status, 0, "{script}: {said}");
-    }
+/// Nothing has moved since, and no address was out for long.
+fn nothing_happened(cluster: &Cluster, since: Instant, what: &str) {
+    assert_eq!(cluster.observer.ever_twice(), [], "{what}: two hosts answered for one address");
+    println!("{what}: worst outage {:?}", out_less_than(&cluster.client, since, Duration::from_secs(1)));
+    // A host that stalls loses its lease, and with it its addresses.
+    assert_unless_stalled(&cluster.bed, moves(cluster, since) == 0, &format!("{what}: an address has moved"));
+}
 
-    fn reload(&self, node: usize) {
-        self.run(node, "standin reload");
-    }
+fn moves(cluster: &Cluster, since: Instant) -> usize {
+    cluster.bed.addresses().iter().map(|address| cluster.client.moves(*address, since)).sum()
+}
 
-    /// Waits until `standin status` on node 0 has these words.
-    #[track_caller]
-    fn tells(&self, words: &str) {
-        shows(|| self.shell(0, "standin status").1, words);
+/// IP packets that come to a node while something happens.
+fn record(cluster: &Cluster, node: usize, meanwhile: impl FnOnce()) -> Vec<Vec<u8>> {
+    const IP: i32 = 0x0800;
+    let socket = cluster.bed.inside(node, || {
+        Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from((IP as u16).to_be()))))
+    });
+    let mut socket = socket.unwrap().unwrap();
+    // Beyond `rmem_max`, which holds only a few seconds of packets.
+    setsockopt(&socket, sockopt::RcvBufForce, &(16 << 20)).unwrap();
+    meanwhile();
+    socket.set_nonblocking(true).unwrap();
+    let (mut packets, mut buffer) = (Vec::new(), vec![0; 65_536]);
+    while let Ok(length) = socket.read(&mut buffer) {
+        packets.push(buffer[..length].to_vec());
     }
+    // To the port of nodes.
+    packets.retain(|packet| packet.len() > 28 && packet[22..24] == PORT.to_be_bytes());
+    packets
+}
 
-    /// Nothing has moved since, and no address was out for long.
-    fn nothing_happened(&self, since: Instant, what: &str) {
-        assert_eq!(self.observer.ever_twice(), [], "{what}: two hosts answered for one address");
-        println!("{what}: worst outage {:?}", out_less_than(&self.client, since, Duration::from_secs(1)));
-        // A host that stalls loses its lease, and with it its addresses.
-        assert_unless_stalled(&self.bed, self.moves(since) == 0, &format!("{what}: an address has moved"));
-    }
-
-    fn moves(&self, since: Instant) -> usize {
-        self.bed.addresses().iter().map(|address| self.client.moves(*address, since)).sum()
-    }
-
-    /// IP packets that come to a node while something happens.
-    fn record(&self, node: usize, meanwhile: impl FnOnce()) -> Vec<Vec<u8>> {
-        const IP: i32 = 0x0800;
-        let socket = self.bed.inside(node, || {
-            Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(i32::from((IP as u16).to_be()))))
-        });
-        let mut socket = socket.unwrap().unwrap();
-        // Beyond `rmem_max`, which holds only a few seconds of packets.
-        setsockopt(&socket, sockopt::RcvBufForce, &(16 << 20)).unwrap();
-        meanwhile();
-        socket.set_nonblocking(true).unwrap();
-        let (mut packets, mut buffer) = (Vec::new(), vec![0; 65_536]);
-        while let Ok(length) = socket.read(&mut buffer) {
-            packets.push(buffer[..length].to_vec());
+/// Sends whole IP packets from another host, whatever source they name.
+fn play(cluster: &Cluster, from: usize, packets: &[Vec<u8>]) {
+    let sent = cluster.bed.inside(from, || {
+        let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(255))).unwrap();
+        for packet in packets {
+            let to = Ipv4Addr::new(packet[16], packet[17], packet[18], packet[19]);
+            let _ = socket.send_to(packet, &SocketAddr::new(to.into(), 0).into());
         }
-        // To the port of nodes.
-        packets.retain(|packet| packet.len() > 28 && packet[22..24] == PORT.to_be_bytes());
-        packets
-    }
+    });
+    sent.unwrap();
+}
 
-    /// Sends whole IP packets from another host, whatever source they name.
-    fn play(&self, from: usize, packets: &[Vec<u8>]) {
-        let sent = self.bed.inside(from, || {
-            let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(255))).unwrap();
-            for packet in packets {
-                let to = Ipv4Addr::new(packet[16], packet[17], packet[18], packet[19]);
-                let _ = socket.send_to(packet, &SocketAddr::new(to.into(), 0).into());
-            }
-        });
-        sent.unwrap();
-    }
-
-    /// Says this on a connection from one node's address to another. Fails if that node does not listen.
-    fn say(&self, from: usize, to: usize, bytes: &[u8]) -> std::io::Result<()> {
-        let said = self.bed.inside(from, || {
-            let mut stream = TcpStream::connect((private(to), PORT))?;
-            stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
-            let _ = stream.write_all(bytes);
-            let _ = stream.read_to_end(&mut Vec::new());
-            Ok(())
-        });
-        said.unwrap()
-    }
+/// Says this on a connection from one node's address to another. Fails if that node does not listen.
+fn say(cluster: &Cluster, from: usize, to: usize, bytes: &[u8]) -> std::io::Result<()> {
+    let said = cluster.bed.inside(from, || {
+        let mut stream = TcpStream::connect((private(to), PORT))?;
+        stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
+        let _ = stream.write_all(bytes);
+        let _ = stream.read_to_end(&mut Vec::new());
+        Ok(())
+    });
+    said.unwrap()
 }
 
 /// Orders of node 2, as CTDB's protocol has them.
@@ -184,17 +150,20 @@ fn only_nodes_with_the_key_have_a_say() {
     if !test_has(usable()) {
         return;
     }
-    let cluster = Cluster::up();
+    let cluster = Cluster::up(&unique("key"), &Options::new(NODES, &standind())).unwrap();
+    (0..NODES).for_each(|node| configure(&cluster, node, ""));
+    cluster.bed.start_all().unwrap();
+    cluster.served_by(&ALL);
     let Cluster { bed, .. } = &cluster;
     let shutdown = |to: usize| order(to, &RequestData::Shutdown);
-    cluster.tells("Key: none, so anyone who can spoof a node's IP address can control the cluster");
+    tells(&cluster, "Key: none, so anyone who can spoof a node's IP address can control the cluster");
 
     // Without a key, forged packets count: those below are what they are meant to be.
-    let plain = cluster.record(1, || sleep(Duration::from_millis(500)));
+    let plain = record(&cluster, 1, || sleep(Duration::from_millis(500)));
     assert!(plain.iter().any(|packet| packet[9] == 17), "nodes talk by UDP");
     bed.stop(2).unwrap();
     // On a busy machine a single order can be lost.
-    let has_stopped = || cluster.say(2, 1, &shutdown(1)).is_err() && !bed.runs(1).unwrap();
+    let has_stopped = || say(&cluster, 2, 1, &shutdown(1)).is_err() && !bed.runs(1).unwrap();
     wait(LIMIT, has_stopped, || "a forged order stops a node that has no key".into());
     [1, 2].iter().for_each(|&node| bed.start(node).unwrap());
     wait_out_start_up(bed, &ALL);
@@ -202,73 +171,79 @@ fn only_nodes_with_the_key_have_a_say() {
     // From no key to one, and to the next.
     let key = format!("key-file = '{FILES}/key'");
     let begin = Instant::now();
-    cluster.run(0, &format!("standin key {FILES}/key"));
+    run(&cluster, 0, &format!("standin key {FILES}/key"));
     for node in 0..NODES {
         if node > 0 {
-            cluster.wait_for_status(0, "the node lacks the key", |status| {
+            status_shows(bed, 0, |status| {
                 status["key"]["nodes_lacking_it"].as_array().is_some_and(|all| all.contains(&node.into()))
             });
-            cluster.copy_key(0, node);
+            copy_key(&cluster, 0, node);
         }
-        cluster.configure(node, &format!("{key}\naccept-without-key = true"));
-        cluster.reload(node);
+        configure(&cluster, node, &format!("{key}\naccept-without-key = true"));
+        reload(&cluster, node);
         sleep(Duration::from_secs(1));
     }
-    cluster.tells("Key: all nodes have it. Remove `accept-without-key`");
+    tells(&cluster, "Key: all nodes have it. Remove `accept-without-key`");
     for node in 0..NODES {
-        cluster.configure(node, &key);
-        cluster.reload(node);
+        configure(&cluster, node, &key);
+        reload(&cluster, node);
     }
     sleep(Duration::from_secs(6));
-    cluster.nothing_happened(begin, "a first key");
+    nothing_happened(&cluster, begin, "a first key");
     let begin = Instant::now();
-    cluster.run(0, &format!("standin key --next {FILES}/key"));
-    cluster.reload(0);
-    cluster.tells("Key: still missing on node 1 (10.77.0.2), 2 (10.77.0.3).");
+    run(&cluster, 0, &format!("standin key --next {FILES}/key"));
+    reload(&cluster, 0);
+    tells(&cluster, "Key: still missing on node 1 (10.77.0.2), 2 (10.77.0.3).");
     for node in [1, 2] {
-        cluster.copy_key(0, node);
-        cluster.reload(node);
+        copy_key(&cluster, 0, node);
+        reload(&cluster, node);
     }
     for node in 0..NODES {
-        cluster.run(node, &format!("sed -i 2d {FILES}/key"));
-        cluster.reload(node);
+        run(&cluster, node, &format!("sed -i 2d {FILES}/key"));
+        reload(&cluster, node);
     }
     sleep(Duration::from_secs(6));
-    cluster.nothing_happened(begin, "another key");
-    cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
+    nothing_happened(&cluster, begin, "another key");
+    wait_until_healthy(bed, &[0]);
 
     // A user that only asks needs no root; what changes something is for root alone.
     let install = "install -m 755 $(command -v standin) /run/standin-for-all";
-    cluster.run(0, install);
+    run(&cluster, 0, install);
     let as_games = |what: &str| {
-        cluster
-            .shell(0, &format!("setpriv --reuid=65534 --regid=60 --clear-groups /run/standin-for-all {what}"))
+        shell(
+            &cluster,
+            0,
+            &format!("setpriv --reuid=65534 --regid=60 --clear-groups /run/standin-for-all {what}"),
+        )
     };
-    wait(LIMIT, || as_games("status") == cluster.shell(0, "standin status"), || as_games("status").1);
+    wait(LIMIT, || as_games("status") == shell(&cluster, 0, "standin status"), || as_games("status").1);
     let (status, said) = as_games("drain 1");
     assert!(status != 0 && said.contains("permission denied"), "{said}");
     let (status, said) =
-        cluster.shell(0, "setpriv --reuid=65534 --regid=65534 --clear-groups /run/standin-for-all status");
+        shell(&cluster, 0, "setpriv --reuid=65534 --regid=65534 --clear-groups /run/standin-for-all status");
     assert!(status == 69 && said.contains("permission denied"), "{said}");
 
     // A node with another key is out and named, and the others serve on.
-    let recorded = cluster.record(1, || {
+    let recorded = record(&cluster, 1, || {
         bed.stop(2).unwrap();
         bed.start(2).unwrap();
         wait_until_healthy(bed, &ALL);
         // Some heartbeats of the complete cluster.
         sleep(Duration::from_secs(1));
     });
-    cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
-    cluster.run(2, &format!("cp -p {FILES}/key {FILES}/right; standin key --replace {FILES}/key"));
-    cluster.reload(2);
-    served_by_any(&cluster.client, &[0, 1], LIMIT);
-    cluster.wait_for_status(0, "the wrong key is named", |status| {
+    wait_until_healthy(bed, &[0]);
+    run(&cluster, 2, &format!("cp -p {FILES}/key {FILES}/right; standin key --replace {FILES}/key"));
+    reload(&cluster, 2);
+    cluster.served_by(&[0, 1]);
+    status_shows(bed, 0, |status| {
         let problems = status["nodes"][2]["problems"].to_string();
         problems.contains("has a different key from this node") && problems.contains("standin reload")
     });
-    let (status, said) = cluster
-        .shell(2, &format!("chmod 644 {FILES}/key; standin reload; standin check {FILES}/standin.toml"));
+    let (status, said) = shell(
+        &cluster,
+        2,
+        &format!("chmod 644 {FILES}/key; standin reload; standin check {FILES}/standin.toml"),
+    );
     assert!(status == 78 && said.matches("mode 644, expected 600").count() == 2, "{said}");
 
     // From the address of a node whose daemon does not run.
@@ -277,8 +252,8 @@ fn only_nodes_with_the_key_have_a_say() {
     let (begin, leases) = (Instant::now(), [0, 1].map(lost));
     let address = WireAddr(SocketAddr::new(bed.addresses()[0].into(), 0));
     for to in [0, 1] {
-        cluster.say(2, to, &shutdown(to)).unwrap();
-        cluster.say(2, to, &order(to, &RequestData::ReleaseIp(PublicIp { pnn: Pnn(2), address }))).unwrap();
+        say(&cluster, 2, to, &shutdown(to)).unwrap();
+        say(&cluster, 2, to, &order(to, &RequestData::ReleaseIp(PublicIp { pnn: Pnn(2), address }))).unwrap();
     }
     let streams = streams(&recorded);
     assert!(
@@ -286,12 +261,12 @@ fn only_nodes_with_the_key_have_a_say() {
         "{} streams",
         streams.len()
     );
-    streams.iter().for_each(|bytes| cluster.say(2, 1, bytes).unwrap());
+    streams.iter().for_each(|bytes| say(&cluster, 2, 1, bytes).unwrap());
     for packets in [&plain, &recorded] {
-        (0..3).for_each(|_| cluster.play(2, packets));
+        (0..3).for_each(|_| play(&cluster, 2, packets));
     }
     assert!([0, 1].iter().all(|&node| bed.runs(node).unwrap()), "a daemon was stopped");
-    assert_eq!(cluster.status(0)["nodes"][2]["up"], false);
+    assert!(!bed.status(0).unwrap().nodes[2].up);
 
     // Many of them cost no lease.
     let sealed = recorded.iter().rfind(|packet| packet[9] == 17 && packet.len() > 100).expect("a heartbeat");
@@ -300,18 +275,18 @@ fn only_nodes_with_the_key_have_a_say() {
     let (flood, before) = (Instant::now(), bed.usage(1).unwrap().processor);
     let mut count = 0;
     while flood.elapsed() < Duration::from_secs(3) {
-        cluster.play(2, &forged);
+        play(&cluster, 2, &forged);
         count += forged.len();
         sleep(Duration::from_millis(5));
     }
     let (took, lasted) = (bed.usage(1).unwrap().processor - before, flood.elapsed());
     println!("{count} forged datagrams in {lasted:?} took {took:?} of a processor");
     let kept_leases = [0, 1].map(lost) == leases;
-    assert!(!kept_leases || cluster.moves(begin) == 0, "forged or recorded packets moved an address");
-    cluster.nothing_happened(begin, "forged and recorded packets");
+    assert!(!kept_leases || moves(&cluster, begin) == 0, "forged or recorded packets moved an address");
+    nothing_happened(&cluster, begin, "forged and recorded packets");
     assert_in_time!(kept_leases, "a lease was lost");
 
-    cluster.run(2, &format!("mv {FILES}/right {FILES}/key"));
+    run(&cluster, 2, &format!("mv {FILES}/right {FILES}/key"));
     bed.start(2).unwrap();
-    cluster.wait_for_status(0, "all is well", |status| status["well"] == true);
+    wait_until_healthy(bed, &[0]);
 }

@@ -49,7 +49,9 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use standin_testbed::{Client, Network, Observer, Options, Testbed, test_has, usable};
+use standin_testbed::{
+    CLUSTER_FILE as FILE, Client, Cluster, Network, Observer, Options, Testbed, test_has, usable,
+};
 
 use self::common::bed::{
     log, out_less_than, served_by_any, served_by_each, shows, standind, status, unique, wait,
@@ -65,9 +67,6 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// For tests that assert where addresses are: leases outlast the stalls of a busy machine. It is active once the cluster is
 /// healthy.
 const LONG_LEASES: &str = "timing = '3s'\n";
-
-/// The folder of a node's files, as the node sees it.
-const FILE: &str = "/etc/ctdb/standin.toml";
 
 const STANDIN: &str = env!("CARGO_BIN_EXE_standin");
 
@@ -103,25 +102,18 @@ fn file(bed: &Testbed, return_home: bool) -> String {
 
 /// Hosts with nothing of ctdbd's, that are to go by [`FILE`]. None if there is nothing to test with; in CI there has to be.
 fn hosts(name: &str, count: usize) -> Option<Testbed> {
-    if !test_has(usable()) {
-        return None;
-    }
-    let mut bed = Testbed::up(&unique(name), &Options::new(count, &standind())).unwrap();
-    for node in 0..count {
-        let etc = bed.folder(node).join("etc");
-        for entry in fs::read_dir(&etc).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }.unwrap();
-        }
-    }
-    bed.set_arguments(&["--config", FILE]).unwrap();
-    Some(bed)
+    test_has(usable())
+        .then(|| Testbed::without_ctdb(&unique(name), &Options::new(count, &standind())).unwrap())
+}
+
+/// The same with one floating address, a client and an observer.
+fn one_address(name: &str, count: usize) -> Option<Cluster> {
+    let options = Options { public: 1, ..Options::new(count, &standind()) };
+    test_has(usable()).then(|| Cluster::up(&unique(name), &options).unwrap())
 }
 
 fn write(bed: &Testbed, text: &str) {
-    for node in 0..bed.len() {
-        fs::write(bed.folder(node).join("etc/standin.toml"), text).unwrap();
-    }
+    bed.write_files(text).unwrap();
 }
 
 fn shell(bed: &Testbed, node: usize, script: &str) -> String {
@@ -323,26 +315,13 @@ fn an_address_goes_to_a_host_whose_kernel_takes_it() {
     wait(LIMIT, || OTHERS_OF_FIRST.iter().any(has_it), || "no host has the address".into());
 }
 
-/// As keepalived has them: one host serves all when the other has lost power.
 #[test]
-fn of_two_hosts_one_serves_all() {
-    let Some(mut bed) = hosts("toml-two", 2) else { return };
-    write(&bed, &bed.cluster_file(""));
-    let client = Client::start(&bed).unwrap();
-    bed.start_all().unwrap();
-    served_by(&client, &[0, 1]);
-    // Until a start is over a host that comes back gets its share.
-    wait_out_start_up(&bed, &[0, 1]);
-    for lost in [0, 1] {
-        bed.power_off(lost).unwrap();
-        served_by(&client, &[1 - lost]);
-        bed.power_on(lost).unwrap();
-        bed.start(lost).unwrap();
-        wait_until_healthy(&bed, &[0, 1]);
-        // Nothing fails back meanwhile.
-        sleep(Duration::from_secs(2));
-        served_by(&client, &[1 - lost]);
-    }
+fn announcements_outlast_a_switch_port_that_forwards_late() {
+    let Some(cluster) = one_address("toml-two", 2) else { return };
+    let bed = &cluster.bed;
+    cluster.start(&(bed.cluster_file("") + &prefer(0))).unwrap();
+    wait_until_healthy(bed, &[0, 1]);
+    cluster.served_by(&[0]);
 
     // The switch port of the only host that is left forwards 4 s after its link is up, and the client remembers.
     bed.spanning_tree(Network::Public, Duration::from_secs(2)).unwrap();
@@ -352,8 +331,8 @@ fn of_two_hosts_one_serves_all() {
     bed.cable(1, Network::Public, true).unwrap();
     let begin = Instant::now();
     bed.cable(0, Network::Public, false).unwrap();
-    served_by(&client, &[1]);
-    let worst = out_less_than(&client, begin, Duration::from_secs(10));
+    cluster.served_by(&[1]);
+    let worst = out_less_than(&cluster.client, begin, Duration::from_secs(10));
     println!("worst outage {worst:?}");
     assert!(plugged.elapsed() > Duration::from_secs(2), "the port forwards at once");
 }

@@ -1,6 +1,5 @@
 //! What running daemons and the `standin` command offer: JSON fields, metrics, JSON log lines and the variables of hooks.
 
-use std::cell::RefCell;
 use std::fs::{self, File};
 use std::net::TcpStream;
 use std::path::Path;
@@ -62,110 +61,86 @@ fn variables(hook: &str, env: &str, prefix: &str) -> Vec<String> {
     own.map(|(name, _)| format!("{hook} {name}")).collect()
 }
 
-/// Four nodes with a `standin.toml`, and the JSON fields that `standin` has printed so far.
-struct Cluster {
-    bed: Testbed,
-    fields: RefCell<Entries>,
+/// Starts four nodes. `fields` collects the JSON fields that `standin` prints.
+fn start_cluster(fields: &mut Entries) -> Testbed {
+    let mut bed = Testbed::without_ctdb(&unique("surface"), &Options::new(4, &standind())).unwrap();
+    let mut text = bed.cluster_file(&format!("{}\nmetrics = '{METRICS}'", bed.make_key().unwrap()));
+    for host in 1..=4 {
+        text = text.replace(&format!("\"10.77.0.{host}\""), &format!("['10.77.0.{host}', '10.78.0.{host}']"));
+    }
+    let dump = |name: &str| format!("'env >/run/env.$$ && mv /run/env.$$ /run/hook-{name}'");
+    text += &format!("[[check]]\nname = 'web'\ncommand = {}\n[commands]\n", dump("check"));
+    text.extend(HOOKS.map(|hook| format!("{hook} = {}\n", dump(hook))));
+    text += "[placement]\nreturn-home = true\nreturn-home-after = '0s'\n";
+    bed.go_by(&text).unwrap();
+    bed.set_arguments(&["--config", FILE, "--log", "json"]).unwrap();
+    note_json(&bed, fields, 0, &format!("check {FILE}"));
+    bed.start_all().unwrap();
+    settle(&bed, 0);
+    bed
 }
 
-impl Cluster {
-    fn start() -> Self {
-        let mut bed = Testbed::up(&unique("surface"), &Options::new(4, &standind())).unwrap();
-        let mut text = bed.cluster_file(&format!("{}\nmetrics = '{METRICS}'", bed.make_key().unwrap()));
-        for host in 1..=4 {
-            text = text
-                .replace(&format!("\"10.77.0.{host}\""), &format!("['10.77.0.{host}', '10.78.0.{host}']"));
+/// Runs a command with `--json`, and notes its fields.
+fn note_json(bed: &Testbed, fields: &mut Entries, node: usize, line: &str) -> Value {
+    let output = bed.run_standin(node, &format!("{line} --json")).unwrap();
+    let value = json::values(&output.out).pop().unwrap_or_else(|| panic!("standin {line}: {output:?}"));
+    json::add_fields(fields, line.split(' ').next().unwrap(), &value, &[]);
+    value
+}
+
+/// Waits until the cluster is healthy, and returns its leader.
+fn settle(bed: &Testbed, node: usize) -> usize {
+    let mut leader = None;
+    wait_until("a healthy cluster with a leader", || {
+        leader = bed.status(node).ok().filter(|status| status.well).and_then(|status| status.leader());
+        leader.is_some()
+    });
+    leader.unwrap()
+}
+
+/// Runs each command that asks the daemon or changes it.
+fn operate(bed: &Testbed, fields: &mut Entries) {
+    let (first, last) = (bed.addresses()[0], bed.addresses().last().unwrap());
+    let holder = note_json(bed, fields, 0, "addresses")["addresses"][0]["node"].as_u64().unwrap_or(0);
+    let target = (holder + 1) % 3;
+    note_json(bed, fields, 0, &format!("move {first} {target}"));
+    shows(|| status(bed, 0).to_string(), "moved by hand");
+    note_json(bed, fields, 0, "status");
+    note_json(bed, fields, 0, "addresses");
+    note_json(bed, fields, 0, &format!("why {first}"));
+    let plan = format!("sed 's/{last}/10.78.9.9/; 1a timing = \"fast\"' {FILE} >/run/plan.toml");
+    assert!(bed.shell(0, &plan).unwrap().ok());
+    note_json(bed, fields, 0, "plan /run/plan.toml");
+    note_json(bed, fields, 0, &format!("drain {target} --for 10m"));
+    note_json(bed, fields, 0, "status");
+    note_json(bed, fields, 0, &format!("undrain {target}"));
+}
+
+/// Takes the last node and the last address out of every node's file.
+fn shrink(bed: &Testbed, fields: &mut Entries) {
+    let text = fs::read_to_string(bed.folder(0).join("etc/standin.toml")).unwrap();
+    let last = bed.addresses().last().unwrap();
+    let text = text
+        .replace(", ['10.77.0.4', '10.78.0.4']", "")
+        .replace(&format!("[[address]]\naddress = \"{last}/16\"\ninterface = \"eth1\"\n"), "");
+    std::thread::scope(|scope| {
+        for node in 0..4 {
+            fs::write(bed.folder(node).join("etc/standin.toml"), &text).unwrap();
+            scope.spawn(move || bed.shell(node, &format!("{STANDIN} reload")).unwrap());
         }
-        let dump = |name: &str| format!("'env >/run/env.$$ && mv /run/env.$$ /run/hook-{name}'");
-        text += &format!("[[check]]\nname = 'web'\ncommand = {}\n[commands]\n", dump("check"));
-        text.extend(HOOKS.map(|hook| format!("{hook} = {}\n", dump(hook))));
-        text += "[placement]\nreturn-home = true\nreturn-home-after = '0s'\n";
-        bed.go_by(&text).unwrap();
-        bed.set_arguments(&["--config", FILE, "--log", "json"]).unwrap();
-        let cluster = Self { bed, fields: RefCell::default() };
-        cluster.json(0, &format!("check {FILE}"));
-        cluster.bed.start_all().unwrap();
-        cluster.settle(0);
-        cluster
-    }
+    });
+    note_json(bed, fields, 0, "reload");
+}
 
-    fn standin(&self, node: usize, line: &str) -> CommandOutput {
-        self.bed.shell(node, &format!("{STANDIN} {line}")).unwrap()
+/// The variables of each hook, on whichever node it has run.
+fn hook_variables(bed: &Testbed) -> Entries {
+    let mut entries = Entries::new();
+    for hook in HOOKS.into_iter().chain(["check"]) {
+        let read = |node| bed.shell(node, &format!("cat /run/hook-{hook}")).unwrap().out;
+        wait(LIMIT, || (0..4).any(|node| !read(node).is_empty()), || format!("the hook {hook} has not run"));
+        entries.extend(variables(hook, &(0..4).map(read).collect::<String>(), "STANDIN_"));
     }
-
-    /// Runs a command with `--json`, and notes its fields.
-    fn json(&self, node: usize, line: &str) -> Value {
-        let output = self.standin(node, &format!("{line} --json"));
-        let value = json::values(&output.out).pop().unwrap_or_else(|| panic!("standin {line}: {output:?}"));
-        json::add_fields(&mut self.fields.borrow_mut(), line.split(' ').next().unwrap(), &value, &[]);
-        value
-    }
-
-    /// Waits until the cluster is healthy, and returns its leader.
-    fn settle(&self, node: usize) -> usize {
-        let leader = || {
-            let status = json::values(&self.standin(node, "status --json").out).pop()?;
-            let leader = status["nodes"].as_array()?.iter().find(|node| node["leads"] == true)?;
-            leader["number"].as_u64().filter(|_| status["well"] == true)
-        };
-        let found = std::cell::Cell::new(None);
-        let is_found = || {
-            found.set(leader());
-            found.get().is_some()
-        };
-        wait(LIMIT, is_found, || format!("no `well` and `leads`: {:?}", self.standin(node, "status --json")));
-        found.get().unwrap() as usize
-    }
-
-    /// Runs each command that asks the daemon or changes it.
-    fn operate(&self) {
-        let (first, last) = (self.bed.addresses()[0], self.bed.addresses().last().unwrap());
-        let holder = self.json(0, "addresses")["addresses"][0]["node"].as_u64().unwrap_or(0);
-        let target = (holder + 1) % 3;
-        self.json(0, &format!("move {first} {target}"));
-        shows(|| status(&self.bed, 0).to_string(), "moved by hand");
-        self.json(0, "status");
-        self.json(0, "addresses");
-        self.json(0, &format!("why {first}"));
-        let plan = format!("sed 's/{last}/10.78.9.9/; 1a timing = \"fast\"' {FILE} >/run/plan.toml");
-        assert!(self.bed.shell(0, &plan).unwrap().ok());
-        self.json(0, "plan /run/plan.toml");
-        self.json(0, &format!("drain {target} --for 10m"));
-        self.json(0, "status");
-        self.json(0, &format!("undrain {target}"));
-    }
-
-    /// Takes the last node and the last address out of every node's file.
-    fn shrink(&self) {
-        let text = fs::read_to_string(self.bed.folder(0).join("etc/standin.toml")).unwrap();
-        let last = self.bed.addresses().last().unwrap();
-        let text = text
-            .replace(", ['10.77.0.4', '10.78.0.4']", "")
-            .replace(&format!("[[address]]\naddress = \"{last}/16\"\ninterface = \"eth1\"\n"), "");
-        std::thread::scope(|scope| {
-            for node in 0..4 {
-                fs::write(self.bed.folder(node).join("etc/standin.toml"), &text).unwrap();
-                let bed = &self.bed;
-                scope.spawn(move || bed.shell(node, &format!("{STANDIN} reload")).unwrap());
-            }
-        });
-        self.json(0, "reload");
-    }
-
-    /// The variables of each hook, on whichever node it has run.
-    fn hook_variables(&self) -> Entries {
-        let mut entries = Entries::new();
-        for hook in HOOKS.into_iter().chain(["check"]) {
-            let read = |node| self.bed.shell(node, &format!("cat /run/hook-{hook}")).unwrap().out;
-            wait(
-                LIMIT,
-                || (0..4).any(|node| !read(node).is_empty()),
-                || format!("the hook {hook} has not run"),
-            );
-            entries.extend(variables(hook, &(0..4).map(read).collect::<String>(), "STANDIN_"));
-        }
-        entries
-    }
+    entries
 }
 
 #[test]
@@ -173,8 +148,9 @@ fn json_metrics_log_and_hooks_of_a_standin_toml_cluster_stay() {
     if !test_has(usable()) {
         return;
     }
-    let cluster = Cluster::start();
-    let (bed, directory) = (&cluster.bed, Folder::new("surface-watch"));
+    let mut fields = Entries::new();
+    let bed = &start_cluster(&mut fields);
+    let directory = Folder::new("surface-watch");
     let watch = |node: usize| {
         let output = File::create(directory.file(&node.to_string())).unwrap();
         Process::start(bed.command(node, STANDIN).unwrap().args(["watch", "--json"]).stdout(output))
@@ -190,27 +166,26 @@ fn json_metrics_log_and_hooks_of_a_standin_toml_cluster_stay() {
     };
     (0..3).for_each(|node| expect(node, "begin", "time"));
 
-    cluster.operate();
+    operate(bed, &mut fields);
     expect(0, "address", "from");
     expect(0, "reason", "last_move");
     let samples = metrics(&bed.inside(0, || http_get(METRICS, "/metrics")).unwrap());
-    cluster.shrink();
+    shrink(bed, &mut fields);
     expect(0, "removed", "node");
     expect(0, "removed", "address");
 
     // The nodes go one by one, the leader first.
-    let leader = cluster.settle(0);
+    let leader = settle(bed, 0);
     assert!(leader < 3, "a removed node leads");
-    cluster.json(0, &format!("why {}", bed.addresses()[0]));
+    note_json(bed, &mut fields, 0, &format!("why {}", bed.addresses()[0]));
     let (second, last) = ((leader + 1) % 3, (leader + 2) % 3);
     bed.kill(leader).unwrap();
     expect(last, "leader", "node");
-    let hooks = cluster.hook_variables();
+    let hooks = hook_variables(bed);
     bed.kill(second).unwrap();
     expect(last, "majority", "majority");
     expect(second, "daemon", "up");
 
-    let mut fields = cluster.fields.take();
     for event in (0..3).flat_map(events) {
         json::add_fields(&mut fields, &format!("watch {}", event["kind"].as_str().unwrap()), &event, &[]);
     }

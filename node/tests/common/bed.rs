@@ -85,13 +85,9 @@ pub(crate) fn assert_unless_stalled(bed: &Testbed, holds: bool, message: &str) {
         return;
     }
     for node in 0..bed.len() {
-        let timing = status(bed, node)["timing"].take();
-        let ms = |field: &str| timing[field].as_u64().unwrap_or(0);
-        // The stalls of a heartbeat's sender and of its receiver add up.
-        assert_in_time!(
-            2 * ms("longest_stall_ms") <= ms("tolerated_stall_ms"),
-            "{message}\nnode {node} has stalled: {timing}"
-        );
+        if let Ok(status) = bed.status(node) {
+            assert_in_time!(!status.has_stalled(), "{message}\nnode {node} has stalled: {:?}", status.timing);
+        }
     }
     panic!("{message}");
 }

@@ -14,7 +14,7 @@ use crate::{Error, Result};
 /// another's; links are deleted by hand, because a namespace outlives its name while a process
 /// still holds it.
 const SWEEP: &str = r#"
-spaces=$(ip netns list | sed 's/ .*//' | grep -xE "standin-$1-(switch|client|observer|n[0-9]+)")
+spaces=$(ip netns list | sed 's/ .*//' | grep -xE "standin-$1-(switch|client|router|observer|n[0-9]+)")
 port() { ip -n "standin-$1-switch" -o link show type veth 2>/dev/null | sed 's/^[0-9]*: //; s/[@:].*//'; }
 for port in $(port "$1"); do ip -n "standin-$1-switch" link set "$port" down; done
 for space in $spaces; do

@@ -5,9 +5,15 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::shell::{io, run};
+use serde::de::DeserializeOwned;
+
+use crate::shell::{CommandOutput, io, run};
+use crate::status::Status;
 use crate::switch::private_address;
 use crate::{Error, Program, Result, Testbed, files};
+
+/// The path of `standin.toml` on a node, in the one configuration directory that each node has.
+pub const CLUSTER_FILE: &str = "/etc/ctdb/standin.toml";
 
 impl Testbed {
     /// The file of a new user: these options, nodes and addresses.
@@ -23,8 +29,8 @@ impl Testbed {
     ///
     /// The file cannot be written.
     pub fn go_by(&mut self, text: &str) -> Result<()> {
-        (0..self.len()).try_for_each(|node| files::put(&self.folder(node).join("etc/standin.toml"), text))?;
-        self.set_arguments(&["--config", "/etc/ctdb/standin.toml"])
+        self.write_files(text)?;
+        self.set_arguments(&["--config", CLUSTER_FILE])
     }
 
     /// The same with what `standin import` makes of these files.
@@ -36,6 +42,56 @@ impl Testbed {
         let nodes: Vec<String> = nodes.iter().map(IpAddr::to_string).collect();
         let text = run(self.standin()?.arg("import").args(files).args(["--nodes", &nodes.join(",")]))?;
         self.go_by(&text)
+    }
+
+    /// Writes a node's `standin.toml`.
+    ///
+    /// # Errors
+    ///
+    /// The file cannot be written.
+    pub fn write_file(&self, node: usize, text: &str) -> Result<()> {
+        files::put(&self.folder(node).join("etc/standin.toml"), text)
+    }
+
+    /// Writes every node's `standin.toml`.
+    ///
+    /// # Errors
+    ///
+    /// A file cannot be written.
+    pub fn write_files(&self, text: &str) -> Result<()> {
+        (0..self.len()).try_for_each(|node| self.write_file(node, text))
+    }
+
+    /// Runs the `standin` that belongs to a node's daemon, on that node.
+    ///
+    /// # Errors
+    ///
+    /// The node has no power, or runs another program. A command that fails is no error.
+    pub fn run_standin(&self, node: usize, arguments: &str) -> Result<CommandOutput> {
+        let Program::Standind { path, .. } = self.program(node) else {
+            return Err(Error::new(format!("node {node} runs no standind")));
+        };
+        self.shell(node, &format!("'{}' {arguments}", path.with_file_name("standin").display()))
+    }
+
+    /// The same with `--json`, and parses the output.
+    ///
+    /// # Errors
+    ///
+    /// The command does not run, or prints something else.
+    pub fn json<T: DeserializeOwned>(&self, node: usize, arguments: &str) -> Result<T> {
+        let output = self.run_standin(node, &format!("{arguments} --json"))?;
+        serde_json::from_str(&output.out)
+            .map_err(|why| Error::new(format!("standin {arguments}: {why}: {output:?}")))
+    }
+
+    /// The status that a node shows.
+    ///
+    /// # Errors
+    ///
+    /// Its daemon does not answer.
+    pub fn status(&self, node: usize) -> Result<Status> {
+        self.json(node, "status")
     }
 
     /// Gives every node one new key, and returns the option that names it.

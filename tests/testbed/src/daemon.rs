@@ -118,7 +118,9 @@ impl Node {
             return Err(Error::new(format!("node {} runs {} already", self.number, self.program.name())));
         }
         self.ring().into_iter().for_each(Ring::keep);
-        files::scripts(&self.folder().join("etc"), &self.program, &self.arguments, &self.scripts)?;
+        if self.folder().join("etc/events").exists() {
+            files::scripts(&self.folder().join("etc"), &self.program, &self.arguments, &self.scripts)?;
+        }
         match &self.program {
             Program::Ctdbd => {
                 crate::has_ctdb()?;

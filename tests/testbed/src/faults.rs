@@ -60,7 +60,8 @@ impl Testbed {
     /// As said above.
     pub fn interface(&self, node: usize, network: Network, up: bool) -> Result<()> {
         let state = if up { "up" } else { "down" };
-        ip(&format!("-n {} link set {} {state}", self.powered(node)?, network.interface())).map(drop)
+        ip(&format!("-n {} link set {} {state}", self.powered(node)?, network.interface()))?;
+        if up && network == Network::Public { self.restore_gateway(node) } else { Ok(()) }
     }
 
     /// What a network service does when it restarts: addresses flushed, interface down for a
@@ -87,7 +88,8 @@ impl Testbed {
         let own = network.address(node);
         let back =
             [format!("link set {interface} up"), format!("address add {own} broadcast + dev {interface}")];
-        ip_batch(&space, &back)
+        ip_batch(&space, &back)?;
+        if network == Network::Public { self.restore_gateway(node) } else { Ok(()) }
     }
 
     /// Takes all addresses off an interface, and puts the node's own back at once.

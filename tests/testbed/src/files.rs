@@ -24,9 +24,6 @@ pub(crate) const LOCK: &str = "/run/shared/lock";
 
 /// Writes everything a program reads before it starts.
 pub(crate) fn write(folder: &Path, program: &Program, options: &Options) -> Result<()> {
-    for kept in KEPT {
-        make_folder(&folder.join(kept))?;
-    }
     for kind in ["volatile", "persistent", "state"] {
         make_folder(&folder.join("lib").join(kind))?;
     }

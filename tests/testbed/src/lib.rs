@@ -4,7 +4,8 @@
 //! own; a node also has its own processes, mounts and host name, so that [`Testbed::power_off`] can
 //! end all of it at once. Nodes run ctdbd, standind or keepalived ([`Program`]) over the same files. A
 //! [`Client`] asks every public address all the time and knows how long each was silent; an
-//! [`Observer`] knows which were answered by two nodes at once.
+//! [`Observer`] knows which were answered by two nodes at once. A [`Cluster`] combines the three for tests
+//! of `standin.toml` clusters.
 //!
 //! Linux, root, `ip`, `unshare` and `nsenter`; [`usable`] says what is missing. Addresses are IPv4
 //! and the same in every testbed, which does no harm: none touches the machine's own network.
@@ -22,7 +23,9 @@ mod background;
 pub mod bgp;
 mod cleanup;
 mod client;
+mod cluster;
 mod cluster_file;
+mod connection;
 mod daemon;
 mod faults;
 mod files;
@@ -38,8 +41,10 @@ mod program;
 mod published;
 mod recordings;
 mod responder;
+mod router;
 pub mod samba;
 mod shell;
+pub mod status;
 mod switch;
 pub mod test_network;
 mod testbed;
@@ -48,6 +53,9 @@ pub mod verdict;
 mod waiting;
 
 pub use client::{Client, Outage};
+pub use cluster::Cluster;
+pub use cluster_file::CLUSTER_FILE;
+pub use connection::Connection;
 pub use idle_connections::IdleConnections;
 pub use monitor::Monitor;
 pub use netns::{Namespace, enter_new};

@@ -43,8 +43,12 @@ pub struct Sighting {
     pub nodes: BTreeSet<usize>,
 }
 
-/// Changes only, in order of time.
-type Seen = BTreeMap<Ipv4Addr, Vec<Sighting>>;
+#[derive(Debug)]
+struct Seen {
+    /// In order of time.
+    changes: BTreeMap<Ipv4Addr, Vec<Sighting>>,
+    asked: Instant,
+}
 
 impl Observer {
     /// Starts to observe a cluster that must have no split brain. One is reported on standard error as soon as it is
@@ -81,8 +85,8 @@ impl Observer {
         let opened = netns::inside(&bed.space("observer"), open)?;
         let (socket, mac) =
             opened.map_err(|why| Error::new(format!("the observer's packet socket: {why}")))?;
-        let seen: Seen = bed.addresses().iter().map(|&address| (address, Vec::new())).collect();
-        let seen = Arc::new(Mutex::new(seen));
+        let changes = bed.addresses().iter().map(|&address| (address, Vec::new())).collect();
+        let seen = Arc::new(Mutex::new(Seen { changes, asked: Instant::now() }));
         let (shared, addresses) = (Arc::clone(&seen), bed.addresses().to_vec());
         let asker = Background::realtime_if(every < EVERY)
             .with(move |stop| look(&socket, mac, &addresses, every, &shared, on_split_brain, stop));
@@ -92,15 +96,22 @@ impl Observer {
     /// The nodes that had an address when it was last asked for.
     pub fn hosts(&self, address: Ipv4Addr) -> BTreeSet<usize> {
         let seen = self.seen.lock().expect("no thread panics while polling");
-        let last = seen.get(&address).and_then(|changes| changes.last());
+        let last = seen.changes.get(&address).and_then(|changes| changes.last());
         last.map(|last| last.nodes.clone()).unwrap_or_default()
+    }
+
+    /// When the requests were sent whose answers [`hosts`](Self::hosts) returns.
+    pub fn last_asked(&self) -> Instant {
+        self.seen.lock().expect("no thread panics while polling").asked
     }
 
     /// The addresses that two nodes or more answer for now.
     pub fn twice(&self) -> Vec<Ipv4Addr> {
         let seen = self.seen.lock().expect("no thread panics while polling");
-        let twice =
-            seen.iter().filter(|(_, changes)| changes.last().is_some_and(|last| last.nodes.len() > 1));
+        let twice = seen
+            .changes
+            .iter()
+            .filter(|(_, changes)| changes.last().is_some_and(|last| last.nodes.len() > 1));
         twice.map(|(address, _)| *address).collect()
     }
 
@@ -112,7 +123,7 @@ impl Observer {
     /// How long an address was hosted twice between two times, all such spells together.
     pub fn twice_for(&self, address: Ipv4Addr, from: Instant, to: Instant) -> Duration {
         let seen = self.seen.lock().expect("no thread panics while polling");
-        let changes = seen.get(&address).map(Vec::as_slice).unwrap_or_default();
+        let changes = seen.changes.get(&address).map(Vec::as_slice).unwrap_or_default();
         let mut total = Duration::ZERO;
         for (at, change) in changes.iter().enumerate().filter(|(_, change)| change.nodes.len() > 1) {
             let end = changes.get(at + 1).map_or(to, |next| next.at).min(to);
@@ -124,7 +135,7 @@ impl Observer {
     /// Every change that was seen, in order of time.
     pub fn sightings(&self) -> Vec<Sighting> {
         let seen = self.seen.lock().expect("no thread panics while polling");
-        let mut all: Vec<Sighting> = seen.values().flatten().cloned().collect();
+        let mut all: Vec<Sighting> = seen.changes.values().flatten().cloned().collect();
         all.sort_by_key(|sighting| sighting.at);
         all
     }
@@ -176,7 +187,9 @@ fn look(
                 round.entry(address).or_default().insert(node);
             }
         }
-        for (&address, changes) in &mut *seen.lock().expect("no thread panics while polling") {
+        let mut seen = seen.lock().expect("no thread panics while polling");
+        seen.asked = asked;
+        for (&address, changes) in &mut seen.changes {
             let nodes = round.remove(&address).unwrap_or_default();
             if changes.last().is_none_or(|last| last.nodes != nodes) {
                 let sighting = Sighting { address, at: asked, nodes };

@@ -12,7 +12,7 @@ use crate::options::Options;
 use crate::program::Program;
 use crate::recordings::Ring;
 use crate::shell::{CommandOutput, hear};
-use crate::{Error, Result, files, keepalived, netns, switch};
+use crate::{CLUSTER_FILE, Error, Result, files, keepalived, netns, switch};
 
 /// A cluster of namespaces. Dropped, it goes without a trace, as it does when its maker dies.
 #[derive(Debug)]
@@ -35,6 +35,25 @@ impl Testbed {
     /// This machine cannot have beds ([`crate::usable`]), the name or the options are out of
     /// bounds, or a step failed; then nothing is left of it.
     pub fn up(name: &str, options: &Options) -> Result<Self> {
+        let bed = Self::without_files(name, options)?;
+        for node in &bed.nodes {
+            files::write(node.folder(), &node.program, options)?;
+        }
+        Ok(bed)
+    }
+
+    /// The same without CTDB's files. The daemons will read [`CLUSTER_FILE`], which does not exist yet.
+    ///
+    /// # Errors
+    ///
+    /// As [`up`](Self::up).
+    pub fn without_ctdb(name: &str, options: &Options) -> Result<Self> {
+        let mut bed = Self::without_files(name, options)?;
+        bed.set_arguments(&["--config", CLUSTER_FILE])?;
+        Ok(bed)
+    }
+
+    fn without_files(name: &str, options: &Options) -> Result<Self> {
         crate::usable()?;
         check_name(name)?;
         // keepalived numbers its virtual routers with one byte.
@@ -57,7 +76,9 @@ impl Testbed {
         netns::add(&bed.space("observer"))?;
         switch::plug_watchers(&switch, &bed.space("client"), &bed.space("observer"))?;
         for node in &mut bed.nodes {
-            files::write(node.folder(), &node.program, options)?;
+            for kept in files::KEPT {
+                files::make_folder(&node.folder().join(kept))?;
+            }
             node.power_on()?;
         }
         bed.note()?;
@@ -234,7 +255,8 @@ impl Testbed {
     /// No such node, or it does not boot.
     pub fn power_on(&mut self, node: usize) -> Result<()> {
         self.node(node)?;
-        self.nodes[node].power_on()
+        self.nodes[node].power_on()?;
+        self.restore_gateway(node)
     }
 
     /// A program to be run on a node, in all of its namespaces.
@@ -347,6 +369,13 @@ impl Testbed {
         format!("standin-{}-{of}", self.name)
     }
 
+    /// Prints the end of each daemon's log on standard error.
+    pub fn print_logs(&self) {
+        for node in &self.nodes {
+            eprintln!("the last lines of node {}'s log:\n{}", node.number, node.last_log_lines(80));
+        }
+    }
+
     pub(crate) fn node(&self, node: usize) -> Result<&Node> {
         let last = self.nodes.len() - 1;
         self.nodes.get(node).ok_or_else(|| Error::new(format!("there is no node {node}: 0 to {last}")))
@@ -367,9 +396,7 @@ impl Drop for Testbed {
     fn drop(&mut self) {
         if thread::panicking() {
             // The logs go with the bed, and the test that fails cannot be asked again.
-            for node in &self.nodes {
-                eprintln!("the last lines of node {}'s log:\n{}", node.number, node.last_log_lines(80));
-            }
+            self.print_logs();
         }
         if let Some(cleanup) = self.cleanup.take() {
             let rings: Vec<_> = self.nodes.iter().filter_map(Node::ring).collect();

@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Network, Observer, Options, Program, Testbed, has_ctdb, test_has, usable};
+use standin_testbed::{Cluster, Network, Options, Program, Testbed, has_ctdb, test_has, usable};
 
 use super::{OLDEST, release, standin, standin_of};
 use crate::LIMIT;
@@ -12,121 +12,118 @@ use crate::common::bed::{log, out_less_than, served_by_any, standind, unique, wa
 /// By how much two handovers may differ on a busy machine. A failover, which waits for a lease to end, takes longer.
 const NOISE: Duration = Duration::from_millis(300);
 
-/// A cluster in which each node is preferred by two addresses, so that they leave it and fail back at each restart.
-struct Cluster {
-    client: Client,
-    observer: Observer,
-    bed: Testbed,
-    /// `standin status` warns of that.
-    udp_blocked: bool,
+/// `standin status` warns if UDP is blocked.
+#[derive(Clone, Copy, PartialEq)]
+enum Udp {
+    Passes,
+    Blocked,
 }
 
-impl Cluster {
-    fn start(
-        name: &str,
-        daemons: Vec<Program>,
-        prepare: impl FnOnce(&Testbed) -> &'static str,
-    ) -> Option<Self> {
-        if !test_has(usable()) {
-            return None;
-        }
-        let count = daemons.len();
-        let mut bed =
-            Testbed::up(&unique(name), &Options { programs: daemons, ..Options::new(count, &standind()) })
-                .unwrap();
-        bed.discard_recordings();
-        let nodes: Vec<String> = (0..count).map(|node| Network::Private.address(node)).collect();
-        let mut file = format!("nodes = {nodes:?}\n{}\n", prepare(&bed));
-        file += "[placement]\nreturn-home = true\nreturn-home-after = \"1s\"\n";
-        for (address, prefer) in bed.addresses().iter().zip(nodes.iter().cycle()) {
-            file += &format!(
-                "[[address]]\naddress = \"{address}/16\"\ninterface = \"eth1\"\nprefer = {prefer:?}\n"
-            );
-        }
-        bed.go_by(&file).unwrap();
-        let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
-        bed.start_all().unwrap();
-        let cluster = Self { client, observer, bed, udp_blocked: false };
-        cluster.settle();
-        let has_list = |node| cluster.bed.shell(node, "test -s /var/lib/standin/nodes").unwrap().ok();
-        wait(LIMIT, || (0..count).all(has_list), || "no node list is stored".into());
-        Some(cluster)
+/// Starts a cluster in which each node is preferred by two addresses, so that they leave it and fail back at each restart.
+fn start(
+    name: &str,
+    daemons: Vec<Program>,
+    prepare: impl FnOnce(&Testbed) -> &'static str,
+) -> Option<Cluster> {
+    if !test_has(usable()) {
+        return None;
     }
-
-    /// Waits until each address is on its preferred node, and each node's own `standin` finds no problem.
-    fn settle(&self) {
-        let (bed, count) = (&self.bed, self.bed.len());
-        let is_home =
-            || self.client.all().iter().enumerate().all(|(at, (_, node))| *node == Some(at % count));
-        let is_healthy = |node| {
-            let status = standin(bed, node, "status --json");
-            let all_up = || status.out.matches("\"problems\":[]").count() == count;
-            status.ok() || self.udp_blocked && all_up()
-        };
-        let report = |node| format!("{:?}\n{}", standin(bed, node, "status"), log(bed, node));
-        wait(LIMIT, || is_home() && (0..count).all(is_healthy), || (0..count).map(report).collect());
+    let count = daemons.len();
+    let options = Options { programs: daemons, ..Options::new(count, &standind()) };
+    let mut cluster = Cluster::up(&unique(name), &options).unwrap();
+    let bed = &mut cluster.bed;
+    bed.discard_recordings();
+    let nodes: Vec<String> = (0..count).map(|node| Network::Private.address(node)).collect();
+    let mut file = format!("nodes = {nodes:?}\n{}\n", prepare(bed));
+    file += "[placement]\nreturn-home = true\nreturn-home-after = \"1s\"\n";
+    for (address, prefer) in bed.addresses().iter().zip(nodes.iter().cycle()) {
+        file +=
+            &format!("[[address]]\naddress = \"{address}/16\"\ninterface = \"eth1\"\nprefer = {prefer:?}\n");
     }
+    cluster.start(&file).unwrap();
+    settle(&cluster, Udp::Passes);
+    let has_list = |node| cluster.bed.shell(node, "test -s /var/lib/standin/nodes").unwrap().ok();
+    wait(LIMIT, || (0..count).all(has_list), || "no node list is stored".into());
+    Some(cluster)
+}
 
-    /// Restarts one node after the other as `daemon`.
-    fn roll(&mut self, daemon: &Program) {
-        for node in 0..self.bed.len() {
-            let before = log(&self.bed, node).len();
-            self.bed.stop(node).unwrap();
-            let others = (0..self.bed.len()).filter(|other| *other != node);
-            let held: usize = others.map(|other| self.bed.addresses_on(other).unwrap().len()).sum();
-            assert_eq!(held, self.bed.addresses().len(), "no handover: {}", &log(&self.bed, node)[before..]);
+/// Waits until each address is on its preferred node, and each node's own `standin` finds no problem.
+fn settle(cluster: &Cluster, udp: Udp) {
+    let (bed, count) = (&cluster.bed, cluster.bed.len());
+    let is_home = || cluster.client.all().iter().enumerate().all(|(at, (_, node))| *node == Some(at % count));
+    let is_healthy = |node| {
+        let status = standin(bed, node, "status --json");
+        let all_up = || status.out.matches("\"problems\":[]").count() == count;
+        status.ok() || udp == Udp::Blocked && all_up()
+    };
+    let report = |node| format!("{:?}\n{}", standin(bed, node, "status"), log(bed, node));
+    wait(LIMIT, || is_home() && (0..count).all(is_healthy), || (0..count).map(report).collect());
+}
 
-            let (list, moves) = (self.stored(node, "nodes"), self.stored(node, "moves.json"));
-            self.bed.set_program(node, daemon.clone()).unwrap();
-            self.bed.start(node).unwrap();
-            self.settle();
-            // The first line changes once all nodes are upgraded: the cluster gets its identity.
-            let kept = self.stored(node, "nodes");
-            assert!(kept.lines().skip(1).eq(list.lines().skip(1)), "{list}has become\n{kept}");
-            self.assert_history_continues(node, &moves);
-        }
+/// Restarts one node after the other as `daemon`.
+fn roll(cluster: &mut Cluster, daemon: &Program, udp: Udp) {
+    for node in 0..cluster.bed.len() {
+        let before = log(&cluster.bed, node).len();
+        cluster.bed.stop(node).unwrap();
+        let others = (0..cluster.bed.len()).filter(|other| *other != node);
+        let held: usize = others.map(|other| cluster.bed.addresses_on(other).unwrap().len()).sum();
+        assert_eq!(
+            held,
+            cluster.bed.addresses().len(),
+            "no handover: {}",
+            &log(&cluster.bed, node)[before..]
+        );
+
+        let (list, moves) = (stored(cluster, node, "nodes"), stored(cluster, node, "moves.json"));
+        cluster.bed.set_program(node, daemon.clone()).unwrap();
+        cluster.bed.start(node).unwrap();
+        settle(cluster, udp);
+        // The first line changes once all nodes are upgraded: the cluster gets its identity.
+        let kept = stored(cluster, node, "nodes");
+        assert!(kept.lines().skip(1).eq(list.lines().skip(1)), "{list}has become\n{kept}");
+        assert_history_continues(cluster, node, &moves);
     }
+}
 
-    fn stored(&self, node: usize, name: &str) -> String {
-        let read = self.bed.shell(node, &format!("cat /var/lib/standin/{name}")).unwrap();
-        assert!(read.ok() && !read.out.is_empty(), "{read:?}");
-        read.out
+fn stored(cluster: &Cluster, node: usize, name: &str) -> String {
+    let read = cluster.bed.shell(node, &format!("cat /var/lib/standin/{name}")).unwrap();
+    assert!(read.ok() && !read.out.is_empty(), "{read:?}");
+    read.out
+}
+
+/// The daemon appends to the moves that its predecessor has recorded, and `standin why` shows them all.
+fn assert_history_continues(cluster: &Cluster, node: usize, before: &str) {
+    let has_grown =
+        || stored(cluster, node, "moves.json").strip_prefix(before).is_some_and(|new| !new.is_empty());
+    wait(LIMIT, has_grown, || format!("{before}has become\n{}", stored(cluster, node, "moves.json")));
+    let address = cluster.bed.addresses()[node];
+    let shown = standin(&cluster.bed, node, &format!("why {address} --json")).out;
+    for line in before.lines().filter(|line| line.contains(&format!("\"{address}\""))) {
+        let recorded: serde_json::Value = serde_json::from_str(line).unwrap();
+        assert!(shown.contains(recorded["time"].as_str().unwrap()), "{line} is not in {shown}");
     }
+}
 
-    /// The daemon appends to the moves that its predecessor has recorded, and `standin why` shows them all.
-    fn assert_history_continues(&self, node: usize, before: &str) {
-        let has_grown =
-            || self.stored(node, "moves.json").strip_prefix(before).is_some_and(|new| !new.is_empty());
-        wait(LIMIT, has_grown, || format!("{before}has become\n{}", self.stored(node, "moves.json")));
-        let address = self.bed.addresses()[node];
-        let shown = standin(&self.bed, node, &format!("why {address} --json")).out;
-        for line in before.lines().filter(|line| line.contains(&format!("\"{address}\""))) {
-            let recorded: serde_json::Value = serde_json::from_str(line).unwrap();
-            assert!(shown.contains(recorded["time"].as_str().unwrap()), "{line} is not in {shown}");
-        }
-    }
-
-    /// Restarts the previous release, upgrades it, and goes back.
-    fn upgrade_and_downgrade(mut self, commit: &str) {
+/// Restarts the previous release, upgrades it, and goes back.
+fn upgrade_and_downgrade(cluster: &mut Cluster, commit: &str, udp: Udp) {
+    let begin = Instant::now();
+    roll(cluster, &release(commit), udp);
+    let restart = out_less_than(&cluster.client, begin, LIMIT);
+    for (what, daemon) in [("upgrade", standind()), ("downgrade", release(commit))] {
         let begin = Instant::now();
-        self.roll(&release(commit));
-        let restart = out_less_than(&self.client, begin, LIMIT);
-        for (what, daemon) in [("upgrade", standind()), ("downgrade", release(commit))] {
-            let begin = Instant::now();
-            self.roll(&daemon);
-            println!(
-                "longest downtime: restart {restart:?}, {what} {:?}",
-                out_less_than(&self.client, begin, LIMIT)
-            );
-            assert_eq!(self.observer.ever_twice(), [], "two hosts answered for one address");
-            out_less_than(&self.client, begin, restart + NOISE);
-        }
+        roll(cluster, &daemon, udp);
+        println!(
+            "longest downtime: restart {restart:?}, {what} {:?}",
+            out_less_than(&cluster.client, begin, LIMIT)
+        );
+        cluster.assert_no_split_brain();
+        out_less_than(&cluster.client, begin, restart + NOISE);
     }
 }
 
 fn upgrade(commit: &str, name: &str, nodes: usize, prepare: impl FnOnce(&Testbed) -> &'static str) {
-    if let Some(cluster) = Cluster::start(&bed_name(name, commit), vec![release(commit); nodes], prepare) {
-        cluster.upgrade_and_downgrade(commit);
+    if let Some(mut cluster) = start(&bed_name(name, commit), vec![release(commit); nodes], prepare) {
+        upgrade_and_downgrade(&mut cluster, commit, Udp::Passes);
     }
 }
 
@@ -136,22 +133,20 @@ fn bed_name(test: &str, commit: &str) -> String {
 }
 
 fn upgrade_without_udp(commit: &str) {
-    let Some(mut cluster) = Cluster::start(&bed_name("tcp", commit), vec![release(commit); 3], |_| "") else {
+    let Some(mut cluster) = start(&bed_name("tcp", commit), vec![release(commit); 3], |_| "") else {
         return;
     };
-    cluster.udp_blocked = true;
     cluster.bed.drop_udp(true).unwrap();
     let warns = || standin(&cluster.bed, 0, "status").out.contains("open UDP port");
     wait(LIMIT, warns, || log(&cluster.bed, 0));
-    cluster.settle();
-    cluster.upgrade_and_downgrade(commit);
+    settle(&cluster, Udp::Blocked);
+    upgrade_and_downgrade(&mut cluster, commit, Udp::Blocked);
 }
 
 /// Node 0 still runs the previous release.
 fn run_mixed_cluster(commit: &str) {
     let daemons = vec![release(commit), standind(), standind()];
-    let cluster =
-        test_has(has_ctdb()).then(|| Cluster::start(&bed_name("mixed", commit), daemons, |_| "")).flatten();
+    let cluster = test_has(has_ctdb()).then(|| start(&bed_name("mixed", commit), daemons, |_| "")).flatten();
     let Some(mut cluster) = cluster else { return };
     let (bed, client, begin) = (&cluster.bed, &cluster.client, Instant::now());
     let logged = log(bed, 0).len();
@@ -168,7 +163,7 @@ fn run_mixed_cluster(commit: &str) {
         tool("disable");
         served_by_any(client, &[from, 2], LIMIT);
         tool("enable");
-        cluster.settle();
+        settle(&cluster, Udp::Passes);
     }
     // The previous `standin` on its own daemon, and on this one as after a downgrade of the package.
     for node in [0, 1] {
@@ -179,7 +174,7 @@ fn run_mixed_cluster(commit: &str) {
         previous("drain 2 --for 10m");
         served_by_any(client, &[0, 1], LIMIT);
         previous("undrain 2");
-        cluster.settle();
+        settle(&cluster, Udp::Passes);
         for to in [2, 0] {
             previous(&format!("move {} {to}", bed.addresses()[0]));
         }
@@ -196,9 +191,9 @@ fn run_mixed_cluster(commit: &str) {
         served_by_any(&cluster.client, &left, LIMIT);
         cluster.bed.power_on(lost).unwrap();
         cluster.bed.start(lost).unwrap();
-        cluster.settle();
+        settle(&cluster, Udp::Passes);
     }
-    assert_eq!(cluster.observer.ever_twice(), [], "two hosts answered for one address");
+    cluster.assert_no_split_brain();
 }
 
 /// A module with all tests for one release.

@@ -1,11 +1,12 @@
 //! `--pair`: two hosts with one address beside keepalived and Pacemaker, and a dead switch port in a pair with a witness.
 
-use std::io::{self, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::io::Write as _;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Error, Network, Observer, Options, Program, Testbed, has_keepalived};
+use standin_testbed::{
+    Client, Cluster, Connection, Error, Network, Observer, Options, Program, Testbed, has_keepalived,
+};
 
 use super::situations::{CUT, FORM, Figure, Situation, phase, worst_outage};
 use super::tables::{seconds, with_range};
@@ -35,13 +36,13 @@ pub(super) fn table(args: &Args, standind: &Program) -> Result<String, Error> {
                 ));
             }
             let witness = format!("witnesses = {:?}", Network::Private.address(2));
-            let downtime = Cluster::start(&name, 3, standind, Some(&witness))?.dead_port(args.runs)?;
+            let downtime = dead_port(&mut start(&name, 3, standind, Some(&witness))?, args.runs)?;
             return Ok(format!(
                 "\nStandin with a witness, the holder's switch port is dead: downtime {downtime}\n"
             ));
         };
-        let mut pair = Cluster::start(&name, 2, program, *options)?;
-        Ok(format!("| {title} | {} | {} |\n", pair.power_loss(args.runs)?, pair.cut_heartbeats()?))
+        let mut pair = start(&name, 2, program, *options)?;
+        Ok(format!("| {title} | {} | {} |\n", power_loss(&mut pair, args.runs)?, cut_heartbeats(&pair)?))
     })?;
     Ok(format!(
         "\nseconds, median (least to most) of {} runs; heartbeats are cut once, for {} s\n\n\
@@ -77,75 +78,69 @@ fn pacemaker_cells(name: &str, fencing: bool, runs: usize) -> Result<String, Err
     Ok(cells.map(cell).join(" | "))
 }
 
-struct Cluster {
-    client: Client,
-    bed: Testbed,
+fn start(name: &str, hosts: usize, program: &Program, options: Option<&str>) -> Result<Cluster, Error> {
+    let shape = Options { public: 1, ..Options::new(hosts, program) };
+    let bed =
+        if options.is_some() { Testbed::without_ctdb(name, &shape)? } else { Testbed::up(name, &shape)? };
+    if let Some(options) = options {
+        bed.write_files(&bed.cluster_file(options))?;
+    }
+    bed.start_all()?;
+    let client = Client::precise(&bed, bed.addresses(), ASK_EVERY)?;
+    Ok(Cluster { observer: Observer::allowing_split_brain(&bed)?, client, bed })
 }
 
-impl Cluster {
-    fn start(name: &str, hosts: usize, program: &Program, options: Option<&str>) -> Result<Self, Error> {
-        let mut bed = Testbed::up(name, &Options { public: 1, ..Options::new(hosts, program) })?;
-        if let Some(options) = options {
-            bed.go_by(&bed.cluster_file(options))?;
-        }
-        bed.start_all()?;
-        Ok(Self { client: Client::precise(&bed, bed.addresses(), ASK_EVERY)?, bed })
-    }
+/// Waits until a host serves that is not `lost`.
+fn wait_for_holder(cluster: &Cluster, lost: Option<usize>) -> Result<usize, Error> {
+    let mut holder = None;
+    cluster.client.wait(Instant::now(), FORM, |all| {
+        holder = all[0].1;
+        holder.is_some() && holder != lost
+    })?;
+    Ok(holder.unwrap_or_default())
+}
 
-    /// Waits until a host serves that is not `lost`.
-    fn holder(&self, lost: Option<usize>) -> Result<usize, Error> {
-        let mut holder = None;
-        self.client.wait(Instant::now(), FORM, |all| {
-            holder = all[0].1;
-            holder.is_some() && holder != lost
-        })?;
-        Ok(holder.unwrap_or_default())
-    }
+fn power_loss(cluster: &mut Cluster, runs: usize) -> Result<String, Error> {
+    downtime(cluster, runs, Testbed::power_off, |bed, host| bed.power_on(host).and_then(|()| bed.start(host)))
+}
 
-    fn power_loss(&mut self, runs: usize) -> Result<String, Error> {
-        self.downtime(runs, Testbed::power_off, |bed, host| bed.power_on(host).and_then(|()| bed.start(host)))
-    }
+fn dead_port(cluster: &mut Cluster, runs: usize) -> Result<String, Error> {
+    downtime(
+        cluster,
+        runs,
+        |bed, host| bed.partition(Network::Public, &[&[], &[host]]),
+        |bed, _| bed.heal(Network::Public),
+    )
+}
 
-    fn dead_port(&mut self, runs: usize) -> Result<String, Error> {
-        self.downtime(
-            runs,
-            |bed, host| bed.partition(Network::Public, &[&[], &[host]]),
-            |bed, _| bed.heal(Network::Public),
-        )
+fn downtime(cluster: &mut Cluster, runs: usize, fault: Step, repair: Step) -> Result<String, Error> {
+    let mut all = Vec::new();
+    for _ in 0..runs {
+        sleep(SETTLE + phase() / 5);
+        let (holder, start) = (wait_for_holder(cluster, None)?, Instant::now());
+        fault(&mut cluster.bed, holder)?;
+        wait_for_holder(cluster, Some(holder))?;
+        all.push(worst_outage(&cluster.client, cluster.bed.addresses(), start, Instant::now()));
+        repair(&mut cluster.bed, holder)?;
     }
+    Ok(with_range(&all))
+}
 
-    fn downtime(&mut self, runs: usize, fault: Step, repair: Step) -> Result<String, Error> {
-        let mut all = Vec::new();
-        for _ in 0..runs {
-            sleep(SETTLE + phase() / 5);
-            let (holder, start) = (self.holder(None)?, Instant::now());
-            fault(&mut self.bed, holder)?;
-            self.holder(Some(holder))?;
-            all.push(worst_outage(&self.client, self.bed.addresses(), start, Instant::now()));
-            repair(&mut self.bed, holder)?;
-        }
-        Ok(with_range(&all))
+/// The cells for split brain, downtime and reset connections, until the heartbeats would return.
+fn cut_heartbeats(cluster: &Cluster) -> Result<String, Error> {
+    sleep(SETTLE);
+    let (bed, holder, address) = (&cluster.bed, wait_for_holder(cluster, None)?, cluster.bed.addresses()[0]);
+    let mut open =
+        (0..CONNECTIONS).map(|_| Connection::open(bed, holder, address)).collect::<Result<Vec<_>, _>>()?;
+    let start = Instant::now();
+    bed.partition(Network::Private, &[&[], &[holder]])?;
+    while start.elapsed() < CUT {
+        open.retain_mut(|connection| connection.client.write_all(b"?").is_ok());
+        sleep(Duration::from_millis(100));
     }
-
-    /// The cells for split brain, downtime and reset connections, until the heartbeats would return.
-    fn cut_heartbeats(&self) -> Result<String, Error> {
-        sleep(SETTLE);
-        let (bed, holder, address) = (&self.bed, self.holder(None)?, self.bed.addresses()[0]);
-        let failed = |error: io::Error| Error::new(format!("cannot connect to {address}: {error}"));
-        let listener = bed.inside(holder, || TcpListener::bind((address, 0)))?.map_err(failed)?;
-        let connect = |_| TcpStream::connect(listener.local_addr()?);
-        let open = bed.inside_client(|| (0..CONNECTIONS).map(connect).collect::<io::Result<Vec<_>>>())?;
-        let (mut open, observer, start) =
-            (open.map_err(failed)?, Observer::allowing_split_brain(bed)?, Instant::now());
-        bed.partition(Network::Private, &[&[], &[holder]])?;
-        while start.elapsed() < CUT {
-            open.retain_mut(|connection| connection.write_all(b"?").is_ok());
-            sleep(Duration::from_millis(100));
-        }
-        let twice = seconds(observer.twice_for(address, start, Instant::now()).as_secs_f64());
-        let downtime = seconds(worst_outage(&self.client, &[address], start, Instant::now()));
-        Ok(format!("{twice} | {downtime} | {} of {CONNECTIONS}", CONNECTIONS - open.len()))
-    }
+    let twice = seconds(cluster.observer.twice_for(address, start, Instant::now()).as_secs_f64());
+    let downtime = seconds(worst_outage(&cluster.client, &[address], start, Instant::now()));
+    Ok(format!("{twice} | {downtime} | {} of {CONNECTIONS}", CONNECTIONS - open.len()))
 }
 
 /// A fault of one host, or its repair.

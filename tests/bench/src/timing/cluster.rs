@@ -26,9 +26,9 @@ impl Cluster {
         timing: &str,
         key: bool,
     ) -> Result<Self, Error> {
-        let mut bed = up(name, args, program)?;
+        let bed = up(name, args, program)?;
         let key_file = if key { bed.make_key()? } else { "" };
-        bed.go_by(&bed.cluster_file(&format!("timing = {timing:?}\n{key_file}")))?;
+        bed.write_files(&bed.cluster_file(&format!("timing = {timing:?}\n{key_file}")))?;
         Ok(Self { title: format!("Standin, `{timing}`{}", if key { ", with a key" } else { "" }), bed })
     }
 
@@ -68,26 +68,14 @@ impl Cluster {
         }
         retry(|| {
             // Not its exit status: a warning about stalls lasts for a minute.
-            let status = self.command(&["status"])?;
-            let nodes = status["nodes"].as_array().map_or(&[][..], Vec::as_slice);
-            let is_ready = nodes.iter().all(|node| node["problems"].as_array().is_some_and(Vec::is_empty));
-            let Some(leader) = nodes.iter().position(|node| node["leads"] == true).filter(|_| is_ready)
-            else {
-                return Err(Error::new(format!("not ready: {status}")));
+            let status = self.bed.status(0)?;
+            let is_ready = status.nodes.iter().all(|node| node.problem_kinds.is_empty());
+            let Some(leader) = status.leader().filter(|_| is_ready) else {
+                return Err(Error::new(format!("not ready: {status:?}")));
             };
             let host = if on_leader { leader } else { (leader + 1) % self.bed.len() };
-            let moved = self.command(&["move", &self.address().to_string(), &host.to_string()])?;
+            let moved: Value = self.bed.json(0, &format!("move {} {host}", self.address()))?;
             if moved["to"] == host { Ok(()) } else { Err(Error::new(format!("not moved: {moved}"))) }
-        })
-    }
-
-    /// Runs `standin` on the first host.
-    fn command(&self, arguments: &[&str]) -> Result<Value, Error> {
-        let program = self.bed.standin()?.get_program().to_string_lossy().into_owned();
-        let output = self.bed.command(0, &program)?.args(arguments).arg("--json").output();
-        let output = output.map_err(|why| Error::new(format!("{program}: {why}")))?;
-        serde_json::from_slice(&output.stdout).map_err(|_| {
-            Error::new(format!("standin {}: {}", arguments[0], String::from_utf8_lossy(&output.stderr)))
         })
     }
 }
@@ -96,7 +84,12 @@ fn up(name: &str, args: &Args, program: &Program) -> Result<Testbed, Error> {
     if Testbed::exists(name) {
         return Err(Error::new(format!("a cluster {name} is up already: choose another --name")));
     }
-    Testbed::up(name, &Options { public: args.addresses.into(), ..Options::new(args.nodes.into(), program) })
+    let options = Options { public: args.addresses.into(), ..Options::new(args.nodes.into(), program) };
+    if matches!(program, Program::Standind { .. }) {
+        Testbed::without_ctdb(name, &options)
+    } else {
+        Testbed::up(name, &options)
+    }
 }
 
 fn retry<T>(attempt: impl Fn() -> Result<T, Error>) -> Result<T, Error> {
