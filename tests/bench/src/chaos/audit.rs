@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use nix::net::if_::if_nametoindex;
 use nix::sys::signal::Signal;
 use serde_json::Value;
+use standin_testbed::status::log_events;
 use standin_testbed::{Error, Network, Result, comes_true};
 
 use super::hosts::{ADDRESSES, Cluster, GUARD, LAUNCHER, LIMIT, Target, lock, status_field};
@@ -18,9 +19,6 @@ use super::{ensure, error};
 
 pub(super) const KERNEL: &str = "ip -o address; ip route show table all; ip rule; ip -6 rule
     for hook in ingress egress; do tc filter show dev eth0 $hook; tc filter show dev eth1 $hook; done";
-
-/// How a hook fails whose launcher is killed.
-const LOST_HOOK: &str = "cannot be run: the launcher process has failed";
 
 /// For how long no address may have moved.
 const CALM: Duration = Duration::from_secs(1);
@@ -85,12 +83,16 @@ fn check(cluster: &Cluster) -> Result<()> {
         served.extend(hosts.first().map(|&host| (*address, host)));
     }
     for (node, status) in statuses.iter().enumerate() {
-        let of_nodes = items(&status["nodes"]).flat_map(|one| items(&one["problems"]));
+        let of_nodes = items(&status["nodes"]).flat_map(|one| items(&one["problem_kinds"]));
         let problems: Vec<&str> =
-            items(&status["troubles"]).chain(of_nodes).filter_map(Value::as_str).collect();
+            items(&status["trouble_kinds"]).chain(of_nodes).filter_map(Value::as_str).collect();
         // The warning about a stall rightly lasts for a minute, and that about a hook until it runs again.
-        let is_explained = !problems.is_empty()
-            && problems.iter().all(|one| one.contains("has measured a") || one.contains(LOST_HOOK));
+        let is_excused = |kind: &&str| match *kind {
+            "timing_too_short" => true,
+            "hook_failed" => cluster.nodes().any(|node| has_lost_hooks(cluster, node, 0)),
+            _ => false,
+        };
+        let is_explained = !problems.is_empty() && problems.iter().all(is_excused);
         let is_healthy = (status["well"] == true || is_explained)
             && status["paused"] == false
             && items(&status["key"]["nodes_lacking_it"]).count() == 0
@@ -164,12 +166,20 @@ fn kernel(cluster: &Cluster, node: usize, held: &[&str], runs: bool) -> Result<(
     ensure(is_right, format!("node {node} has the processes {processes:?}"))
 }
 
+/// Whether hooks have failed in a run whose launcher a fault has killed, so many runs before the latest.
+fn has_lost_hooks(cluster: &Cluster, node: usize, earlier: u32) -> bool {
+    let service = lock(&cluster.hosts[node].service);
+    let was_killed = service.killed_launchers.contains(&(service.runs - earlier));
+    drop(service);
+    was_killed && !log_events(&cluster.read_run(node, "log", earlier), "hook-failed").is_empty()
+}
+
 /// Whether the latest run begins with down hooks that an earlier one has lost. A run that ended before its first hook
 /// passes them on.
 fn inherits_down_hooks(cluster: &Cluster, node: usize) -> bool {
     let runs = lock(&cluster.hosts[node].service).runs;
     let read = |extension, earlier| cluster.read_run(node, extension, earlier);
-    let has_lost = |earlier| read("log", earlier).contains(LOST_HOOK);
+    let has_lost = |earlier| has_lost_hooks(cluster, node, earlier);
     let passes_on = |&earlier: &u32| !has_lost(earlier) && read("hooks", earlier).is_empty();
     (1..runs).find(|earlier| !passes_on(earlier)).is_some_and(has_lost)
 }
@@ -177,10 +187,11 @@ fn inherits_down_hooks(cluster: &Cluster, node: usize) -> bool {
 /// The hooks of the daemon's latest run come in pairs, except for `expected`: addresses, and `fit`.
 pub(super) fn hooks(cluster: &Cluster, node: usize, expected: &[&str]) -> Result<()> {
     // A hook that dies with its launcher may have written nothing.
-    if cluster.read(node, "log").contains(LOST_HOOK) {
+    if has_lost_hooks(cluster, node, 0) {
         return Ok(());
     }
     let (text, mut up) = (cluster.read(node, "hooks"), BTreeMap::new());
+    let mut restored = log_events(&cluster.read(node, "log"), "address-wrong");
     let mut owed = BTreeSet::new();
     if inherits_down_hooks(cluster, node) {
         owed.extend(ADDRESSES.iter().map(|(address, _)| *address));
@@ -192,12 +203,16 @@ pub(super) fn hooks(cluster: &Cluster, node: usize, expected: &[&str]) -> Result
             continue;
         }
         let in_turn = match line.split(' ').collect::<Vec<_>>()[..] {
-            // It is repeated for an address that was restored, or assigned again during its release.
-            ["address-up", address, serial, ref reason @ ..] => {
-                up.insert(address, serial).is_none()
-                    || reason.contains(&"vanished")
-                    || reason.contains(&"again")
-            }
+            ["address-up", address, serial, ..] => match up.insert(address, serial) {
+                None => true,
+                // It runs once more for each time that the address was restored.
+                Some(before) if before == serial => {
+                    let event = restored.iter().position(|event| event["facts"]["address"] == address);
+                    event.map(|index| restored.swap_remove(index)).is_some()
+                }
+                // An address that is assigned again during its release gets a higher serial.
+                Some(before) => before.parse::<u64>().ok() < serial.parse().ok(),
+            },
             ["address-down", address, serial, ..] => up.remove(address) == Some(serial),
             ["fit", ..] => up.insert("fit", "").is_none(),
             _ => {

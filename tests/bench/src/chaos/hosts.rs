@@ -78,6 +78,8 @@ pub(super) struct Service {
     child: Option<Child>,
     pub(super) runs: u32,
     pub(super) missed_reload: bool,
+    /// The runs whose launcher a fault has killed.
+    pub(super) killed_launchers: Vec<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -129,7 +131,7 @@ impl<'a> Cluster<'a> {
             config: Config { wanted: [true; ADDRESSES.len()], timing: args.timing.clone(), keys }.into(),
             hosts: (0..args.nodes).map(|_| Host::default()).collect(),
             standind,
-            bed: Testbed::up(&format!("chaos-{}", process::id()), &options)?.into(),
+            bed: Testbed::without_ctdb(&format!("chaos-{}", process::id()), &options)?.into(),
         };
         cluster.outside("client", CLIENT)?;
         for node in cluster.nodes() {
@@ -242,7 +244,7 @@ impl<'a> Cluster<'a> {
         }
         let mut shell = self.bed().command(node, "sh")?;
         shell
-            .args(["-c", "\"$0\" --config /etc/ctdb/standin.toml >$RUN.log 2>&1; exit $?"])
+            .args(["-c", "\"$0\" --config /etc/ctdb/standin.toml --log json >$RUN.log 2>&1; exit $?"])
             .arg(&self.standind);
         let mut service = lock(&self.hosts[node].service);
         service.runs += 1;
@@ -298,6 +300,10 @@ impl<'a> Cluster<'a> {
     }
 
     pub(super) fn signal(&self, node: usize, target: Target, signal: Signal) {
+        if target == Target::Launcher {
+            let service = &mut *lock(&self.hosts[node].service);
+            service.killed_launchers.push(service.runs);
+        }
         let helper = if target == Target::Launcher { LAUNCHER } else { GUARD };
         let helpers =
             self.processes(node).into_iter().filter(|(_, name)| name == helper && target != Target::Daemon);
