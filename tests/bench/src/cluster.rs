@@ -236,6 +236,16 @@ impl Daemons {
         Ok((0..nodes).map(|node| if ours(node) { standind.clone() } else { Program::Ctdbd }).collect())
     }
 
+    /// The same for a `standin.toml` cluster. Builds `standind` and `standin` as the tests do.
+    pub fn cluster_programs(&self, root: &Path, nodes: usize) -> Result<Vec<Program>, Failure> {
+        if self.program == Kind::Ctdbd || !self.ctdbd.is_empty() || self.strict {
+            return Err(Failure(crate::USAGE, "ctdbd and --strict are only for CTDB scenarios".into()));
+        }
+        let build = || build::as_tested(root, "standind", &["--bin=standin", "--bin=standind"]);
+        let path = self.path.clone().map_or_else(build, Ok).map_err(Failure::cannot_run)?;
+        Ok(vec![Program::Standind { path, strict: false }; nodes])
+    }
+
     fn standind(&self, root: &Path, profile: &str) -> Result<PathBuf, Failure> {
         match &self.path {
             Some(path) => Ok(path.clone()),

@@ -4,6 +4,7 @@ use std::sync::{RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use standin_sim::ctdb::verbs::{Action, Operator, Whom};
+use standin_sim::kit::Kit;
 use standin_sim::plan::StepAction;
 use standin_sim::world::fault::{AddressRef, CutScope, Fault, Target};
 use standin_sim::world::ids::Net;
@@ -51,7 +52,7 @@ pub(crate) fn of(step: &StepAction<Action>, scenario: &LiveScenario) -> Result<V
     }
 }
 
-fn each<T: Copy + Sync + 'static>(
+pub(crate) fn each<T: Copy + Sync + 'static>(
     all: Vec<T>,
     work: impl Fn(&Testbed, T) -> Result<(), Error> + Sync + 'static,
 ) -> Work {
@@ -60,7 +61,7 @@ fn each<T: Copy + Sync + 'static>(
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "a new fault is refused until a testbed can do it")]
-fn fault(fault: &Fault, scenario: &LiveScenario) -> Result<Work, String> {
+pub(crate) fn fault(fault: &Fault, scenario: &LiveScenario<impl Kit>) -> Result<Work, String> {
     use Fault::*;
     let hosts = |who| scenario.hosts(who);
     let network = |net| if net == Net::Public { Network::Public } else { Network::Private };
@@ -68,12 +69,18 @@ fn fault(fault: &Fault, scenario: &LiveScenario) -> Result<Work, String> {
     let lose = |ways| each(ways, move |bed, (from, to)| bed.one_way_loss(from, to, on));
     Ok(match *fault {
         Start(who) => each(hosts(who), Testbed::start),
+        Pause(who) => each(hosts(who), |bed, node| bed.pause(node, true)),
+        Resume(who) => each(hosts(who), |bed, node| bed.pause(node, false)),
         Crash(who) => each(hosts(who), Testbed::kill),
         Restart(who) => each(hosts(who), |bed, node| bed.kill(node).and_then(|()| bed.start(node))),
         PowerOff(who) | PowerOn(who) => {
             let (nodes, switch) = (hosts(who), if on { Testbed::power_on } else { Testbed::power_off });
             let run: Run = Box::new(move |bed| {
                 nodes.iter().try_for_each(|&node| {
+                    if on && shared(bed).root(node).is_ok() {
+                        // It has power already.
+                        return Ok(());
+                    }
                     switch(&mut bed.write().expect("no thread panics with the testbed"), node)?;
                     if on { shared(bed).start(node) } else { Ok(()) }
                 })

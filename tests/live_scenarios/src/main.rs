@@ -3,8 +3,9 @@
 //! The simulator reads the file, says what a fact means and judges each expectation. Here is only what real
 //! hosts need beside that: `scenario` (whether a testbed can play it), `action` (how a step is done there),
 //! `state_poller` (how a testbed is looked at), `runner` (the clock), `report` (both results side by side).
+//! `cluster` has the settings, verbs and facts of `protocol cluster`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::exit;
 
 use clap::{Parser, ValueEnum};
@@ -15,9 +16,11 @@ use standin_sim::scenario::command::{REFUSED, scenarios};
 use standin_testbed::{Options, has_ctdb, usable};
 use xtask::failure::Failure;
 
-use self::scenario::LiveScenario;
+use self::cluster::ClusterScenario;
+use self::scenario::{LiveScenario, statements};
 
 mod action;
+mod cluster;
 mod report;
 mod runner;
 mod scenario;
@@ -53,6 +56,21 @@ enum Place {
     Namespaces,
 }
 
+enum Loaded {
+    Ctdb(LiveScenario),
+    Cluster(ClusterScenario),
+}
+
+impl Loaded {
+    fn read(file: &Path) -> Result<Self, String> {
+        if statements(file).iter().any(|(_, statement)| statement == "protocol cluster") {
+            ClusterScenario::read(file).map(Self::Cluster)
+        } else {
+            LiveScenario::read(file).map(Self::Ctdb)
+        }
+    }
+}
+
 fn time(word: &str) -> Result<Duration, String> {
     parse_duration(word).map_err(|_| format!("`{word}` is no time: `10s`, `250ms`"))
 }
@@ -72,17 +90,30 @@ fn play_all(args: &Args) -> Result<i32, Failure> {
     if files.is_empty() {
         return Err(Failure(REFUSED.into(), "no scenario was found".into()));
     }
-    let read = files.iter().map(|file| LiveScenario::read(file).map_err(|why| eprint!("{why}")));
-    let all: Vec<LiveScenario> = read.flatten().collect();
+    let read = files.iter().map(|file| Loaded::read(file).map_err(|why| eprint!("{why}")));
+    let all: Vec<Loaded> = read.flatten().collect();
     if all.len() < files.len() {
         return Ok(REFUSED.into());
     }
-    usable().and_then(|()| has_ctdb()).map_err(Failure::cannot_run)?;
+    usable().map_err(Failure::cannot_run)?;
+    if all.iter().any(|scenario| matches!(scenario, Loaded::Ctdb(_))) {
+        has_ctdb().map_err(Failure::cannot_run)?;
+    }
     let mut statuses = Vec::new();
     for scenario in &all {
-        let programs = args.daemons.programs(&xtask::root(), "release", scenario.nodes(), scenario.strict)?;
-        let options = Options { programs, ..scenario.options.clone() };
-        let played = runner::play(&args.name, scenario, &options, args.tolerance);
+        let played = match scenario {
+            Loaded::Ctdb(scenario) => {
+                let programs =
+                    args.daemons.programs(&xtask::root(), "release", scenario.nodes(), scenario.strict)?;
+                let options = Options { programs, ..scenario.options.clone() };
+                runner::play(&args.name, scenario, &options, args.tolerance)
+            }
+            Loaded::Cluster(scenario) => {
+                let programs = args.daemons.cluster_programs(&xtask::root(), scenario.live.nodes())?;
+                let options = Options { programs, ..scenario.live.options.clone() };
+                scenario.play(&args.name, &options, args.tolerance)
+            }
+        };
         statuses.push(played.unwrap_or_else(|why| Failure::cannot_run(why).print()));
     }
     Ok(statuses.into_iter().filter(|status| *status != 0).min_by_key(|status| *status == 2).unwrap_or(0))

@@ -1,10 +1,10 @@
 //! What is printed: a line a step and an expectation while a scenario is played, then both sides' figures.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use standin_core::time::Duration;
-use standin_sim::ctdb::facts::Fact;
-use standin_sim::ctdb::verbs::Action;
+use standin_sim::kit::Kit;
 use standin_sim::plan::Step;
 use standin_sim::scenario::Expectation;
 use standin_testbed::{Options, Program};
@@ -16,7 +16,7 @@ const COLUMNS: [&str; 4] = ["first served", "downtime", "longest", "split brain"
 /// What a client saw of one address, in the order of the columns; none: never.
 pub(crate) type Figures = [Option<Duration>; COLUMNS.len()];
 
-pub(crate) fn heading(scenario: &LiveScenario, options: &Options, slack: Duration) -> String {
+pub(crate) fn heading(scenario: &LiveScenario<impl Kit>, options: &Options, slack: Duration) -> String {
     let slack = match slack {
         Duration::ZERO => "no tolerance".into(),
         _ => format!("tolerance {}: real scripts take longer", seconds(slack)),
@@ -31,15 +31,15 @@ pub(crate) fn heading(scenario: &LiveScenario, options: &Options, slack: Duratio
     )
 }
 
-pub(crate) fn step(step: &Step<Action>, late: Duration) -> String {
+pub(crate) fn step(step: &Step<impl Display>, late: Duration) -> String {
     let late = if late == Duration::ZERO { String::new() } else { format!("  ({} late)", seconds(late)) };
     format!("{:<6}  at {:>8}  {:>9}  {}{late}", "", seconds(Duration(step.at.0)), "", step.deed)
 }
 
 /// When an expectation was decided here and in the simulator, after its step, and why it is broken.
-pub(crate) fn expectation(
-    scenario: &LiveScenario,
-    one: &Expectation<Fact>,
+pub(crate) fn expectation<F>(
+    scenario: &LiveScenario<impl Kit>,
+    one: &Expectation<F>,
     after: Duration,
     broken: Option<&str>,
 ) -> String {
@@ -51,7 +51,7 @@ pub(crate) fn expectation(
 
 /// An address a line: what a client saw of it here, and in the simulator. Then both verdicts.
 pub(crate) fn figures(
-    scenario: &LiveScenario,
+    scenario: &LiveScenario<impl Kit>,
     options: &Options,
     status: i32,
     here: impl Iterator<Item = Figures>,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::ctdb::facts::Fact;
-use standin_sim::ctdb::verbs::Action;
+use standin_sim::kit::Kit;
 use standin_sim::scenario::Scenario;
 use standin_sim::scenario::command::load;
 use standin_sim::scenario::run::{Played, play};
@@ -15,9 +15,9 @@ use standin_testbed::Options;
 use crate::action::{self, Work};
 
 /// A scenario that can be played on namespaces.
-pub(crate) struct LiveScenario {
+pub(crate) struct LiveScenario<K: Kit = CtdbKit> {
     pub(crate) file: PathBuf,
-    pub(crate) written: Scenario<Action, Fact>,
+    pub(crate) written: Scenario<K::Action, K::Fact>,
     pub(crate) simulated: Played,
     /// The testbed, but for its programs.
     pub(crate) options: Options,
@@ -29,21 +29,8 @@ pub(crate) struct LiveScenario {
 impl LiveScenario {
     /// The error names every word that cannot be read or played, with its file and line.
     pub(crate) fn read(file: &Path) -> Result<Self, String> {
-        let (kit, written) = load::<CtdbKit>(file)?;
-        let simulated = play(kit, &written, false);
-        let public = simulated.outcome.addresses.len();
-        let options = Options { programs: Vec::new(), public, lock: false, tunables: Vec::new() };
-        let mut this =
-            Self { file: file.into(), written, simulated, options, strict: false, steps: Vec::new() };
+        let mut this = Self::load(file)?;
         let mut refused: Vec<(Option<usize>, String)> = Vec::new();
-        for (so, why) in [
-            (this.nodes() > 32, "there are 32 nodes at most on namespaces"),
-            (public > 250, "there are 250 public addresses at most on namespaces"),
-            (this.addresses().any(|address| address.is_ipv6()), "public addresses are IPv4 on namespaces"),
-            (this.written.setup.plant.is_some(), "`plant`: real daemons have no planted bugs"),
-        ] {
-            refused.extend(so.then(|| (None, why.into())));
-        }
         for (name, value) in this.written.setup.settings.clone() {
             refused.extend(this.set(&name, &value).err().map(|why| (None, why)));
         }
@@ -56,11 +43,7 @@ impl LiveScenario {
         for one in &this.written.expectations {
             refused.extend(this.can_see(&one.fact).err().map(|why| (Some(one.line), why)));
         }
-        refused.sort_by_key(|(line, _)| *line);
-        let said = refused.iter().map(|(line, why)| {
-            format!("{}{}: {why}\n", file.display(), line.map_or(String::new(), |line| format!(":{line}")))
-        });
-        if refused.is_empty() { Ok(this) } else { Err(said.collect()) }
+        this.refuse(refused).map(|()| this)
     }
 
     fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
@@ -88,6 +71,38 @@ impl LiveScenario {
         }
         Err(format!("`{}` cannot be seen on namespaces", action::first_word(fact)))
     }
+}
+
+impl<K: Kit> LiveScenario<K> {
+    /// Reads and simulates a file. The caller translates its steps.
+    pub(crate) fn load(file: &Path) -> Result<Self, String> {
+        let (kit, written) = load::<K>(file)?;
+        let simulated = play(kit, &written, false);
+        let public = simulated.outcome.addresses.len();
+        let options = Options { programs: Vec::new(), public, lock: false, tunables: Vec::new() };
+        Ok(Self { file: file.into(), written, simulated, options, strict: false, steps: Vec::new() })
+    }
+
+    /// Fails if there are refusals, each with its line, or if the cluster exceeds the limits of a testbed.
+    pub(crate) fn refuse(&self, mut refused: Vec<(Option<usize>, String)>) -> Result<(), String> {
+        for (so, why) in [
+            (self.nodes() > 32, "there are 32 nodes at most on namespaces"),
+            (self.options.public > 250, "there are 250 public addresses at most on namespaces"),
+            (self.addresses().any(|address| address.is_ipv6()), "public addresses are IPv4 on namespaces"),
+            (self.written.setup.plant.is_some(), "`plant`: real daemons have no planted bugs"),
+        ] {
+            refused.extend(so.then(|| (None, why.into())));
+        }
+        refused.sort_by_key(|(line, _)| *line);
+        let said = refused.iter().map(|(line, why)| {
+            format!(
+                "{}{}: {why}\n",
+                self.file.display(),
+                line.map_or(String::new(), |line| format!(":{line}"))
+            )
+        });
+        if refused.is_empty() { Ok(()) } else { Err(said.collect()) }
+    }
 
     pub(crate) fn nodes(&self) -> usize {
         self.written.setup.nodes as usize
@@ -110,4 +125,15 @@ impl LiveScenario {
         let found = self.addresses().position(|one| one == address);
         found.ok_or_else(|| format!("`{address}` is none of the public addresses the scenario began with"))
     }
+}
+
+/// A file's statements with their lines, which the simulator does not keep for the header.
+pub(crate) fn statements(file: &Path) -> Vec<(usize, String)> {
+    let bytes = std::fs::read(file).unwrap_or_default();
+    let mut all = Vec::new();
+    for (number, line) in (1..).zip(String::from_utf8_lossy(&bytes).lines()) {
+        let words: Vec<_> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
+        all.extend(words.join(" ").split(';').map(|statement| (number, statement.trim().to_owned())));
+    }
+    all
 }
