@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::io;
-use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_core::cluster::{Cluster, Fact, KeyStatus, OtherHolder, PeerKey};

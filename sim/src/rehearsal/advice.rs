@@ -125,7 +125,9 @@ pub fn gain(now: &Report, then: &Report, against: &[&str]) -> Option<Gain> {
     };
     let is_twice = |row: &Row| row.twice > Duration::ZERO;
     let lasts = |row: &Row| row.worst.out >= Outage::UntilMended;
-    if both().any(|(old, new)| !is_twice(old) && (is_twice(new) || lasts(new) && !lasts(old))) {
+    // An address that is never served has no split brain, which is no reason to leave it so.
+    let was_safe = |row: &Row| !is_twice(row) && row.worst.out != Outage::ForGood;
+    if both().any(|(old, new)| was_safe(old) && (is_twice(new) || lasts(new) && !lasts(old))) {
         return None;
     }
     let gains = both().filter(|(old, _)| against.contains(&old.kind.name)).filter_map(|(old, new)| {

@@ -113,11 +113,6 @@ fn changes_to_checks_are_advised_with_their_gain() {
         ("web, db every=3s", "`every = \"1s\"`, `down-after = 2` in check db", "s instead of 6.0"),
         ("none\nset holder-checks app", "`down-after = 1` in check app", "s instead of 2.0"),
         ("none\nset units 10.1.0.10 a.service", "a `[[check]]` with `only-on-holder", "of until repaired"),
-        (
-            "a\nset units 10.1.0.10 a.service\nset checks-need-units a",
-            "`only-on-holder",
-            "s instead of permanent",
-        ),
     ] {
         let rehearsal = pair(&format!("set checks {checks}"));
         let (_, found) =
@@ -127,6 +122,18 @@ fn changes_to_checks_are_advised_with_their_gain() {
         let how = advice::gain(&now, &then, found.against).expect(change).how;
         assert!(how.contains(gain), "{change}: {how}");
     }
+}
+
+#[test]
+fn only_on_holder_is_advised_although_a_served_address_can_have_split_brain() {
+    let rehearsal = pair("set units 10.1.0.10 a.service\nset checks a\nset checks-need-units a");
+    let (_, change) =
+        rehearsal.changes(None).into_iter().find(|(what, _)| what.contains("only-on-holder")).unwrap();
+    let kinds = ["a host loses power", "heartbeats and beacons both fail"];
+    let now = report_on(&rehearsal, &kinds);
+    let then = report_on(&Rehearsal::of(change.cluster).unwrap(), &kinds);
+    assert!(then.rows[1].twice > Duration::ZERO);
+    assert!(advice::gain(&now, &then, change.against).unwrap().how.ends_with("s instead of permanent"));
 }
 
 /// HTML without its tags.
