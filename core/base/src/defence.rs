@@ -67,7 +67,8 @@ pub struct Defence {
     held: BTreeMap<IpAddr, Vec<String>>,
     /// The provisional ones, and when another host last claimed each.
     provisional: BTreeMap<IpAddr, Option<Instant>>,
-    has_provisional_claim: bool,
+    /// Those of them whose last claim has not been reported.
+    unreported: BTreeSet<IpAddr>,
     /// None if the protocol has no leases.
     lease: Option<Lease>,
     rivals: BTreeMap<(IpAddr, String), Rival>,
@@ -75,6 +76,8 @@ pub struct Defence {
     others: BTreeMap<IpAddr, (Instant, [u8; 6])>,
     /// The next step of each reply, by its time.
     steps: BTreeSet<(Instant, IpAddr, String, Step)>,
+    /// What follows the timeout of the probe that the host is sending.
+    after_probe: Option<(IpAddr, String, Step)>,
     /// The replies that wait for a renewal of the lease, and since when.
     unconfirmed: VecDeque<(Instant, IpAddr, String)>,
 }
@@ -119,6 +122,7 @@ impl Defence {
         if !self.provisional.keys().eq(all) {
             let claimed = |address| self.provisional.get(address).copied().flatten();
             self.provisional = all.iter().map(|address| (*address, claimed(address))).collect();
+            self.unreported.retain(|address| all.contains(address));
         }
     }
 
@@ -140,7 +144,7 @@ impl Defence {
         }
         if let Some(last) = self.provisional.get_mut(&address) {
             *last = Some(now);
-            self.has_provisional_claim = true;
+            self.unreported.insert(address);
         }
         let known = self.rivals.remove(&place).filter(|rival| now.since(rival.last) < WARNING_INTERVAL);
         let mut rival = known.unwrap_or(Rival::new(now));
@@ -162,7 +166,7 @@ impl Defence {
 
     /// Whether another host has claimed a provisional address since the last call.
     pub fn take_provisional_claim(&mut self) -> bool {
-        core::mem::take(&mut self.has_provisional_claim)
+        !core::mem::take(&mut self.unreported).is_empty()
     }
 
     /// The addresses for which another host keeps answering, each with its hardware address.
@@ -177,8 +181,11 @@ impl Defence {
         self.confirmed_reply().or_else(|| self.steps.first().map(|(due, ..)| *due))
     }
 
-    /// The next packet that is due.
+    /// The next packet that is due. Call this again once it has been sent: only then does a probe's timeout begin.
     pub fn poll(&mut self, now: Instant) -> Option<Packet> {
+        if let Some((address, interface, step)) = self.after_probe.take() {
+            self.steps.insert((now + PROBE_TIMEOUT, address, interface, step));
+        }
         while self.next_deadline()? <= now {
             let packet = if self.confirmed_reply().is_some() { self.reply(now) } else { self.step(now) };
             if packet.is_some() {
@@ -208,20 +215,20 @@ impl Defence {
     }
 
     fn step(&mut self, now: Instant) -> Option<Packet> {
-        let (_, address, interface, step) = self.steps.pop_first()?;
+        let (_, address, interface, step) =
+            self.steps.pop_first().filter(|(_, address, ..)| self.held.contains_key(address))?;
         let has_lapsed = self.has_lapsed(now);
-        let mut schedule = |delay, step| self.steps.insert((now + delay, address, interface.clone(), step));
-        let packet = match step {
+        match step {
             Step::Reply => {
                 self.unconfirmed.extend((!has_lapsed).then_some((now, address, interface)));
                 None
             }
             Step::Probe => {
-                schedule(PROBE_TIMEOUT, Step::Reclaim { asked: now });
+                self.after_probe = Some((address, interface.clone(), Step::Reclaim { asked: now }));
                 Some(Packet::Probe(address, interface))
             }
             Step::Reclaim { asked } => {
-                schedule(Duration::ZERO, Step::Retry { asked, probes: 1 });
+                self.steps.insert((now, address, interface.clone(), Step::Retry { asked, probes: 1 }));
                 let is_free = self.provisional.get(&address).is_some_and(|claimed| *claimed < Some(asked));
                 is_free.then_some(Packet::Announcement(address, interface))
             }
@@ -235,11 +242,11 @@ impl Defence {
                 None
             }
             Step::Retry { asked, probes } => {
-                schedule(PROBE_TIMEOUT, Step::Retry { asked, probes: probes + 1 });
+                self.after_probe =
+                    Some((address, interface.clone(), Step::Retry { asked, probes: probes + 1 }));
                 Some(Packet::Probe(address, interface))
             }
-        };
-        packet.filter(|_| self.held.contains_key(&address))
+        }
     }
 }
 
@@ -348,6 +355,18 @@ mod tests {
         defence.set_provisional(&[ADDRESS].into());
         assert_eq!(play(&mut defence, &[0, 2_001], false)[0], [4_301]);
         assert!(defence.take_provisional_claim() && !defence.take_provisional_claim());
+    }
+
+    #[test]
+    fn a_probe_that_is_sent_late_has_its_whole_timeout() {
+        let mut defence = holder();
+        defence.set_provisional(&[ADDRESS].into());
+        claim(&mut defence, 0, false);
+        assert!(matches!(
+            [0, 2_000, 2_500].map(|ms| defence.poll(at(ms))),
+            [None, Some(Packet::Probe(..)), None]
+        ));
+        assert_eq!(defence.next_deadline(), Some(at(2_800)));
     }
 
     #[test]
