@@ -239,6 +239,14 @@ impl Rehearsal {
             if has_address_checks {
                 self.assume("the checks of single addresses count for the whole host");
             }
+            if !config.holder_checks.is_empty() {
+                self.assume(
+                    "beside such a slow check, `only-on-holder` and `start-within` are not simulated",
+                );
+            }
+            if config.addresses.iter().any(|one| !one.units.is_empty()) {
+                self.assume("beside such a slow check, failures of `units` are not simulated");
+            }
             replace_checks_by_monitor(config, &need_units);
         } else {
             self.simulates_checks = !self.checks.is_empty();
@@ -330,6 +338,7 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         metrics,
         addresses,
         recorder,
+        node_interfaces,
         fragments: _,
         // `Config` has the rest.
         nodes: _,
@@ -349,11 +358,11 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         commands: _,
         address_checks: _,
         address_nodes: _,
-        node_interfaces: _,
         check_options: _,
         claims: _,
         claim_options: _,
     } = file;
+    translated.omit_if(!node_interfaces.is_empty(), "differences between the hosts' interfaces");
     translated.omit_if(key_file.is_some(), "`key-file`");
     translated.omit_if(*accept_without_key, "`accept-without-key`");
     translated.omit_if(status_group.is_some(), "`status-group`");
