@@ -36,8 +36,7 @@ pub fn scenario(root: &Path, args: &[OsString]) -> i32 {
     if !on_real_daemons(args) {
         return pass(root, "scenario", args);
     }
-    let player = "standin-live-scenarios";
-    build::exec(build::program(root, player, player, "dev"), &args[1..])
+    build::exec(build::tool(root, "standin-live-scenarios"), &args[1..])
 }
 
 fn on_real_daemons(args: &[OsString]) -> bool {

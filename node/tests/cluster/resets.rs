@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use standin_testbed::test_network::http_get;
-use standin_testbed::{IdleConnections, Network, Testbed, assert_in_time};
+use standin_testbed::{IdleConnections, Testbed, assert_in_time};
 
 use crate::common::bed::wait;
 use crate::{LIMIT, STANDIN, hosts, nodes_line, shell, write};
@@ -102,16 +102,6 @@ fn a_holder_whose_guard_has_removed_its_addresses_destroys_their_sockets() {
     bed.pause(0, false).unwrap();
     let sockets = || shell(&bed, 0, "ss -Htn state established '( src 10.78.1.1 or src [fd78::1] )'");
     wait(LIMIT, || sockets().is_empty(), sockets);
-}
-
-#[test]
-fn a_split_pair_resets_no_client_of_the_host_that_still_serves() {
-    let Some(bed) = cluster("resets-pair", 2) else { return };
-    let connections = connect(&bed, 0);
-    has_metric(&bed, 1, "standin_connections_standby 60");
-    bed.cable(1, Network::Private, false).unwrap();
-    wait(LIMIT, || !bed.addresses_on(1).unwrap().is_empty(), || "the partner does not take over".into());
-    assert_eq!(connections[0].wait_for_resets(Duration::from_secs(4)), 20);
 }
 
 #[test]

@@ -55,7 +55,7 @@ impl<'a> ScriptRun<'a> {
     }
 }
 
-/// A script's name without the ending `.script`, as CTDB's tools print it.
+/// A script's name without the ending `.script`.
 pub(crate) fn short_name(name: &str) -> &str {
     name.strip_suffix(".script").unwrap_or(name)
 }
