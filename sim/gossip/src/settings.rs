@@ -136,8 +136,8 @@ impl Cluster {
             "sparing-from" => config.sparing_from = number(value, 0..=10_000)?,
             "validity-factor" => config.replica_validity_factor = number(value, 0..=1_000)?,
             "repl-ping" => {
-                config.repl_ping_period =;
-                    Duration::from_secs(whole_time(value, Duration::from_secs(1), 1..=3_600)?.into())
+                config.repl_ping_period =
+                    Duration::from_secs(whole_time(value, Duration::from_secs(1), 1..=3_600)?.into());
             }
             "no-failover" => self.no_failover = host_numbers(value, 1_000_000)?,
             _ => return None,
