@@ -48,6 +48,11 @@ pub(crate) fn named_simulator(root: &Path, name: &str, profile: &str) -> Result<
     })
 }
 
+/// Builds `bin` of `package` in a profile and says where it lies.
+pub fn program(root: &Path, package: &str, bin: &str, profile: &str) -> Result<PathBuf, String> {
+    with(root, bin, &["--profile", profile, "--package", package, "--bin", bin], |_| {})
+}
+
 /// Runs `cargo build ARGS…`, with something more said to cargo, and says where `bin` lies.
 pub fn with(
     root: &Path,

@@ -198,7 +198,7 @@ const TABLE: &[Row] = &[
     },
     Row { module: "cluster::redaction", may: &[&["cluster::api", "cluster::transport"]] },
     Row { module: "cluster::wire_text", may: &[&["cluster::transport", "cluster::beacons"]] },
-    Row { module: "cluster::fence_instructor", may: &[&["cluster::api"]] },
+    Row { module: "cluster::fence_instructor", may: &[&["cluster::api", "cluster::Cluster"]] },
     Row { module: "cluster::*", may: &[] },
     Row { module: "recording", may: &[] },
     Row { module: "ctdb-tools", may: &[] },
