@@ -160,7 +160,8 @@ mod tests {
     #[test]
     fn an_overtaken_heartbeat_does_not_shorten_the_wait_for_the_partner() {
         let now = Instant::START + Duration::from_secs(10);
-        let report = node(1).reports(now).pop().unwrap().1.clone();
+        let mut report = node(1).reports(now).pop().unwrap().1;
+        report.hears = [Member(0)].into_iter().collect();
         let mut leases = node(0);
         let mut timeout_after = |number, millis| {
             let asks = Duration::from_millis(millis);
