@@ -52,7 +52,8 @@ fn in_two(world: &mut World, _: u64, leader: usize, others: [usize; 3]) {
 /// and comes back to two that have not heard so.
 fn ordered_too_early(world: &mut World, seed: u64, leader: usize, others: [usize; 3]) {
     world.strike(Fault::Restart(LOST, 5 * MS));
-    let lost_at = 500 * MS;
+    // After its start-up silence, during which it refuses the order for another reason.
+    let lost_at = 1_000 * MS;
     for other in others {
         cut(world, (other, LOST), false, (0, lost_at));
     }
@@ -89,7 +90,7 @@ fn play(plan: Plan, seed: u64, plants: Plants) -> Option<String> {
     let leader = world.leader().filter(|leader| *leader != LOST)?;
     let others: Vec<usize> = (0..LOST).filter(|node| *node != leader).collect();
     plan(&mut world, seed, leader, others.try_into().expect("three are left"));
-    world.run(3_500 * MS);
+    world.run(4_000 * MS);
     world.twice
 }
 
