@@ -10,8 +10,8 @@ use standin_sim_engine::world::time::Moment;
 
 /// A variant, its text in a trace, and words of the plans that are worth searching for it.
 const PRODUCED: &[(&str, &str, &[&str])] = &[
-    ("OtherHolders", "other hosts answer for 1", &["\nnodes 2\n", "beacons false", " cut "]),
-    ("ProvisionalClaimed", "provisional claimed", &["\nnodes 2\n", "beacons false", " cut "]),
+    ("OtherHolders", "other hosts answer for 1", &["; nodes 2\n", "beacons false", " cut "]),
+    ("ProvisionalClaimed", "provisional claimed", &["; nodes 2\n", "beacons false", " cut "]),
     ("GuardedUnitsStopped", "guarded units stopped", &["units", " pause "]),
     ("ProcessExited", "the process of check", &["process", "service-stop"]),
     ("Connections", " opened, ", &["clients-connect"]),
@@ -45,8 +45,13 @@ fn every_fact_is_listed() {
 #[test]
 fn seeds_produce_the_listed_facts() {
     let mut missing = PRODUCED.to_vec();
-    for seed in 1..=1_000 {
-        let (kit, plan) = prepare::<ClusterKit>(seed, &Overrides::default()).expect("nothing is overridden");
+    // Few mixed plans have units.
+    let choices = [None, Some(vec!["services".to_owned()])]
+        .map(|families| Overrides { families, ..Overrides::default() });
+    for (seed, overrides) in
+        (1..=1_000).flat_map(|seed| choices.iter().map(move |overrides| (seed, overrides)))
+    {
+        let (kit, plan) = prepare::<ClusterKit>(seed, overrides).expect("the family exists");
         let text = plan.to_string();
         let is_promising = missing.iter().any(|(.., words)| words.iter().all(|word| text.contains(word)));
         if is_promising && plan.setup.nodes <= 3 {
