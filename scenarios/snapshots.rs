@@ -20,7 +20,8 @@ fn every_scenario_keeps_its_promises_and_its_snapshot() {
     let protocols = [Protocol::of::<CtdbKit>(), Protocol::of::<GossipKit>(), Protocol::of::<ClusterKit>()];
     std::env::set_current_dir(root()).expect("the repository is there");
     let mut files = scenarios(&[PathBuf::from(FOLDER)]).expect("scenarios can be read");
-    files.retain(|file| is_quick(file) == (env!("CARGO_PKG_NAME") == "standin-tests"));
+    let sample = sample(&files);
+    files.retain(|file| sample.contains(file) == (env!("CARGO_PKG_NAME") == "standin-tests"));
     assert!(!files.is_empty(), "there are scenarios");
     let check = |file: &PathBuf| match snapshot_and_warnings(file, &protocols) {
         Ok((_, warnings)) if !warnings.is_empty() => {
@@ -47,10 +48,13 @@ fn root() -> &'static Path {
     folders.find(|folder| folder.join("Cargo.lock").exists()).expect("the package is in the workspace")
 }
 
-/// Whether a scenario is in the sample: failovers of each protocol.
-fn is_quick(file: &Path) -> bool {
+/// The first few failovers of each protocol.
+fn sample(files: &[PathBuf]) -> Vec<PathBuf> {
+    let first_in = |directory| {
+        files.iter().filter(move |file| file.starts_with(Path::new(FOLDER).join(directory))).take(3).cloned()
+    };
     let directories = ["cluster/failover", "cluster/pairs", "ctdb/power", "gossip/failover"];
-    directories.iter().any(|directory| file.starts_with(Path::new(FOLDER).join(directory)))
+    directories.into_iter().flat_map(first_in).collect()
 }
 
 /// Whether a run is not the one on record. Insta prints the difference and, unless `CI` is set, keeps the

@@ -33,11 +33,14 @@ const GATE_PACKAGES: &[&str] = &[
 
 /// Parts of the names of the exhaustive tests that it leaves to the gate.
 const EXHAUSTIVE: &[&str] = &[
+    "arbitrary_requests_do_not_panic",
     "as_the_description_says",
     "fuzz_corpora::",
     "imbalances_that_overflow",
     "large_answers_are_spread_over_inputs",
+    "rehearsals_are_right_about_units",
     "request_size_is_limited",
+    "state_file_lock_is_exclusive_across_rewrites",
 ];
 
 /// Parts of the names of those tests in the offline programs and libraries that do need root or a system package.
