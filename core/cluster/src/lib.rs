@@ -196,12 +196,12 @@ impl Cluster {
 
     /// Another host's claim to an address may be contradicted only if it arrived before this time, when the heartbeat that
     /// last renewed the lease was sent. A later one may be the successor's, if this host was paused together with its clock.
-    /// None without a lease; [`Instant::NEVER`] with fewer than three voters, whose leases prove nothing.
+    /// None without a lease; [`Instant::NEVER`] if this node is a quorum alone, since its lease then proves nothing.
     #[must_use]
     pub fn lease_confirmed_at(&self) -> Option<Instant> {
         let node = self.node()?;
         let sent = Instant(node.lease_end()?.0.saturating_sub(node.timing().lease.0));
-        Some(if node.quorum().leases().voters().len() > 2 { sent } else { Instant::NEVER })
+        Some(if node.quorum().mode().is_quorum_alone() { Instant::NEVER } else { sent })
     }
 
     /// Whether this node assigns the addresses.

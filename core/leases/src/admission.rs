@@ -8,7 +8,7 @@ use core::net::IpAddr;
 
 use standin_base::time::Instant;
 
-use super::{Effect, Leases, Member};
+use super::{Effect, Leases, Member, Mode};
 
 impl Leases {
     /// While this node is in a pair, it acquires only what the caller [admits](Self::admit).
@@ -23,7 +23,7 @@ impl Leases {
     #[inline]
     pub fn partner(&self) -> Option<Member> {
         let is_paired =
-            self.voters.one_suffices() && self.pair.requires_admission && self.voters.contains(self.me);
+            self.mode() == Mode::Pair && self.pair.requires_admission && self.voters.contains(self.me);
         is_paired.then(|| self.others().next())?
     }
 

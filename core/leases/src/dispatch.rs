@@ -8,7 +8,7 @@ use super::election::Round;
 use super::holdings::Assignment;
 use super::message::{Message, Term};
 use super::timing::SUSPENSION_MAX;
-use super::{Effect, Leases, Member, Plant};
+use super::{Effect, Leases, Member, Mode, Plant};
 
 /// More incarnations than a process goes through unnoticed by one of its peers.
 const INCARNATION_GAP: u64 = 1_000_000;
@@ -19,10 +19,10 @@ impl Leases {
             return;
         }
         let was_silent = self.peers.record_contact(now, from, self.timing.lease);
-        if was_silent && self.voters.one_suffices() {
+        if was_silent && self.mode() == Mode::Pair {
             self.pair.contact_resumed(now);
         }
-        if was_silent && (!self.lease.is_held() || self.voters.one_suffices()) {
+        if was_silent && (!self.lease.is_held() || self.mode() == Mode::Pair) {
             // The peer grants nothing until a heartbeat shows that its messages arrive.
             self.heartbeats.send_at(now);
         }
@@ -88,7 +88,7 @@ impl Leases {
             self.renew_lease(now, out);
         } else if incarnation > self.incarnation
             && (!self.lease.is_held()
-                || (number == 0 || self.voters.one_suffices())
+                || (number == 0 || self.mode() == Mode::Pair)
                     && !self.plants.has(Plant::PairKeepsItsIncarnation))
         {
             // The peer knows a later incarnation of this node: the time of day was set back before this start. A node of a

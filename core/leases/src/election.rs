@@ -10,7 +10,7 @@ use super::leader::Leader;
 use super::message::{Message, Report, Term};
 use super::relative::{Renumber, Shift};
 use super::timing::{VOTE_VALIDITY, with_drift};
-use super::{Effect, Leases, Member, Plant};
+use super::{Effect, Leases, Member, Mode, Plant};
 
 /// The delay between two nodes' turns to campaign: longer than a message takes.
 const TURN: Duration = Duration::from_millis(50);
@@ -175,7 +175,7 @@ impl Leases {
         }
         let expiry = match self.partner() {
             Some(_) => Some(self.apart_at()),
-            None => self.grants.expiry(self.term().leader).filter(|_| !self.voters.one_suffices()),
+            None => self.grants.expiry(self.term().leader).filter(|_| self.mode() == Mode::Majority),
         };
         expiry.filter(|_| self.election.leaderless_since.is_none() && !self.external.is_active())
     }
@@ -265,7 +265,7 @@ impl Leases {
             Some(_) => now < self.apart_at(),
             None => self.silence(now, last).is_some_and(|silence| silence < self.peer_timeout()),
         };
-        let is_alive = self.grants.is_active(now, last) || self.voters.one_suffices() && is_sending();
+        let is_alive = self.grants.is_active(now, last) || self.mode().is_quorum_alone() && is_sending();
         let lost_lease = self.grants.incarnation(last) > self.term().life
             || self.report_of(last).is_some_and(|report| !report.leased);
         self.election.vacant || last == self.me || !is_alive || lost_lease

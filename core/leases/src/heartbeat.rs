@@ -15,7 +15,7 @@ use super::members::Members;
 use super::message::{Message, Report, Term};
 use super::relative::{Count, Renumber, Shift};
 use super::timing::{ALIGN_WAIT, EXTERNAL_GRANT, with_drift};
-use super::{Effect, Leases, Member, Plant};
+use super::{Effect, Leases, Member, Mode, Plant};
 
 /// Simultaneous heartbeats of more nodes than this would overflow a socket buffer.
 const ALIGNED_MAX: usize = 16;
@@ -162,7 +162,7 @@ impl Leases {
             self.retry_soon(now);
         }
         let from_leader = term == self.term() && term.leader == from;
-        let from_leading_partner = from_leader && self.voters.one_suffices();
+        let from_leading_partner = from_leader && self.mode() == Mode::Pair;
         if from_leading_partner {
             self.grants.reinstate(from);
         }
@@ -176,7 +176,7 @@ impl Leases {
         if hears_me && self.partner().is_some() {
             self.pair.mutual_at = Some(now);
         }
-        if self.voters.one_suffices() && !self.is_overtaken(now, from, (report.life, number)) {
+        if self.mode() == Mode::Pair && !self.is_overtaken(now, from, (report.life, number)) {
             self.pair.partner_requests = requested;
             self.note_early_claims(from, &report);
             self.resolve_pair_conflict(now, (number, &report), from_leading_partner && !hears_me, out);
@@ -191,7 +191,7 @@ impl Leases {
                 return;
             }
             // The start-up silence would not cover such a grant. In a pair no lease depends on it.
-            requested if requested > self.grant_limit() && !self.voters.one_suffices() => {
+            requested if requested > self.grant_limit() && self.mode() == Mode::Majority => {
                 if report.leased && report.reaches.contains(self.me) {
                     // A majority has such a timing, and the sender is ready to lead it.
                     self.resign(out);
@@ -219,7 +219,7 @@ impl Leases {
                     self.grants.cut_short(from, now + with_drift(length));
                 }
                 self.reply(from, number, report.life, out);
-                if self.voters.one_suffices() {
+                if self.mode() == Mode::Pair {
                     self.compare_claims(from, was_live, &report);
                 }
                 self.record_report(now, from, term, report, out);
@@ -248,7 +248,7 @@ impl Leases {
     ) {
         let leader = self.election.as_leader_mut().filter(|leader| leader.leads_term(term));
         let is_news = leader.is_some_and(|leader| leader.record_report(from, &report));
-        if self.voters.one_suffices() {
+        if self.mode() == Mode::Pair {
             self.partner_reported(from);
         }
         let known = self.report_of(from);

@@ -11,7 +11,7 @@ use super::hosted::{Hosted, State};
 use super::lists::Digested;
 use super::message::{Addresses, Lists, Term};
 use super::relative::{Count, Renumber, Shift};
-use super::{Effect, Leases, Member, Plant};
+use super::{Effect, Leases, Member, Mode, Plant};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -113,7 +113,7 @@ impl Leases {
     /// quorum of the other voters includes one that knows that leader's term, and passes it on with its grant.
     fn may_have_forgotten_a_term(&self, now: Instant) -> bool {
         self.is_quarantined(now)
-            && !self.voters.one_suffices()
+            && self.mode() == Mode::Majority
             && self.lease.renewed_at(self.voters.quorum()).is_none()
             && !self.plants.has(Plant::RestartedVoterObeys)
     }

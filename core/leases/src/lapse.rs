@@ -29,7 +29,7 @@ use standin_base::time::{Duration, Instant};
 
 use super::hosted::State;
 use super::message::Report;
-use super::{Effect, Leases, Plant};
+use super::{Effect, Leases, Mode, Plant};
 
 /// What a node does about lapses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -73,7 +73,7 @@ impl Leases {
     #[doc(hidden, alias = "internal")]
     #[inline]
     pub fn keeps_for(&self) -> Duration {
-        let may_keep = !self.voters.one_suffices() && !self.external.is_active();
+        let may_keep = self.mode() == Mode::Majority && !self.external.is_active();
         self.lapses.keep_for.filter(|_| may_keep).unwrap_or_default()
     }
 
@@ -81,7 +81,7 @@ impl Leases {
     pub(super) fn lapse(&mut self, now: Instant, out: &mut Vec<Effect>) {
         let until = self.lease_end().unwrap_or(now).min(now) + self.keeps_for();
         let keeps = now < until;
-        if self.voters.one_suffices() {
+        if self.mode().is_quorum_alone() {
             // Only a stall ends such a lease, and the next one begins before any queued message is read.
             self.quarantine.stalled(self.heartbeats.sent_at(), now, &self.timing);
         }
@@ -99,7 +99,7 @@ impl Leases {
         }
         self.election.step_down();
         self.holdings.expect_fence(now + self.timing.fence);
-        self.lapses.lapsed = self.lapses.can_be_undone() && !self.voters.one_suffices();
+        self.lapses.lapsed = self.lapses.can_be_undone() && self.mode() == Mode::Majority;
     }
 
     /// Releases the kept addresses when their time is up.

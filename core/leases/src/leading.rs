@@ -44,7 +44,7 @@ impl Leases {
             return;
         }
         let (report, frozen) = (self.report(now), self.voters_are_changing(now));
-        let timeout = self.voters.one_suffices().then(|| self.peer_timeout());
+        let timeout = self.mode().is_quorum_alone().then(|| self.peer_timeout());
         let apart_at = self.partner().map(|_| self.apart_at());
         let Some(leader) = self.election.as_leader_mut() else { return };
         leader.set_frozen(frozen);

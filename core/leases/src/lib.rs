@@ -108,6 +108,8 @@ use self::peers::Peers;
 pub use self::planted::{Plant, Plants};
 use self::quarantine::Quarantine;
 use self::timing::{Timing, peer_silence, with_drift};
+#[doc(hidden, alias = "internal")]
+pub use self::voters::Mode;
 use self::voters::Voters;
 
 /// A node's number in the cluster.
@@ -466,7 +468,7 @@ impl Leases {
     /// Whether this node must not grant, vote, campaign or confirm an expiry yet.
     fn is_quarantined(&self, now: Instant) -> bool {
         // A lease under the two-node rule does not show that the others have stopped serving.
-        self.quarantine.applies(now, &self.timing, self.lease.is_held() && !self.voters.one_suffices())
+        self.quarantine.applies(now, &self.timing, self.lease.is_held() && self.mode() == Mode::Majority)
             && !self.plants.has(Plant::NewcomerSpeaks)
             || self.voters.is_abstaining()
     }

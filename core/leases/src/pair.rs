@@ -13,7 +13,7 @@ use standin_base::time::{Duration, Instant};
 
 use super::message::{Addresses, Report};
 use super::relative::Shift;
-use super::{Effect, Leases, Member, Plant};
+use super::{Effect, Leases, Member, Mode, Plant};
 
 /// What a node of a pair knows of its contact with the other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -47,7 +47,7 @@ impl Leases {
     /// Whether a partner whose incarnation was revoked may go on with it. It has held its lease throughout, since in a
     /// pair it needs no grant, and a revocation would end its clients' connections.
     pub(super) fn spares_partner(&self, is_excluded: bool) -> bool {
-        self.voters.one_suffices() && !is_excluded && !self.plants.has(Plant::PairLeaderKeepsAll)
+        self.mode() == Mode::Pair && !is_excluded && !self.plants.has(Plant::PairLeaderKeepsAll)
     }
 
     /// Compares a granted report of the partner with the last one. `was_live`: the grant for that one had not expired.

@@ -11,6 +11,27 @@ use super::relative::Shift;
 use super::timing::with_drift;
 use super::{Effect, Leases, Member, Plant};
 
+/// What a node needs in order to serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden, alias = "internal")]
+pub enum Mode {
+    /// There is only one voter.
+    Single,
+    /// The two-node rule applies: either voter is a quorum.
+    Pair,
+    /// More than half of the voters are a quorum. Without the two-node rule, two voters need each other.
+    Majority,
+}
+
+impl Mode {
+    /// Whether one node is a quorum, so that its lease says nothing about other hosts.
+    #[must_use]
+    #[inline]
+    pub const fn is_quorum_alone(self) -> bool {
+        !matches!(self, Self::Majority)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Voters {
@@ -33,6 +54,14 @@ impl Leases {
     #[must_use]
     pub fn voters(&self) -> &[Member] {
         &self.voters.all
+    }
+
+    /// What this node needs in order to serve.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    #[inline]
+    pub const fn mode(&self) -> Mode {
+        self.voters.mode()
     }
 
     /// The voters other than this node.
@@ -140,8 +169,7 @@ impl Voters {
 
     /// How many voters make a quorum.
     pub(super) const fn quorum(&self) -> usize {
-        let count = self.all.len();
-        if self.two_node_rule && !self.suspended && count == 2 { 1 } else { count / 2 + 1 }
+        if self.mode().is_quorum_alone() { 1 } else { self.all.len() / 2 + 1 }
     }
 
     /// Sets whether two voters are a pair, if the two-node rule is enabled.
@@ -157,9 +185,12 @@ impl Voters {
         self.abstaining
     }
 
-    /// Whether a single node is a quorum.
-    pub(super) const fn one_suffices(&self) -> bool {
-        self.quorum() == 1
+    const fn mode(&self) -> Mode {
+        match self.all.len() {
+            0 | 1 => Mode::Single,
+            2 if self.two_node_rule && !self.suspended => Mode::Pair,
+            _ => Mode::Majority,
+        }
     }
 
     /// A quorum of these voters has renewed this node's lease.

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
+use standin_leases::Mode;
 use standin_leases::lists::Lists;
 
 use super::Addresses;
@@ -59,7 +60,7 @@ impl Addresses {
             self.contested = cx.now;
         }
         if !self.provisional.is_empty()
-            && (!quorum.membership().is_pair() || cx.now.since(self.contested) >= PROVISIONAL_FOR)
+            && (quorum.mode() != Mode::Pair || cx.now.since(self.contested) >= PROVISIONAL_FOR)
         {
             self.provisional.clear();
         }
@@ -90,7 +91,7 @@ impl Addresses {
         quorum: &Quorum,
         pace: &Pace,
     ) {
-        let is_pair = quorum.membership().is_pair();
+        let is_pair = quorum.mode() == Mode::Pair;
         let settles = !self.provisional.is_empty() && !pace.is_apart(cx, quorum);
         if !(settles || is_pair && (returned || before.is_some())) {
             return;
@@ -124,7 +125,7 @@ impl Addresses {
     ) -> bool {
         let is_contested = now < self.partner_serves_until.max(self.contested + PARTNER_ANSWERS_WITHIN);
         is_contested && self.provisional.contains(&address)
-            || quorum.membership().is_pair() && peers.iter().any(|(_, peer)| peer.serves(address))
+            || quorum.mode() == Mode::Pair && peers.iter().any(|(_, peer)| peer.serves(address))
     }
 }
 

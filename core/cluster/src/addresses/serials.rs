@@ -24,7 +24,7 @@ use core::net::IpAddr;
 
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
-use standin_leases::{Leases, Member, Plant, Plants};
+use standin_leases::{Leases, Member, Mode, Plant, Plants};
 
 use super::serial_file::{RESERVE, Record};
 use crate::api::host::RouteSet;
@@ -248,7 +248,9 @@ impl Serials {
     ) -> SortedMap<Serial, Vec<IpAddr>> {
         self.poll_recovery(now);
         self.follow_partner(now, leases, lease);
-        if !(core::mem::take(&mut self.has_news) || leases.quorum() == 1) || self.pending.is_empty() {
+        if !(core::mem::take(&mut self.has_news) || leases.mode().is_quorum_alone())
+            || self.pending.is_empty()
+        {
             return SortedMap::new();
         }
         self.issue(now, leases)
@@ -287,7 +289,7 @@ impl Serials {
 
     fn next(&mut self, leases: &Leases) -> Serial {
         self.end_recovery();
-        if is_pair(leases) && self.partner == Partner::Unknown {
+        if leases.mode() == Mode::Pair && self.partner == Partner::Unknown {
             self.partner = Partner::Outlived;
             self.skip(if self.plants.has(Plant::AbsentPartnerSkipsNoSerials) { 0 } else { SKIP_ABSENT });
         }
@@ -323,10 +325,6 @@ impl Serials {
     const fn skip(&mut self, count: u64) {
         self.highest = self.highest.saturating_add(count);
     }
-}
-
-fn is_pair(leases: &Leases) -> bool {
-    leases.voters().len() == 2 && leases.quorum() == 1
 }
 
 #[cfg(test)]

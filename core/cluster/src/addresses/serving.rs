@@ -3,6 +3,7 @@
 use alloc::collections::BTreeSet;
 use core::net::IpAddr;
 
+use standin_leases::Mode;
 use standin_leases::lists::Lists;
 
 use super::{Addresses, is_assigned};
@@ -47,7 +48,7 @@ impl Addresses {
             let is_held_elsewhere = || peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
             incarnation == leases.incarnation()
                 && leases.lease_end().is_some_and(|end| cx.now < end)
-                && !(quorum.membership().is_pair()
+                && !(quorum.mode() == Mode::Pair
                     && (is_held_elsewhere()
                         || !leases.serves(address) && pace.is_apart(cx, quorum) && !is_defended(address)))
         };

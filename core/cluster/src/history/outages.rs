@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
+use standin_leases::Mode;
 use standin_leases::addresses::history::{Move, MoveStage};
 use standin_leases::addresses::reason::{Obstacle, Reason};
 
@@ -326,8 +327,7 @@ fn apply_sight(
     match sight {
         Sight::NoQuorum(since) if from.is_some() => {
             entry.down_since = entry.down_since.min(since);
-            // One or two nodes need no quorum.
-            if quorum.leases().voters().len() > 2 {
+            if quorum.mode() == Mode::Majority {
                 entry.is_outage = true;
                 let detail = if seemed_lost { format!(", and {}", entry.why) } else { String::new() };
                 (entry.why, entry.cause) =

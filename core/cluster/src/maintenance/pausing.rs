@@ -8,8 +8,8 @@ use core::net::IpAddr;
 use standin_base::host::FileError;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
-use standin_leases::Plant;
 use standin_leases::lists::Lists;
+use standin_leases::{Mode, Plant};
 
 use super::MaintenanceState;
 use super::pause::{Pause, Phase, SECONDS_MAX, Stamp};
@@ -246,7 +246,7 @@ impl MaintenanceState {
             }
             votes += usize::from(knows && voters.contains(&peer.member));
         }
-        let is_quorum = votes * 2 > voters.len() || quorum.membership().is_pair();
+        let is_quorum = votes * 2 > voters.len() || quorum.mode() == Mode::Pair;
         is_quorum
             .then_some(())
             .ok_or_else(|| format!("no majority has confirmed it within {CONFIRM_TIMEOUT}"))

@@ -6,6 +6,7 @@ use core::net::IpAddr;
 use standin_base::host::Placed;
 use standin_base::time::Duration;
 use standin_leases as leases;
+use standin_leases::Mode;
 
 use super::Node;
 use crate::addresses::claiming::Published;
@@ -112,7 +113,7 @@ impl Node {
 
     /// Follows what reconciling an address on this host has found.
     fn address_changed(&mut self, cx: &mut Context<'_>, outcome: Outcome) {
-        let is_exclusive = matches!(outcome, Outcome::Acquired(_)) && !self.quorum.membership().is_pair();
+        let is_exclusive = matches!(outcome, Outcome::Acquired(_)) && self.quorum.mode() != Mode::Pair;
         let address = match outcome {
             Outcome::Pending | Outcome::Present | Outcome::Absent(None) => return,
             Outcome::Acquired(place) => {

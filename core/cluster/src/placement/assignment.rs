@@ -10,7 +10,7 @@ use standin_leases::addresses::failback::Failback;
 use standin_leases::addresses::placement::{Policy, Preference, manual_moves};
 use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::Report;
-use standin_leases::{Leases, Member};
+use standin_leases::{Leases, Member, Mode};
 
 use super::paused_placement::PausedPlacement;
 use super::rollout::Rollout;
@@ -134,7 +134,7 @@ impl Assignment {
             }
             withdraw_superseded_moves(report);
         }
-        if membership.is_pair() {
+        if leases.mode() == Mode::Pair {
             resolve_claims(&mut reports, |address| leases.partner_keeps(address));
         }
         let (offered, manual) = (reports.clone(), manual_moves(&reports));

@@ -20,7 +20,7 @@ use standin_leases::membership::{Advertisement, Membership};
 use standin_leases::message::{Envelope, Message};
 use standin_leases::node_list::NodeList;
 use standin_leases::timing::Timing;
-use standin_leases::{Effect, Input, Leases, Member, Plants, node_list_file};
+use standin_leases::{Effect, Input, Leases, Member, Mode, Plants, node_list_file};
 
 use self::disk_stalls::WriteWatch;
 use crate::api::config::Config;
@@ -343,6 +343,11 @@ impl Quorum {
     #[inline]
     pub(crate) const fn leases(&self) -> &Leases {
         &self.leases
+    }
+
+    #[inline]
+    pub(crate) const fn mode(&self) -> Mode {
+        self.leases.mode()
     }
 
     #[inline]

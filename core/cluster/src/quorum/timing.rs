@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 
 use standin_base::host::FileError;
 use standin_base::time::{Duration, Instant};
-use standin_leases::Plant;
 use standin_leases::timing::{FAILOVER_WITHIN_LONGEST, Timing};
+use standin_leases::{Mode, Plant};
 
 use super::Quorum;
 use super::grant_limit::{GrantLimit, extension};
@@ -135,7 +135,7 @@ impl Pace {
         let leases = &quorum.leases;
         let is_silent =
             |other| leases.silence(cx.now, other).is_none_or(|silence| silence >= self.timing.lease);
-        quorum.membership.is_pair() && leases.others().any(is_silent)
+        quorum.mode() == Mode::Pair && leases.others().any(is_silent)
     }
 
     /// An input was handled so much later than a heartbeat was due.

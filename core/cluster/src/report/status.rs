@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
-use standin_leases::Member;
+use standin_leases::{Member, Mode};
 
 use super::Overview;
 use super::client_links::add_client_links;
@@ -59,7 +59,7 @@ impl Overview<'_> {
             leader: leader.filter(|leader| views.iter().any(|view| view.name.number == *leader)),
             majority: Some(self.quorum.leases().lease_end().is_some()),
             quorum_lost: false,
-            pair: Some(self.quorum.membership().is_pair()),
+            pair: Some(self.quorum.mode() == Mode::Pair),
             nodes,
             addresses,
             warnings: Vec::new(),

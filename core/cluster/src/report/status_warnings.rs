@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use standin_base::time::Instant;
+use standin_leases::Mode;
 
 use super::Overview;
 use super::check_alarms::passes_nowhere;
@@ -61,7 +62,7 @@ impl Overview<'_> {
             warnings.push(Warning::NodesPending);
         }
         let joining = status.nodes.iter().filter(|node| !node.votes && nodes.contains(&node.address));
-        let pair = self.quorum.membership().is_pair();
+        let pair = self.quorum.mode() == Mode::Pair;
         if !self.quorum.membership().is_removed() {
             warnings.extend(joining.map(|node| Warning::NotVoting { node: node.name(), pair }));
         }

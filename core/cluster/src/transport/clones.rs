@@ -25,7 +25,7 @@ use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::message::Message;
-use standin_leases::{Leases, Member, Plant};
+use standin_leases::{Leases, Member, Mode, Plant};
 
 use super::heartbeat::Trailer;
 use super::peers::{Peer, Peers};
@@ -48,7 +48,7 @@ impl Peers {
         leases: &Leases,
     ) -> bool {
         // In a pair a daemon that is ignored would serve alone.
-        leases.quorum() > 1
+        leases.mode() == Mode::Majority
             && self.get_mut(from).is_some_and(|peer| peer.is_from_clone(now, said, me, leases))
     }
 }
