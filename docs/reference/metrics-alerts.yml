@@ -117,13 +117,13 @@ groups:
           summary: "{{ $labels.instance }} stalled for more than 150 ms, {{ $value | humanize }} times in ten minutes"
           description: "Stalls can cause unnecessary failovers. Find what is taking its CPU time, for example a snapshot of the virtual machine."
       - alert: StandinDuplicateAddress
-        expr: max by (job, kind) (standin_problem{kind=~"other_holder"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"other_holder|split_brain"}) > 0
         for: 30s
         labels:
           severity: critical
         annotations:
           summary: "Another device answers for an address of {{ $labels.job }}"
-          description: "Clients may reach the wrong device. `standin status` shows its hardware address: remove the address there."
+          description: "Clients may reach the wrong device. `standin status` names it: remove the address there."
       - alert: StandinOtherCluster
         expr: max by (job, kind) (standin_problem{kind=~"other_cluster"}) > 0
         for: 1m
@@ -165,7 +165,7 @@ groups:
           summary: "A host of {{ $labels.job }} runs, but cannot join: {{ $labels.kind }}"
           description: "Its cluster key, its `nodes` or its release differ from the others'. `standin status` names the host and the remedy."
       - alert: StandinConfigurationDiffers
-        expr: max by (job, kind) (standin_problem{kind=~"config_differs|fewer_addresses|nodes_pending|not_voting|key_missing|timing_pending"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"config_differs|fewer_addresses|nodes_pending|former_partner|not_voting|key_missing|timing_pending"}) > 0
         for: 10m
         labels:
           severity: warning

@@ -8,6 +8,7 @@ mod facts;
 mod known_traces;
 mod parallel;
 mod plants;
+mod procedures;
 mod scenario_seeds;
 mod shipped;
 #[path = "../../scenarios/snapshots.rs"]

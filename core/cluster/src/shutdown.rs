@@ -88,8 +88,8 @@ impl Shutdown {
         let Self::HandingOver { addresses, deadline } = self else { return false };
         let has_lease = quorum.leases().lease_end().is_some();
         let is_served = |address: IpAddr| peers.iter().any(|(_, peer)| peer.serves(address));
-        let is_left_here =
-            |address| !peers.can_take(address) && !settings.plants.has(Plant::StopReleasesAtOnce);
+        let waits = peers.awaits_offers(cx.now) || settings.plants.has(Plant::StopReleasesAtOnce);
+        let is_left_here = |address| !peers.can_take(address) && !waits;
         while addresses.pop_if(|one| !has_lease || is_served(*one) || is_left_here(*one)).is_some() {}
         let is_done = addresses.is_empty();
         if !is_done && cx.now >= *deadline {

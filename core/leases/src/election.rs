@@ -262,7 +262,7 @@ impl Leases {
         let last = self.term().leader;
         // Under the two-node rule a node elects itself, so a missing grant is not enough.
         let is_sending = || match self.partner() {
-            Some(_) => now < self.apart_at(),
+            Some(partner) => partner == last && now < self.apart_at(),
             None => self.silence(now, last).is_some_and(|silence| silence < self.peer_timeout()),
         };
         let is_alive = self.grants.is_active(now, last) || self.mode().is_quorum_alone() && is_sending();

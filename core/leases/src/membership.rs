@@ -11,6 +11,7 @@
 //! - A node acknowledges a proposal only if it uses the proposer's list, and has stored that list together with the
 //!   proposal's version. It acknowledges no earlier version afterwards.
 //! - A leader's first list changes no vote, and so supersedes all that earlier leaders have proposed.
+//! - The [two-node rule](two_nodes) lowers the quorum, so it begins with a list of its own.
 //!
 //! A proposal itself is never stored, so a restart cannot activate it. Only an operator can override all this (`force`).
 
@@ -21,6 +22,7 @@ mod heartbeats;
 mod other_lists;
 mod rivals;
 mod storage;
+mod two_nodes;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -35,6 +37,7 @@ use self::changes::Proposal;
 #[doc(hidden, alias = "internal")]
 pub use self::force::Refusal;
 use self::storage::Storage;
+use self::two_nodes::is_in_pair;
 use super::lists::digest;
 use super::message::{Envelope, Message};
 use super::node_list::{GENERATION_SHIFT, ListVersion, NODES_MAX, NodeList};
@@ -152,7 +155,7 @@ impl Membership {
             me,
             name: list.name(),
             promised: core::mem::take(&mut list.promised),
-            is_pair: list.is_pair_of(configured),
+            is_pair: is_in_pair(&list, me, configured),
             list,
             accepted: None,
             proposal: None,
@@ -277,7 +280,7 @@ impl Membership {
         if self.configured != nodes {
             (self.configured, self.configured_digest) = (nodes.to_vec(), nodes_digest(nodes));
             (self.configured_at, self.mismatch_reported) = (now, false);
-            self.is_pair |= self.list.is_pair_of(nodes);
+            self.is_pair |= !self.is_removed() && is_in_pair(&self.list, self.me, nodes);
         }
     }
 
@@ -438,6 +441,7 @@ impl Membership {
             Message::Kept { made } => {
                 if let Some(proposal) = self.proposal.as_mut().filter(|_| same_list) {
                     proposal.acknowledged(from, *made);
+                    self.hasten_pair();
                 }
             }
             _ => return false,
@@ -499,9 +503,10 @@ impl Membership {
     ) {
         (self.accepted, self.proposal) = (None, None);
         let Some(me) = list.find(self.me) else { return self.leave(now, &list, leases, out) };
-        let same_voters = list.voter_addresses().eq(self.list.voter_addresses());
-        // The partner has removed this node and added it again, while it may have been serving alone.
-        let missed_removal = self.is_pair && self.list.is_voter(self.me) && !list.is_voter(self.me);
+        // The partner has removed this node and added it again, while it may have been serving alone. Or a node of a
+        // pair has missed this node's promotion, and made a later list by itself.
+        let missed_removal =
+            (self.is_pair || list.is_pair()) && self.list.is_voter(self.me) && !list.is_voter(self.me);
         let start_over = adoption != Adoption::Later
             || missed_removal
             || self.is_removed()
@@ -513,7 +518,8 @@ impl Membership {
             // A leader of the previous release drops the identity.
             list.identity = list.identity.or(self.list.identity);
         }
-        self.is_pair = list.is_pair_of(&self.configured) || self.is_pair && same_voters && !start_over;
+        let keeps_rule = list.two_node_rule.is_none() && list.has_same_voters(&self.list) && !start_over;
+        self.is_pair = is_in_pair(&list, self.me, &self.configured) || self.is_pair && keeps_rule;
         self.removed_nodes.extend(self.list.iter().map(|(_, entry)| entry.address));
         self.removed_nodes.retain(|address| list.find(*address).is_none());
         for (member, entry) in self.list.iter() {

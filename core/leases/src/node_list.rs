@@ -64,6 +64,9 @@ pub(super) struct Forced {
 /// Precedes that on the wire, after the identity.
 const FORCED_TAG: [u8; 4] = *b"FRCD";
 
+/// Precedes the quorum of two voters on the wire, after the forced quorum. Release 0.4.0 ignores both.
+const QUORUM_TAG: [u8; 4] = *b"QRUM";
+
 /// A node in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -91,6 +94,10 @@ pub struct NodeList {
     pub(super) promised: ListVersion,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) forced: Option<Forced>,
+    /// Whether either of its two voters is a quorum. None with any other number of voters, in an initial list, and in those
+    /// of earlier releases.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) two_node_rule: Option<bool>,
 }
 
 impl NodeList {
@@ -152,6 +159,7 @@ impl NodeList {
             }
             entry.votes = votes;
         }
+        self.set_two_node_rule(false);
     }
 
     /// A node is no longer one of those that a force has left without a vote.
@@ -183,6 +191,23 @@ impl NodeList {
 
     pub(super) fn is_voter(&self, address: IpAddr) -> bool {
         self.voter_addresses().any(|voter| voter == address)
+    }
+
+    /// Whether either of two voters is a quorum. A list that does not state it is a pair's if no change is under way.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn is_pair(&self) -> bool {
+        let is_complete = || self.nodes.values().all(|entry| entry.votes == entry.stays);
+        self.voters().count() == 2 && self.two_node_rule.unwrap_or_else(is_complete)
+    }
+
+    /// States whether the two-node rule applies, if there are two voters.
+    pub(super) fn set_two_node_rule(&mut self, applies: bool) {
+        self.two_node_rule = (self.voters().count() == 2).then_some(applies);
+    }
+
+    pub(super) fn has_same_voters(&self, other: &Self) -> bool {
+        self.voter_addresses().eq(other.voter_addresses())
     }
 
     /// Whether the voters are two, and exactly these.
@@ -297,6 +322,10 @@ impl Wire for NodeList {
             out.all_u32_le([*majority, lost.len() as u32]);
             lost.iter().for_each(|member| out.u32_le(member.0));
         }
+        if let Some(applies) = self.two_node_rule {
+            out.bytes(&QUORUM_TAG);
+            out.u8(if applies { 1 } else { 2 });
+        }
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -333,6 +362,11 @@ impl Wire for NodeList {
             }
             let lost = (0..count).map(|_| from.u32_le().map(Member)).collect::<Result<_, _>>()?;
             list.forced = Some(Forced { lost, majority });
+        }
+        let mut ahead = *from;
+        if ahead.array() == Ok(&QUORUM_TAG) {
+            from.skip(QUORUM_TAG.len())?;
+            list.set_two_node_rule(from.u8()? == 1);
         }
         Ok(list)
     }
@@ -381,7 +415,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_list_round_trips(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9), identity: Option<(u64, u64)>, is_forced: bool) {
+        fn a_list_round_trips(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9), identity: Option<(u64, u64)>, is_forced: bool, rule: Option<bool>) {
             let mut list = NodeList { made: ListVersion { term: Term::default(), number: 7 }, ..NodeList::default() };
             list.identity = identity.map(|(founded, first_list)| Identity { founded, first_list });
             for (member, (last, votes, stays)) in nodes {
@@ -390,6 +424,7 @@ mod tests {
             if is_forced {
                 list.force(|entry| entry.stays);
             }
+            rule.into_iter().for_each(|applies| list.set_two_node_rule(applies));
             let bytes = list.to_bytes();
             let is_valid = list.voters().next().is_some();
             let wanted = is_valid.then_some(list);

@@ -7,7 +7,8 @@
 //!
 //! A version is a term's number, leader and incarnation, and a count. Format 2 has added the optional `cluster` (the
 //! identity), `promised` (the latest proposal accepted) and `forced` (the size of a majority before a quorum was forced,
-//! and the nodes that have lost their vote, as in `forced 2 0,1`). Readers of format 1 ignore the rest of that line.
+//! and the nodes that have lost their vote, as in `forced 2 0,1`). Format 3 has added `quorum` for two voters: 1 in a pair,
+//! and 2 while they need each other. Readers of an earlier format ignore the rest of that line.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -35,6 +36,9 @@ pub fn write(list: &NodeList) -> String {
     if let Some(Forced { lost, majority }) = list.forced.as_ref().filter(|_| list.is_forced()) {
         let lost: Vec<String> = lost.iter().map(|member| member.0.to_string()).collect();
         text += &format!(" forced {majority} {}", lost.join(","));
+    }
+    if let Some(applies) = list.two_node_rule {
+        text += if applies { " quorum 1" } else { " quorum 2" };
     }
     text.push('\n');
     for (member, Entry { address, votes, stays }) in list.iter() {
@@ -96,6 +100,9 @@ fn parse_header(line: &str) -> Option<NodeList> {
             words.next()?.split(',').map(|word| word.parse().ok().map(Member)).collect::<Option<_>>()?;
         list.forced = Some(Forced { lost, majority });
     }
+    if words.next_if_eq(&"quorum").is_some() {
+        list.two_node_rule = Some(number(words.next()).filter(|quorum| matches!(quorum, 1 | 2))? == 1);
+    }
     Some(list)
 }
 
@@ -125,6 +132,7 @@ mod tests {
             ("made 1 2 3 4\n", 1),
             ("made 1 2 3 4 cluster 5\n0 10.0.0.1 votes\n", 1),
             ("made 1 2 3 4 promised 5 6 7\n0 10.0.0.1 votes\n", 1),
+            ("made 1 2 3 4 quorum 0\n0 10.0.0.1 votes\n", 1),
             ("made 1 2 3 4 forced 2 0,\n0 10.0.0.1 votes\n", 1),
             ("made 1 2 3 4\n0 10.0.0.1 votes\n0 10.0.0.2 votes\n", 3),
             ("made 1 2 3 4\n0 10.0.0.1 votes\n1 10.0.0.1 votes\n", 3),
@@ -146,6 +154,21 @@ mod tests {
         });
         assert_eq!((old.identity, old.name()), (None, new.name()));
         assert_eq!((new.identity.map(|identity| identity.founded), new.promised.term.life), (Some(12), 22));
+    }
+
+    #[test]
+    fn two_voters_are_a_pair_if_the_list_says_so_or_is_complete_and_of_an_earlier_format() {
+        for (quorum, joining, is_pair) in [
+            ("", "", true),
+            ("", "2 10.0.0.3 stays\n", false),
+            (" quorum 1", "2 10.0.0.3 stays\n", true),
+            (" quorum 2", "", false),
+        ] {
+            let text =
+                format!("made 3 0 17 1{quorum}\n0 10.0.0.1 votes stays\n1 10.0.0.2 votes stays\n{joining}");
+            let list = parse(&text).expect("a valid list");
+            assert_eq!((list.is_pair(), write(&list)), (is_pair, text));
+        }
     }
 
     proptest! {

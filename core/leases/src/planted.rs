@@ -182,4 +182,14 @@ plants! {
     RestartedVoterObeys "restarted-voter-obeys",
     /// The fence and the guard are not told of an address that a reload has added.
     AddedAddressIsNotFenced "added-address-is-not-fenced",
+    /// The two-node rule begins with the list that removes the third voter.
+    PairBeginsAtOnce "pair-begins-at-once",
+    /// A majority ignores the beacons of a node that has missed the end of its pair.
+    FormerPartnerIsIgnored "former-partner-is-ignored",
+    /// A node that is a quorum alone keeps an address beside a holder of a higher rank.
+    OutrankedHolderStays "outranked-holder-stays",
+    /// A beacon blocks an address for no longer than the receiver's own grants last.
+    BeaconGrantIsCut "beacon-grant-is-cut",
+    /// A node of a pair only broadcasts its beacons while heartbeats fail.
+    PairOnlyBroadcasts "pair-only-broadcasts",
 }

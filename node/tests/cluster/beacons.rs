@@ -79,3 +79,41 @@ fn a_second_cluster_waits_for_a_served_address_even_on_a_renamed_interface() {
     bed.stop(0).unwrap();
     served_by(&client, &[1]);
 }
+
+#[test]
+fn a_pair_is_protected_although_no_broadcast_beacon_passes() {
+    let Some(bed) = hosts("beacon-storm", 2) else { return };
+    let address = bed.addresses()[0];
+    write(&bed, &(nodes_line(&[0, 1]) + LONG_LEASES + &section(&address)));
+    let observer = Observer::start(&bed).unwrap();
+    bed.start_all().unwrap();
+    wait_until_healthy(&bed, &[0, 1]);
+    let rules = "table netdev storm { chain out { type filter hook egress device eth1 priority 0; \
+                 ether daddr ff:ff:ff:ff:ff:ff ether type 0x88b5 counter drop; }; }";
+    for node in [0, 1] {
+        shell(&bed, node, &format!("nft '{rules}'"));
+    }
+    bed.partition(Network::Private, &[&[0], &[1]]).unwrap();
+    shows(|| log(&bed, 0) + &log(&bed, 1), "partner-serves");
+    // Longer than a reply counts.
+    sleep(Duration::from_millis(3_500));
+    wait(LIMIT, || status(&bed, 0)["protected"] == true, || status(&bed, 0).to_string());
+    assert!(!shell(&bed, 0, "nft list table netdev storm").contains("packets 0 "), "the rule drops nothing");
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
+}
+
+#[test]
+fn the_younger_of_two_single_nodes_yields_when_their_link_is_joined() {
+    let Some(bed) = hosts("beacon-yield", 2) else { return };
+    let address = bed.addresses()[0];
+    bed.partition(Network::Public, &[&[0], &[1]]).unwrap();
+    for node in [1, 0] {
+        write(&bed, &(nodes_line(&[node]) + LONG_LEASES + &section(&address)));
+        bed.start(node).unwrap();
+        shows(|| log(&bed, node), "taken");
+    }
+    bed.heal(Network::Public).unwrap();
+    shows(|| log(&bed, 0), "yielding");
+    served_by(&Client::asking(&bed, &[address]).unwrap(), &[1]);
+    assert!(!log(&bed, 1).contains("yielding"), "{}", log(&bed, 1));
+}

@@ -30,6 +30,8 @@ pub(crate) enum Dropped {
     All,
     /// Those on eth1, in both directions.
     FirstInterface,
+    /// Those that it broadcasts, as under storm control.
+    Broadcasts,
 }
 
 impl Faults {
@@ -103,8 +105,9 @@ fn record(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, beac
 
 /// The sender's hardware address, if a beacon gets past its port.
 fn source(world: &World<impl Simulated>, host: HostId, beacon: &Beacon) -> Option<[u8; 6]> {
-    mac_of(world, host, &beacon.interface)
-        .filter(|_| host::faults(world, host).sends_beacons(&beacon.interface))
+    let faults = host::faults(world, host);
+    let is_limited = beacon.mac.is_none() && faults.dropped_beacons == Dropped::Broadcasts;
+    mac_of(world, host, &beacon.interface).filter(|_| faults.sends_beacons(&beacon.interface) && !is_limited)
 }
 
 fn send(world: &mut World<impl Simulated>, from: HostId, beacon: &Beacon) {

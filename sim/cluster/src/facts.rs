@@ -98,7 +98,9 @@ const RISKS: [Named<Risk>; 5] = [
     (|it| matches!(it, Risk::SlowLink { .. }), "slow-link"),
 ];
 
-const WARNINGS: [Named<Warning>; 27] = [
+const WARNINGS: [Named<Warning>; 29] = [
+    (|it| matches!(it, Warning::SplitBrain { .. }), "split-brain"),
+    (|it| matches!(it, Warning::FormerPartner { .. }), "former-partner"),
     (|it| matches!(it, Warning::OtherHolder { .. }), "other-holder"),
     (|it| matches!(it, Warning::HookFailed { .. }), "hook-failed"),
     (|it| matches!(it, Warning::GuardMissing { .. }), "guard-missing"),

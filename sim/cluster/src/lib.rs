@@ -180,6 +180,11 @@ impl Kit for ClusterKit {
         (Plant::OneLostBeaconBlames.name(), 2_000),
         (Plant::GatewayIsIgnored.name(), 2_000),
         (Plant::AddedAddressIsNotFenced.name(), 2_000),
+        (Plant::PairBeginsAtOnce.name(), 2_000),
+        (Plant::FormerPartnerIsIgnored.name(), 2_000),
+        (Plant::OutrankedHolderStays.name(), 2_000),
+        (Plant::BeaconGrantIsCut.name(), 2_000),
+        (Plant::PairOnlyBroadcasts.name(), 2_000),
     ];
     const RARE_PLANTS: &'static [&'static str] = &[Plant::RestartedVoterObeys.name()];
     const FORMER_PLANTS: &'static [&'static str] = &[

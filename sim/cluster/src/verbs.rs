@@ -328,11 +328,16 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "beacons-drop" => {
             let (who, ways) = (
                 words.who()?,
-                [(Dropped::Incoming, "in"), (Dropped::Outgoing, "out"), (Dropped::FirstInterface, "eth1")],
+                [
+                    (Dropped::Incoming, "in"),
+                    (Dropped::Outgoing, "out"),
+                    (Dropped::FirstInterface, "eth1"),
+                    (Dropped::Broadcasts, "broadcast"),
+                ],
             );
             Verb::Beacons(
                 who,
-                optional(words, |words| words.one_of("a direction or an interface", &ways))?
+                optional(words, |words| words.one_of("a direction, an interface or a kind of frame", &ways))?
                     .unwrap_or(Dropped::All),
             )
         }

@@ -42,11 +42,13 @@ impl Addresses {
         quorum: &Quorum,
         pace: &Pace,
         is_defended: impl Fn(IpAddr) -> bool,
+        is_barred: impl Fn(IpAddr) -> bool,
     ) -> Option<IpAddr> {
         let leases = quorum.leases();
         let is_safe = |address, incarnation| {
             let is_held_elsewhere = || peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
             incarnation == leases.incarnation()
+                && !is_barred(address)
                 && leases.lease_end().is_some_and(|end| cx.now < end)
                 && !(quorum.mode() == Mode::Pair
                     && (is_held_elsewhere()

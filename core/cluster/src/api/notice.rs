@@ -302,8 +302,8 @@ notices! {
     /// stay there. Check port 4379, the cluster key and the network between the nodes.
     "partner-serves" Warn PartnerServes { at: IpAddr } [at]
         => "heartbeats do not pass, but the beacons of node {at} show that it serves: leaving its addresses there";
-    /// A node of a pair releases addresses because of its partner's beacons: both held them after their link was divided, or
-    /// only the partner can serve their whole group. Repair the heartbeats, and check the clients' link.
+    /// A single node or a node of a pair releases addresses because of another host's beacons: both held them, or
+    /// only its partner can serve their whole group. Repair the heartbeats, and check the clients' link.
     "yielding" Warn Yielding { addresses: Vec<IpAddr>, at: IpAddr } [addresses, at]
         => "leaving {} to node {at}, whose beacons show the better claim", summarise(addresses.iter().copied()).unwrap_or_default();
     /// A node of another cluster serves addresses of this one on the same link, so this node does not take them. If the hosts

@@ -338,5 +338,18 @@ problems! {
             /// How it has failed.
             problem: String,
         } => "unit {unit} has failed on node {node} ({problem}): see `systemctl status {unit}` there";
+        /// Another host's beacons say that it serves addresses which this node serves too.
+        "split_brain" SplitBrain {
+            /// Its node address.
+            holder: IpAddr,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+        } => "split brain: both this node and {holder} serve {}. Let the hosts reach each other if they belong together, \
+              or stop one of them", summarise(addresses.iter().copied()).unwrap_or_default();
+        /// A node's beacons show that it has missed the end of its pair, and still is a quorum alone.
+        "former_partner" FormerPartner {
+            /// Its node address.
+            at: IpAddr,
+        } => "{at} has missed the change of `nodes`, and may still serve alone: let its heartbeats pass, or stop it";
     }
 }

@@ -15,7 +15,7 @@ use standin_leases::{Member, Plant};
 
 use super::frame::{Flags, Header};
 use super::link::{Contact, Gateway, Link};
-use super::{Beacons, Parts, header};
+use super::{Beacons, Parts};
 use crate::api::config::{AddressConfig, Config};
 use crate::api::host::Job;
 use crate::context::{Context, Purpose};
@@ -234,10 +234,9 @@ impl Beacons {
 
     #[inline(never)]
     fn check_ports(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> BTreeSet<String> {
-        let ports = &mut self.ports;
+        let ping = Header { flags: Flags::PING, ..self.header(cx.now, parts, quorum) };
+        let (ports, serves) = (&mut self.ports, parts.local.configured_count() > 0);
         ports.checked = cx.now;
-        let (ping, serves) =
-            (Header { flags: Flags::PING, ..header(parts, quorum) }, parts.local.configured_count() > 0);
         let mut links: Vec<&mut Link> = self.links.values_mut().filter(|link| link.is_up && serves).collect();
         doubt_old_losses(&mut links);
         let sides: Vec<u16> =

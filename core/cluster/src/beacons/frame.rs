@@ -11,7 +11,11 @@ use crate::api::beacon_types::{BEACON_BYTES_MAX, BEACON_MAGIC};
 
 /// The most addresses in one frame, which bounds the work that it causes.
 const ADDRESSES_MAX: usize = 1_024;
-const HEADER_BYTES: usize = 54;
+/// The header and the trailer, without echoes.
+const HEADER_BYTES: usize = 54 + 17;
+/// The most echoes in one frame.
+pub(super) const ECHOES_MAX: usize = 3;
+const ECHO_BYTES: usize = 12;
 /// A section's mark, age and number of blocks.
 const SECTION_BYTES: usize = 9;
 
@@ -27,6 +31,10 @@ bitflags::bitflags! {
         const PAIRED = 8;
         /// The sender of this reply has just stalled, so the ping may be of any age.
         const LATE = 16;
+        /// [`Sender::needs_majority`].
+        const MAJORITY = 32;
+        /// [`Sender::has_partner`].
+        const HAS_PARTNER = 64;
     }
 }
 
@@ -70,13 +78,53 @@ pub(super) struct Sender {
     pub(super) version: (u64, u32),
     /// It follows the rule of a pair.
     pub(super) is_paired: bool,
+    /// It is no quorum alone. Release 0.4.0 leaves this and the following fields unset.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) needs_majority: bool,
+    /// It is in a pair, and has lately received heartbeats or beacons from a partner of its own cluster.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) has_partner: bool,
+    /// Tells its daemon from all others, also from that of a cloned host.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) daemon: u64,
+    /// In a pair, a digest of the two voters.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) pair: u32,
 }
+
+impl Sender {
+    /// Release 0.4.0 tells only whether it is in a pair.
+    pub(super) const fn is_quorum_alone(&self) -> bool {
+        self.is_paired || !self.needs_majority && self.daemon != 0
+    }
+}
+
+/// A reading of a daemon's clock, in milliseconds. It wraps around.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Stamp(u32);
+
+impl Stamp {
+    pub(super) const fn of(now: Instant) -> Self {
+        Self((now.0 / 1_000) as u32)
+    }
+
+    /// How long ago this daemon's own clock had this reading.
+    pub(super) fn age(self, now: Instant) -> Duration {
+        Duration::from_millis(Self::of(now).0.wrapping_sub(self.0).into())
+    }
+}
+
+/// The last stamps that have arrived from other daemons, which hold some of the sender's addresses.
+pub(super) type Echoes = [Option<(u64, Stamp)>; ECHOES_MAX];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(super) sender: Sender,
     pub(super) grant: Duration,
     pub(crate) flags: Flags,
+    pub(super) sent: Stamp,
+    pub(super) echoes: Echoes,
 }
 
 /// The addresses of one frame.
@@ -100,7 +148,8 @@ pub(super) fn pack(mut all: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Instan
                     (&left[count..], bytes_left - SECTION_BYTES - bytes, count_left - count);
             } else {
                 frames.push(Vec::new());
-                (bytes_left, count_left) = (BEACON_BYTES_MAX - HEADER_BYTES, ADDRESSES_MAX);
+                (bytes_left, count_left) =
+                    (BEACON_BYTES_MAX - HEADER_BYTES - ECHOES_MAX * ECHO_BYTES, ADDRESSES_MAX);
             }
         }
     }
@@ -108,9 +157,12 @@ pub(super) fn pack(mut all: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Instan
 }
 
 pub(super) fn encode(now: Instant, header: &Header, sections: &[(Mark<Instant>, Addresses)]) -> Vec<u8> {
-    let Sender { address, list_name, founded, version, is_paired } = header.sender;
+    let Sender { address, list_name, founded, version, is_paired, needs_majority, has_partner, daemon, pair } =
+        header.sender;
     let mut flags = header.flags;
     flags.set(Flags::PAIRED, is_paired);
+    flags.set(Flags::MAJORITY, needs_majority);
+    flags.set(Flags::HAS_PARTNER, has_partner);
     let mut bytes = Vec::with_capacity(128);
     let mut out = Writer::new(&mut bytes);
     out.bytes(&BEACON_MAGIC);
@@ -133,6 +185,13 @@ pub(super) fn encode(now: Instant, header: &Header, sections: &[(Mark<Instant>, 
         out.u32_le(millis);
         put_addresses(&mut out, addresses);
     }
+    out.u64_le(daemon);
+    out.all_u32_le([pair, header.sent.0]);
+    out.u8(header.echoes.iter().flatten().count() as u8);
+    for (daemon, stamp) in header.echoes.into_iter().flatten() {
+        out.u64_le(daemon);
+        out.u32_le(stamp.0);
+    }
     bytes
 }
 
@@ -144,7 +203,6 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
     let grant = Duration(from.u32_le().ok()?.into());
     let (list_name, founded) = (from.u64_le().ok()?, from.u64_le().ok()?);
     let (version, flags) = ((from.u64_le().ok()?, from.u32_le().ok()?), Flags::from_bits_truncate(flags));
-    let sender = Sender { address, list_name, founded, version, is_paired: flags.contains(Flags::PAIRED) };
     let (mut sections, mut count_left) = (Vec::new(), ADDRESSES_MAX);
     for _ in 0..count {
         let (kind, millis, addresses) =
@@ -159,7 +217,22 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
         };
         sections.push((mark, addresses));
     }
-    Some((Header { sender, grant, flags: flags - Flags::PAIRED }, sections))
+    let (daemon, pair, sent, echoes) = decode_trailer(&mut from).unwrap_or_default();
+    let of_sender = [Flags::PAIRED, Flags::MAJORITY, Flags::HAS_PARTNER];
+    let [is_paired, needs_majority, has_partner] = of_sender.map(|flag| flags.contains(flag));
+    let sender =
+        Sender { address, list_name, founded, version, is_paired, needs_majority, has_partner, daemon, pair };
+    Some((Header { sender, grant, flags: flags - Flags::from_iter(of_sender), sent, echoes }, sections))
+}
+
+/// None for a frame of release 0.4.0.
+fn decode_trailer(from: &mut Reader<'_>) -> Option<(u64, u32, Stamp, Echoes)> {
+    let (daemon, pair, sent) = (from.u64_le().ok()?, from.u32_le().ok()?, Stamp(from.u32_le().ok()?));
+    let mut echoes = Echoes::default();
+    for echo in echoes.iter_mut().take(from.u8().ok()?.into()) {
+        *echo = Some((from.u64_le().ok()?, Stamp(from.u32_le().ok()?)));
+    }
+    Some((daemon, pair, sent, echoes))
 }
 
 #[cfg(test)]
@@ -180,10 +253,17 @@ mod tests {
             founded: 0x22,
             version: (3, 4),
             is_paired: false,
+            needs_majority: false,
+            has_partner: false,
+            daemon: 0x33,
+            pair: 0x44,
         },
         grant: Duration(0x0006_9b68),
         flags: Flags::PING,
+        sent: Stamp(0x55),
+        echoes: [Some((0x66, Stamp(0x77))), None, None],
     };
+    const TRAILER: &[u8] = b"\x33\0\0\0\0\0\0\0\x44\0\0\0\x55\0\0\0\x01\x66\0\0\0\0\0\0\0\x77\0\0\0";
     const FROZEN: &[u8] = b"SBCN\x01\x02\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\0\0\x01\x68\x9b\x06\0\
         \x11\0\0\0\0\0\0\0\x22\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04\0\0\0\
         \x01\xe8\x03\0\0\x01\0\0\0\x04\xc0\0\x02\0\x0a\
@@ -201,8 +281,8 @@ mod tests {
     fn the_format_is_frozen() {
         let frames =
             pack([(Mark::Wanted, six(7)), (Mark::Held(Instant(8_000_000)), four(0xc000_020a))].into());
-        assert_eq!(encode(NOW, &HEADER, &frames[0]), FROZEN);
-        assert_eq!(encode(NOW, &HEADER, &[]).len(), HEADER_BYTES);
+        assert_eq!(encode(NOW, &HEADER, &frames[0]), [FROZEN, TRAILER].concat());
+        assert_eq!(encode(NOW, &HEADER, &[]).len(), HEADER_BYTES + ECHO_BYTES);
         assert!((0..FROZEN.len()).all(|length| decode(&FROZEN[..length]).is_none()));
         assert_eq!(decode(&[FROZEN, &[0; 9]].concat()).unwrap(), decode(FROZEN).unwrap());
     }
@@ -231,7 +311,7 @@ mod tests {
             pack((0..5_000).map(|at| (Mark::Held(Instant((at % ages).into())), four(at * step))).collect())
                 .len()
         };
-        assert_eq!([frames(1, 1), frames(256, 1), frames(256, 5_000)], [5, 27, 66]);
+        assert_eq!([frames(1, 1), frames(256, 1), frames(256, 5_000)], [5, 28, 70]);
     }
 
     proptest! {

@@ -7,7 +7,9 @@ use core::net::IpAddr;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Addresses;
+use standin_leases::{Plant, Plants};
 
+use super::conflicts::Conflicts;
 use super::frame::{Flags, Header, Mark, Sections, encode};
 use crate::api::beacon_types::Beacon;
 use crate::api::host::Job;
@@ -19,6 +21,8 @@ const BROADCAST_EVERY: Duration = Duration::from_secs(1);
 const FRAME_SPACING: Duration = Duration::from_millis(2);
 /// The most replies to one node between two regular broadcasts: enough for a burst from several interfaces.
 const REPLIES_MAX: u8 = 100;
+/// The most nodes of other clusters that get their own copy of each broadcast.
+const RIVALS_MAX: usize = 3;
 const REPLY_TO_ALL_EVERY: Duration = Duration::from_millis(50);
 /// For how long a reply shows that the link works.
 const REPLY_VALIDITY: Duration = Duration::from_secs(3);
@@ -32,6 +36,9 @@ const BACKLOG_TIME: Duration = Duration::from_millis(100);
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Contact {
     pub(super) mac: Option<[u8; 6]>,
+    /// The hardware address before that, and when it was last heard: a host may have two interfaces on the link.
+    #[cfg_attr(feature = "serde", serde(default))]
+    other_mac: Option<([u8; 6], Instant)>,
     /// When its last beacon arrived, and its last reply.
     pub(super) heard: Option<Instant>,
     pub(super) replied: Option<Instant>,
@@ -69,6 +76,11 @@ impl Contact {
         self.has_replied(now) && self.confirmed.is_some_and(|at| now.since(at) < REPLY_VALIDITY)
     }
 
+    /// Whether its beacons arrive but its replies do not, so that the link may pass only broadcasts.
+    fn may_need_broadcasts(&self, now: Instant) -> bool {
+        self.heard.is_some_and(|at| now.since(at) < self.grant) && !self.has_replied(now)
+    }
+
     fn has_replied(&self, now: Instant) -> bool {
         self.replied.is_some_and(|at| now.since(at) < REPLY_VALIDITY)
     }
@@ -103,6 +115,11 @@ pub(super) struct Link {
     pub(super) is_outnumbered: bool,
     pub(super) is_cut_off: bool,
     pub(super) gateway: Gateway,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) conflicts: Conflicts,
+    /// The hardware addresses of other clusters' nodes that list this node's addresses, and when each was last heard.
+    #[cfg_attr(feature = "serde", serde(default))]
+    rivals: Vec<([u8; 6], Instant)>,
 }
 
 /// Why a round may be due.
@@ -115,8 +132,9 @@ pub(super) struct Occasion {
     /// The least interval between rounds that are not required.
     pub(super) spacing: Duration,
     pub(super) partner: Option<IpAddr>,
-    /// Heartbeats pass, so a required round goes to the partner alone.
+    /// Heartbeats pass in both directions.
     pub(super) is_together: bool,
+    pub(super) plants: Plants,
 }
 
 impl Link {
@@ -149,20 +167,35 @@ impl Link {
         why: Occasion,
     ) -> Instant {
         let now = cx.now;
+        let why = Occasion { every: why.every.or(self.conflicts.urgency(now)), ..why };
         let is_regular = self.pinged.is_none_or(|at| now.since(at) >= BROADCAST_EVERY);
         if is_regular
             || why.is_required && !(self.frames.is_empty() && why.is_together)
             || now >= self.due(why)
         {
-            let mut header = header();
+            let mut header = Header { echoes: self.conflicts.echoes(), ..header() };
             let partner = why.partner.and_then(|partner| self.contacts.get(&partner));
             let hears = partner.and_then(|it| it.heard).is_some_and(|at| now.since(at) < header.grant);
-            let is_private = why.is_together && why.every.is_none() && !is_regular && !self.is_urgent;
-            let to = partner.and_then(|it| it.mac).filter(|_| is_private);
             header.flags.set(Flags::HEARS_PARTNER, hears);
-            for at in 0..self.frames.len().max(1) {
-                header.flags.set(Flags::PING, is_regular && at == 0);
-                self.send(cx, to, &header, self.frames.get(at).map_or(&[], Vec::as_slice));
+            // Switches limit broadcasts, so the rule of a pair relies on the same path as the replies that prove it.
+            let sends_directly = why.is_together || !why.plants.has(Plant::PairOnlyBroadcasts);
+            let direct = partner.and_then(|it| it.mac).filter(|_| sends_directly);
+            let is_for_all = is_regular || self.is_urgent || why.every.is_some();
+            let is_doubtful = !why.is_together && partner.is_some_and(|it| it.may_need_broadcasts(now));
+            if direct.is_some() && !(self.frames.is_empty() && why.is_together) {
+                self.send_round(cx, direct, header, is_regular && hears && !why.is_together);
+                if let Some((mac, heard)) = partner.and_then(|it| it.other_mac).filter(|_| !why.is_together)
+                    && now.since(heard) < REPLY_VALIDITY
+                {
+                    self.send_round(cx, Some(mac), header, is_regular && hears);
+                }
+            }
+            if direct.is_none() || is_for_all || is_doubtful {
+                self.send_round(cx, None, header, is_regular);
+            }
+            self.rivals.retain(|(_, heard)| now.since(*heard) < REPLY_VALIDITY);
+            for (mac, _) in self.rivals.iter().filter(|(mac, _)| is_for_all && Some(*mac) != direct) {
+                self.send_round(cx, Some(*mac), header, false);
             }
             (self.sent, self.is_urgent) = (now, false);
             if is_regular {
@@ -170,6 +203,13 @@ impl Link {
             }
         }
         self.due(why)
+    }
+
+    fn send_round(&self, cx: &mut Context<'_>, to: Option<[u8; 6]>, mut header: Header, pings: bool) {
+        for at in 0..self.frames.len().max(1) {
+            header.flags.set(Flags::PING, pings && at == 0);
+            self.send(cx, to, &header, self.frames.get(at).map_or(&[], Vec::as_slice));
+        }
     }
 
     fn begin_period(&mut self, now: Instant) {
@@ -191,6 +231,14 @@ impl Link {
         })
     }
 
+    /// A node of another cluster, or a former partner, lists one of this node's addresses.
+    pub(super) fn hear_rival(&mut self, now: Instant, mac: [u8; 6]) {
+        self.rivals.retain(|(known, _)| *known != mac);
+        if self.rivals.len() < RIVALS_MAX {
+            self.rivals.push((mac, now));
+        }
+    }
+
     /// Takes in the header of a beacon from a node of the list.
     pub(super) fn hear(
         &mut self,
@@ -205,6 +253,9 @@ impl Link {
         let contact = self.contacts.entry(from.sender.address).or_default();
         // Only a node that may serve alone sends a beacon with each heartbeat.
         let grant = if from.sender.is_paired { from.grant } else { from.grant + BROADCAST_EVERY };
+        if contact.mac != mac {
+            contact.other_mac = contact.mac.zip(contact.heard);
+        }
         (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), grant);
         if from.flags.contains(Flags::REPLY) {
             contact.has_returned |= contact.misses > 0 || contact.replied.is_none();

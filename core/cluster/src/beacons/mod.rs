@@ -1,19 +1,24 @@
 //! Beacons: Ethernet frames on the clients' link, in which nodes say what they hold or want.
 //!
-//! They keep a pair from split brain (`pair_rule`, `partner`) and a second cluster from served addresses (`rivals`), and show
-//! that a node is cut off from the link (`dead_ports`). They are unauthenticated, and missing ones block nothing.
+//! They keep a pair from split brain (`pair_rule`, `partner`) and a second cluster from served addresses (`rivals`), end
+//! `conflicts` between two holders, and show that a node is cut off from the link (`dead_ports`).
+//! They are unauthenticated, and missing ones block nothing.
 //!
-//! 5,000 adjacent addresses take 5 frames; if each is in another /24 they take 27, or 66 if their ages differ too. With
-//! 5,000 adjacent addresses a holder sends 5 frames a second, and 55 in a pair. Changes and answers add at most 500 a
+//! 5,000 adjacent addresses take 5 frames; if each is in another /24 they take 28, or 70 if their ages differ too. With
+//! 5,000 adjacent addresses a holder sends 5 frames a second, and 60 in a pair. Changes and answers add at most 500 a
 //! second on each link.
 
+mod conflicts;
 mod dead_ports;
+mod former_partners;
 pub(crate) mod frame;
 mod link;
 mod link_reports;
 pub(crate) mod pair_rule;
 mod partner;
+mod receiving;
 mod rivals;
+mod senders;
 mod status;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -24,20 +29,20 @@ use core::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
-use standin_leases::Plant;
 use standin_leases::lists::{Lists, digest};
 use standin_leases::message::Report;
-use standin_leases::timing::with_drift;
+use standin_leases::{Mode, Plant};
 
 use self::dead_ports::DeadPorts;
-use self::frame::{Flags, Header, Mark, Sender};
+use self::former_partners::FormerPartners;
+use self::frame::{Echoes, Flags, Header, Mark, Sender, Stamp};
 use self::link::{Link, Occasion};
 use self::link_reports::LinkReports;
-use self::pair_rule::{Heard, PairRule, Steps, Times};
-use self::partner::{Partner, situation};
-use self::rivals::{Rivals, is_rival, is_same_cluster};
+use self::pair_rule::{PairRule, Steps, Times};
+use self::partner::Partner;
+use self::rivals::Rivals;
+use self::senders::{Senders, is_same_cluster};
 use crate::addresses::local::LocalAddresses;
-use crate::api::beacon_types::Beacon;
 use crate::api::config::Fence;
 use crate::api::host::Job;
 use crate::changes::Changed;
@@ -72,6 +77,9 @@ struct Followed {
     offers: u64,
     lists: Option<(u64, u64)>,
     heartbeat: u64,
+    /// How many conflicts and former partners the status shows.
+    #[cfg_attr(feature = "serde", serde(default))]
+    warnings: usize,
 }
 
 /// This node's beacons, and what those of others have shown.
@@ -93,9 +101,25 @@ pub(crate) struct Beacons {
     #[cfg_attr(feature = "serde", serde(default))]
     holders_outdated: bool,
     due: Instant,
+    /// [`Sender::daemon`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    daemon: u64,
+    #[cfg_attr(feature = "serde", serde(default))]
+    former: FormerPartners,
+    /// What the ages in this node's beacons count from.
+    #[cfg_attr(feature = "serde", serde(default))]
+    held_since: SortedMap<IpAddr, Instant>,
+    /// The addresses whose other holder has given up, and that have not been announced since.
+    #[cfg_attr(feature = "serde", serde(default))]
+    regained: Vec<IpAddr>,
 }
 
 impl Beacons {
+    /// The beacons of the daemon that has started with this incarnation on the node `own`.
+    pub(crate) fn new(own: IpAddr, incarnation: u64) -> Self {
+        Self { daemon: digest(format!("{own} {incarnation}").as_bytes()).max(1), ..Self::default() }
+    }
+
     /// To be called before each input.
     pub(crate) fn confirm(&mut self, now: Instant, quorum: &mut Quorum) {
         if let Some(end) = self.partner.as_mut().and_then(|partner| partner.rule.confirm(now)) {
@@ -110,14 +134,11 @@ impl Beacons {
 
     /// Follows the configuration, the interfaces, the node list and the lease. To be called before offers are computed.
     pub(crate) fn follow(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> Changed {
-        let (now, leases, own) = (cx.now, quorum.leases(), header(parts, quorum).sender);
+        let (now, leases) = (cx.now, quorum.leases());
         let partner = leases.partner().and_then(|it| quorum.membership().list().get(it)).map(|it| it.address);
         if partner != self.partner_address() {
-            // A partner that misses the end of the pair goes on serving alone.
-            if self.partner_address().is_some_and(|at| parts.peers.get(at).is_none_or(|peer| !peer.up)) {
-                self.rivals.reopen(now);
-            }
-            self.partner = partner.map(|it| Partner::new(own.address, it, parts.settings.plants));
+            self.partner =
+                partner.map(|it| Partner::new(parts.settings.endpoint.ip(), it, parts.settings.plants));
             (self.followed.config, self.followed.places) = (None, None);
         }
         if differs(&mut self.followed.config, Some(parts.local.guarded_revision())) {
@@ -126,7 +147,15 @@ impl Beacons {
         if differs(&mut self.followed.links, Some(parts.local.link_revision())) {
             self.follow_interfaces(now, parts);
         }
+        let own = self.header(now, parts, quorum).sender;
+        if self.followed.sender != Some(own)
+            && !parts.settings.plants.has(Plant::FormerPartnerIsIgnored)
+            && self.former.follow(now, own.address, quorum.membership())
+        {
+            self.rivals.reopen(now);
+        }
         if let Some(before) = self.followed.sender.replace(own).filter(|before| *before != own) {
+            self.frames_outdated |= before.needs_majority != own.needs_majority;
             // The first committed list only gives the cluster its identity.
             let founded = if before.founded == 0 { own.founded } else { before.founded };
             if !is_same_cluster(&Sender { founded, ..before }, &own) {
@@ -139,10 +168,10 @@ impl Beacons {
         }
         if differs(&mut self.followed.incarnation, leases.incarnation()) {
             self.listen(now, parts, |_| true);
-            self.rivals.lease_ended(now);
+            self.rivals.lease_ended(now, leases.mode());
         } else if leases.lease_end().is_some_and(|end| end <= now) {
             // After a stall, answers may be waiting unread, and a single voter gets its next lease within this input.
-            self.rivals.lease_ended(now);
+            self.rivals.lease_ended(now, leases.mode());
         }
         if differs(&mut self.followed.lists, Some(leases.lists_revision())) {
             self.partner
@@ -156,14 +185,37 @@ impl Beacons {
         {
             self.rivals.invalidate();
         }
-        let is_rival = |it: &Sender| is_rival(&own, it, partner, parts.peers);
+        if !self.rivals.is_due(now) {
+            return Changed::NOTHING;
+        }
         // After a reload the first link may still be opening, and the leader would act on an offer at once.
         // A pair listens first in any case.
         let may_acquire = partner.is_none() && leases.lease_end().is_some();
         let can_ask = !self.links.is_empty() || may_acquire && self.failures.len() < self.requested.len();
-        let changed = self.rivals.is_due(now) && self.rivals.poll(cx, is_rival, can_ask, parts.peers, quorum);
+        let senders =
+            Senders { own: &own, partner: self.partner.as_ref(), former: &self.former, peers: parts.peers };
+        let changed = self.rivals.poll(cx, &senders, can_ask, quorum);
+        self.partner.iter_mut().for_each(|it| it.rule.follow_rivals(self.rivals.barred()));
         self.frames_outdated |= changed;
         Changed::OFFERS.and(Changed::STATUS).when(changed)
+    }
+
+    /// Forgets the conflicts that have ended. Returns the addresses to announce, since clients may have gone to the other holder.
+    pub(crate) fn poll_conflicts(&mut self, now: Instant, quorum: &Quorum) -> (Vec<IpAddr>, Changed) {
+        let mut warnings = self.former.running(now).count();
+        for link in self.links.values_mut().filter(|link| !link.conflicts.is_empty()) {
+            self.regained.extend(link.conflicts.expire(now, |address| quorum.leases().serves(address)));
+            warnings += link.conflicts.iter().count();
+        }
+        (
+            core::mem::take(&mut self.regained),
+            Changed::STATUS.when(differs(&mut self.followed.warnings, warnings)),
+        )
+    }
+
+    /// Whether a host that is not this node's partner holds an address, and this node has to leave it there.
+    pub(crate) fn is_barred(&self, address: IpAddr) -> bool {
+        self.rivals.barred().contains(&address)
     }
 
     #[inline(never)]
@@ -259,54 +311,6 @@ impl Beacons {
         }
     }
 
-    /// Takes in a frame, which anybody on the link may have sent.
-    pub(crate) fn receive(
-        &mut self,
-        cx: &mut Context<'_>,
-        beacon: &Beacon,
-        parts: &Parts<'_>,
-        quorum: &Quorum,
-    ) {
-        let (now, leases, own, times) = (cx.now, quorum.leases(), header(parts, quorum), self.times(parts));
-        let Some(link) = self.links.get_mut(&beacon.interface) else { return };
-        let Some((from, sections)) = frame::decode(&beacon.payload) else { return };
-        let mut partner = self.partner.as_mut().filter(|it| it.address == from.sender.address);
-        let is_rival =
-            is_rival(&own.sender, &from.sender, partner.as_ref().map(|it| it.address), parts.peers);
-        if from.sender.address == own.sender.address
-            && (!is_rival || is_same_cluster(&own.sender, &from.sender))
-        {
-            // It comes from another interface of this host.
-            return;
-        } else if !is_rival && parts.peers.get(from.sender.address).is_some() {
-            link.hear(cx, beacon.mac, &from, own);
-        }
-        let longest = with_drift(leases.longest_grant());
-        let grant = from.grant.min(partner.as_ref().map_or(longest, |it| it.grant_or(longest).max(longest)));
-        let heard = Heard { grant, is_mutual: from.flags.contains(Flags::HEARS_PARTNER) };
-        let it = situation(now, times, leases);
-        let obeys = is_rival && !parts.settings.plants.has(Plant::OtherClusterIsIgnored);
-        for (mark, addresses) in sections {
-            let is_here = |address: &IpAddr| {
-                parts.local.configured(*address).is_some_and(|one| one.interfaces.contains(&beacon.interface))
-            };
-            let mut here = addresses.iter().copied().filter(is_here);
-            if obeys && matches!(mark, Mark::Held(_)) {
-                here.clone().for_each(|one| self.rivals.hear(now, one, from.sender, grant));
-            }
-            match (&mut partner, mark) {
-                (_, Mark::Asked) | (None, Mark::Wanted) => {
-                    link.is_urgent |= here.any(|one| leases.serves(one));
-                }
-                (Some(partner), _) => {
-                    here.for_each(|one| link.is_urgent |= partner.rule.hear(now, (one, mark), heard, &it));
-                }
-
-                (None, Mark::Held(_) | Mark::Standby) => {}
-            }
-        }
-    }
-
     /// Takes in a peer's newest heartbeat: its number, its report and its tagged fields.
     pub(crate) fn heartbeat(
         &mut self,
@@ -317,6 +321,7 @@ impl Beacons {
         quorum: &mut Quorum,
     ) {
         self.ports.heartbeat(from, said.2, quorum.me());
+        self.holders_outdated |= self.former.caught_up(from);
         let times = self.times(parts);
         if let Some((partner, peer)) =
             self.partner.as_mut().filter(|it| it.address == from).zip(parts.peers.get(from))
@@ -330,7 +335,7 @@ impl Beacons {
         if self.failures.len() < self.requested.len() {
             self.ports.put_field(fields);
         }
-        self.partner.iter().for_each(|partner| partner.put_echo(fields));
+        self.partner.iter().for_each(|partner| partner.put_fields(self.daemon, fields));
     }
 
     /// A peer's addresses have changed, or this node has got the lease that it needs to trust them.
@@ -370,8 +375,8 @@ impl Beacons {
     /// Sends the beacons that are due. To be called last with each input.
     pub(crate) fn send(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) {
         let (now, leases, times) = (cx.now, quorum.leases(), self.times(parts));
-        let has_changed =
-            core::mem::take(&mut self.frames_outdated) && self.pack_frames(parts, &leases.lists());
+        let has_changed = core::mem::take(&mut self.frames_outdated)
+            && self.pack_frames(now, parts, &leases.lists(), leases.mode());
         let rule = self.partner.as_ref().map(|partner| &partner.rule);
         let gives_notice = rule.is_some_and(PairRule::gives_notice);
         let renews = differs(&mut self.followed.heartbeat, leases.heartbeat_number());
@@ -381,11 +386,13 @@ impl Beacons {
             spacing: times.repeat,
             partner: self.partner_address(),
             is_together: rule.is_some_and(|rule| rule.is_echoed(now, &times)),
+            plants: parts.settings.plants,
         };
+        let header = || header(now, self.daemon, self.partner.as_ref(), parts, quorum);
         self.due = Instant::NEVER;
         for link in self.links.values_mut() {
             match link.is_up {
-                true => self.due = self.due.min(link.poll(cx, || header(parts, quorum), why)),
+                true => self.due = self.due.min(link.poll(cx, header, why)),
                 false => link.poll_silently(now),
             }
         }
@@ -399,12 +406,22 @@ impl Beacons {
 
     /// Returns whether there is any link.
     #[inline(never)]
-    fn pack_frames(&mut self, parts: &Parts<'_>, lists: &Lists) -> bool {
+    fn pack_frames(&mut self, now: Instant, parts: &Parts<'_>, lists: &Lists, mode: Mode) -> bool {
+        // A group is yielded as a whole, so its members must not rank differently.
+        for group in self.rivals.groups().iter().filter(|_| mode == Mode::Single) {
+            if let Some(oldest) = group.iter().filter_map(|one| self.held_since.get(one).copied()).min() {
+                group.iter().for_each(|one| _ = self.held_since.insert(*one, oldest));
+            }
+        }
+        let since = |address| match mode {
+            // A majority wins or stays whatever the ages.
+            Mode::Majority => Instant::NEVER,
+            Mode::Single | Mode::Pair => self.held_since.get(address).copied().unwrap_or(now),
+        };
         let mut marks: Vec<_> = match &self.partner {
             _ if self.links.is_empty() => return false,
             Some(partner) => partner.rule.marks().collect(),
-            // Only the nodes of a pair compare ages.
-            None => lists.holds.iter().map(|address| (Mark::Held(Instant::NEVER), *address)).collect(),
+            None => lists.holds.iter().map(|address| (Mark::Held(since(address)), *address)).collect(),
         };
         // An address that is not served yet blocks like any other, but has no age, and so counts as no move.
         for (mark, _) in marks
@@ -413,6 +430,11 @@ impl Beacons {
         {
             *mark = Mark::Held(Instant::NEVER);
         }
+        let aged = marks.iter().filter_map(|&(mark, address)| {
+            let Mark::Held(since) = mark else { return None };
+            (since != Instant::NEVER).then_some((address, since))
+        });
+        self.held_since = aged.collect();
         marks.extend(self.rivals.open().map(|address| (Mark::Asked, address)));
         let mut by_link: BTreeMap<&String, Vec<_>> = BTreeMap::new();
         for (mark, address) in marks {
@@ -452,6 +474,10 @@ impl Beacons {
         self.due.min(self.rivals.next_deadline()).min(self.ports.next_deadline())
     }
 
+    fn header(&self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) -> Header {
+        header(now, self.daemon, self.partner.as_ref(), parts, quorum)
+    }
+
     fn partner_address(&self) -> Option<IpAddr> {
         self.partner.as_ref().map(|partner| partner.address)
     }
@@ -462,7 +488,13 @@ impl Beacons {
 }
 
 #[inline(always)]
-fn header(parts: &Parts<'_>, quorum: &Quorum) -> Header {
+fn header(
+    now: Instant,
+    daemon: u64,
+    partner: Option<&Partner>,
+    parts: &Parts<'_>,
+    quorum: &Quorum,
+) -> Header {
     let list = quorum.membership().list();
     let sender = Sender {
         address: parts.settings.endpoint.ip(),
@@ -470,8 +502,13 @@ fn header(parts: &Parts<'_>, quorum: &Quorum) -> Header {
         founded: list.founded().unwrap_or(0),
         version: (list.made.term.number, list.made.number),
         is_paired: quorum.leases().partner().is_some(),
+        needs_majority: quorum.mode() == Mode::Majority,
+        has_partner: partner.is_some_and(|it| it.is_present(now)),
+        daemon,
+        pair: partner.map_or(0, Partner::pair_digest),
     };
-    Header { sender, grant: parts.pace.timing().grant(), flags: Flags::empty() }
+    let grant = parts.pace.timing().grant();
+    Header { sender, grant, flags: Flags::empty(), sent: Stamp::of(now), echoes: Echoes::default() }
 }
 
 /// Stores a value, and returns whether it is another than before.

@@ -121,6 +121,9 @@ struct Slot {
     /// None of its interfaces has a carrier, so no beacon defends it.
     #[cfg_attr(feature = "serde", serde(default))]
     lacks_carrier: bool,
+    /// A host other than the partner holds it, or a member of its group.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_barred: bool,
     /// It has been acquired, but does not work yet, so the host tries again and again.
     #[cfg_attr(feature = "serde", serde(default))]
     is_retried: bool,
@@ -238,6 +241,15 @@ impl PairRule {
     pub(super) fn follow_carriers(&mut self, lacks_carrier: impl Fn(IpAddr) -> bool) {
         for (address, slot) in self.groups.iter_mut().flatten() {
             if core::mem::replace(&mut slot.lacks_carrier, lacks_carrier(*address)) != slot.lacks_carrier {
+                (self.is_idle, self.due) = (false, Instant::START);
+            }
+        }
+    }
+
+    /// Follows which addresses this node has to leave to hosts other than its partner, even with the partner's consent.
+    pub(super) fn follow_rivals(&mut self, barred: &Addresses) {
+        for (address, slot) in self.groups.iter_mut().flatten() {
+            if core::mem::replace(&mut slot.is_barred, barred.contains(address)) != slot.is_barred {
                 (self.is_idle, self.due) = (false, Instant::START);
             }
         }
@@ -429,6 +441,7 @@ impl PairRule {
 
         for (address, slot) in group {
             let (before, was_held) = ((slot.mark, slot.is_free), slot.held_since().is_some());
+            let yields = yields || slot.is_barred;
             let wants = slot.is_assigned || slot.offer != Offer::None && !yields && now >= wants_from;
             let noticed = slot.wanted_since.or((it.times.notice == Duration::ZERO).then_some(now));
             let free_at = noticed.map_or(Instant::NEVER, |since| blocked_until.max(since + it.times.notice));
@@ -497,6 +510,11 @@ impl PairRule {
         self.echo.is_some_and(|(_, sent)| {
             now < sent + times.consent || self.plants.has(Plant::ConsentNeverExpires)
         })
+    }
+
+    /// The addresses that both nodes hold.
+    pub(super) fn conflicts(&self) -> impl Iterator<Item = IpAddr> {
+        self.groups.iter().flatten().filter(|(_, slot)| slot.conflict.is_some()).map(|(address, _)| *address)
     }
 
     pub(super) const fn is_waiting(&self) -> bool {

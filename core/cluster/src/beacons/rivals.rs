@@ -1,6 +1,7 @@
 //! A cluster takes no address that a node of another cluster serves on the same link.
 //!
-//! This concerns only *open* addresses, which have had no holder in this cluster lately. A failover never waits.
+//! For a majority this concerns only *open* addresses, which have had no holder in this cluster lately, so that a failover never
+//! waits. A [binding](Senders::is_binding) answer opens any address that this node does not serve, or has to yield.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -8,15 +9,15 @@ use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Addresses;
-use standin_leases::node_list::GENERATION_SHIFT;
+use standin_leases::{Leases, Mode};
 
 use super::frame::Sender;
 use super::pair_rule::NOTICE;
+use super::senders::{Relation, Senders};
 use crate::api::config::AddressConfig;
 use crate::api::notice::Notice;
 use crate::context::Context;
 use crate::quorum::Quorum;
-use crate::transport::peers::Peers;
 
 /// How much longer than its sender's grant an answer counts. It must outlast a failover within the other cluster.
 const ANSWER_LASTS: Duration = Duration::from_secs(2);
@@ -35,6 +36,21 @@ struct Answer {
     holder: Sender,
     until: Instant,
     log_at: Instant,
+    #[cfg_attr(feature = "serde", serde(default))]
+    weight: Weight,
+}
+
+/// What another holder's beacon demands of this node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) enum Weight {
+    /// To leave the address alone if it is open.
+    #[default]
+    Advisory,
+    /// To acquire nothing of its group.
+    Binding,
+    /// To release its group.
+    Prevailing,
 }
 
 impl Answer {
@@ -61,31 +77,23 @@ pub(super) struct Rivals {
     heard: Option<(Instant, Instant)>,
     log_at: Instant,
     withheld: Addresses,
+    /// Those among them that an answer is the reason for.
+    #[cfg_attr(feature = "serde", serde(default))]
+    barred: Addresses,
+    #[cfg_attr(feature = "serde", serde(default))]
+    groups: Vec<Vec<IpAddr>>,
     /// When an answer next expires.
     expiry: Option<Instant>,
     due: Instant,
-}
-
-/// Whether two lists descend from one majority.
-pub(super) const fn is_same_cluster(one: &Sender, other: &Sender) -> bool {
-    one.founded == other.founded && one.version.0 >> GENERATION_SHIFT == other.version.0 >> GENERATION_SHIFT
-}
-
-/// Whether neither the leases nor the rule of a pair keep a sender from holding this node's addresses.
-pub(super) fn is_rival(own: &Sender, sender: &Sender, partner: Option<IpAddr>, peers: &Peers) -> bool {
-    !(sender.is_paired && Some(sender.address) == partner || votes_with(own, sender, peers))
-}
-
-/// Versions do not tell: a restored list may have been changed again, and then looks like the later one.
-fn votes_with(own: &Sender, sender: &Sender, peers: &Peers) -> bool {
-    sender.list_name == own.list_name
-        || is_same_cluster(own, sender) && peers.get(sender.address).is_some_and(|peer| peer.up)
 }
 
 impl Rivals {
     pub(super) fn configure(&mut self, now: Instant, all: &[&AddressConfig]) {
         // A group would leave a holder that withholds its new member.
         let grouped = || all.iter().filter_map(|one| Some((one.group.as_ref()?, one.address)));
+        let mut groups: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
+        grouped().for_each(|(group, address)| groups.entry(group).or_default().push(address));
+        self.groups = groups.into_values().collect();
         let served: BTreeSet<_> =
             grouped().filter(|(_, address)| self.settled.contains(address)).map(|(group, _)| group).collect();
         let joining =
@@ -109,8 +117,9 @@ impl Rivals {
         self.reopen(now);
     }
 
-    pub(super) fn lease_ended(&mut self, now: Instant) {
-        if self.has_heard(now) { self.reopen(now) } else { self.ask(now) }
+    /// A single voter always asks again: its next lease begins at once, and it does not listen first as a pair does.
+    pub(super) fn lease_ended(&mut self, now: Instant, mode: Mode) {
+        if mode == Mode::Single || self.has_heard(now) { self.reopen(now) } else { self.ask(now) }
     }
 
     pub(super) fn reopen(&mut self, now: Instant) {
@@ -124,15 +133,30 @@ impl Rivals {
     }
 
     /// A node that does not vote with this one serves one of its addresses.
-    pub(super) fn hear(&mut self, now: Instant, address: IpAddr, holder: Sender, grant: Duration) {
+    pub(super) fn hear(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        holder: Sender,
+        grant: Duration,
+        weight: Weight,
+    ) {
         let run = self.heard.filter(|(_, last)| now.since(*last) < REMEMBERED);
         self.heard = Some((run.map_or(now, |(first, _)| first), now));
+        if weight > Weight::Advisory && self.settled.remove(&address) {
+            self.open.insert(address, None);
+        }
         let Some(known) = self.open.get_mut(&address) else { return };
-        if known.is_none() {
+        let before = known.map_or(Weight::Advisory, |known| known.weight);
+        if weight > before {
+            self.due = now;
+        } else if known.is_none() {
             self.due = self.due.min(if now < self.asks_until { self.asks_until } else { now });
         }
         let log_at = known.map_or(now + LOG_AFTER, |known| known.log_at);
-        *known = Some(Answer { holder, until: now + grant + ANSWER_LASTS, log_at });
+        // A holder that has shortened its timing may still have its longer lease.
+        let until = known.map_or(now, |known| known.until).max(now + grant + ANSWER_LASTS);
+        *known = Some(Answer { holder, until, log_at, weight: weight.max(before) });
     }
 
     pub(super) fn is_due(&self, now: Instant) -> bool {
@@ -144,21 +168,34 @@ impl Rivals {
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
-        is_rival: impl Fn(&Sender) -> bool,
+        senders: &Senders<'_>,
         can_ask: bool,
-        peers: &Peers,
         quorum: &Quorum,
     ) -> bool {
         let (now, leases, count) = (cx.now, quorum.leases(), self.open.len());
         let sweeps = self.has_heard(now) && now >= self.sweep_at;
 
         let has_lease = leases.lease_end().is_some();
+        let is_rival = |sender: &Sender| senders.relation(sender) == Relation::Rival;
+        for known in self.open.values_mut() {
+            *known = known.filter(|answer| {
+                now < answer.until && is_rival(&answer.holder) || answer.covers_own_lease(now)
+            });
+        }
         let has_holder = |address: &IpAddr| {
+            let mut members = senders.peers.iter().filter(|(at, _)| !senders.former.contains(*at));
             leases.serves(*address)
-                || has_lease && peers.iter().any(|(_, peer)| peer.lists.holds.contains(address))
+                || has_lease && members.any(|(_, peer)| peer.lists.holds.contains(address))
         };
-        self.settled
-            .extend(self.open.extract_if(.., |address, _| has_holder(address)).map(|(address, _)| address));
+        let is_settled = |address: &IpAddr, answer: &mut Option<Answer>| match answer
+            .filter(|it| is_rival(&it.holder))
+            .map(|it| it.weight)
+        {
+            None | Some(Weight::Advisory) => has_holder(address),
+            Some(Weight::Binding) => leases.serves(*address),
+            Some(Weight::Prevailing) => false,
+        };
+        self.settled.extend(self.open.extract_if(.., is_settled).map(|(address, _)| address));
         if sweeps {
             // An address that this cluster has given up, as in a migration, may be the other's by now.
             let given_up =
@@ -169,9 +206,6 @@ impl Rivals {
         }
         let mut is_news = false;
         for known in self.open.values_mut() {
-            *known = known.filter(|answer| {
-                now < answer.until && is_rival(&answer.holder) || answer.covers_own_lease(now)
-            });
             if let Some(answer) =
                 known.as_mut().filter(|answer| has_lease && now >= answer.log_at.max(self.log_at))
             {
@@ -198,14 +232,39 @@ impl Rivals {
         } else {
             self.expiry.map_or(Instant::NEVER, |at| at.min(now + NOTICE))
         };
-        let withheld = self
-            .open
-            .iter()
-            .filter(|(address, answer)| asks && !leases.keeps(**address) || answer.is_some())
-            .map(|(address, _)| *address);
-        core::mem::replace(&mut self.withheld, withheld.collect()) != self.withheld
+        self.barred = self.barred_now(leases);
+        let mut withheld: Addresses = self.open().filter(|address| asks && !leases.keeps(*address)).collect();
+        withheld.merge(&self.barred);
+        core::mem::replace(&mut self.withheld, withheld) != self.withheld
             || count != self.open.len()
             || is_news
+    }
+
+    fn barred_now(&self, leases: &Leases) -> Addresses {
+        let mut barred: Vec<IpAddr> =
+            self.open.iter().filter_map(|(address, answer)| answer.and(Some(*address))).collect();
+        let groups = if barred.is_empty() { &[][..] } else { &self.groups };
+        for group in groups {
+            match group.iter().filter_map(|one| Some(self.open.get(one)?.as_ref()?.weight)).max() {
+                None | Some(Weight::Advisory) => {}
+                Some(Weight::Binding) => barred.extend(group.iter().filter(|one| !leases.serves(**one))),
+                Some(Weight::Prevailing) => barred.extend(group),
+            }
+        }
+        barred.into_iter().collect()
+    }
+
+    /// Whether another cluster's beacons keep holding an address.
+    pub(super) fn is_held_elsewhere(&self, now: Instant, address: IpAddr) -> bool {
+        self.open.get(&address).copied().flatten().is_some_and(|answer| now + ASK_AGAIN < answer.until)
+    }
+
+    pub(super) fn groups(&self) -> &[Vec<IpAddr>] {
+        &self.groups
+    }
+
+    pub(super) const fn barred(&self) -> &Addresses {
+        &self.barred
     }
 
     fn has_heard(&self, now: Instant) -> bool {

@@ -1,5 +1,6 @@
 //! What beacons add to the status and to the history of moves.
 
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -8,6 +9,7 @@ use standin_base::time::Instant;
 use standin_leases::Member;
 
 use super::Beacons;
+use super::partner::Partner;
 use crate::api::beacon_types::BeaconStatus;
 use crate::api::status::{NodeStatus, Status, Warning};
 use crate::settings::Settings;
@@ -35,6 +37,19 @@ impl Beacons {
         let silent =
             contacts.filter(|(at, contact)| contact.misses > 0 && peer.is_none_or(|peer| peer == **at));
         silent.filter_map(|(_, contact)| contact.replied).max()
+    }
+
+    /// The hosts whose beacons hold addresses that this node holds too.
+    fn duplicate_holders(&self) -> Vec<Warning> {
+        let in_pair =
+            self.partner.iter().flat_map(|it| it.rule.conflicts().map(|address| (it.address, address)));
+        let mut all: BTreeMap<IpAddr, BTreeSet<IpAddr>> = BTreeMap::new();
+        for (holder, address) in self.links.values().flat_map(|link| link.conflicts.iter()).chain(in_pair) {
+            all.entry(holder).or_default().insert(address);
+        }
+        all.into_iter()
+            .map(|(holder, all)| Warning::SplitBrain { holder, addresses: all.into_iter().collect() })
+            .collect()
     }
 
     pub(crate) fn add_to_status(
@@ -65,6 +80,12 @@ impl Beacons {
             problem: self.failures.get(name).cloned(),
         };
         status.beacons = self.requested.iter().filter(|_| !addresses.is_empty()).map(of_interface).collect();
+        let duplicates = self.duplicate_holders();
+        let is_split = !duplicates.is_empty()
+            || status
+                .addresses
+                .iter()
+                .any(|one| one.node.is_some() && self.rivals.is_held_elsewhere(now, one.address));
         status.protected = self.partner_address().map(|partner| {
             // An address that only one of the two may serve needs no beacons.
             let limits = config.node_limits();
@@ -72,8 +93,12 @@ impl Beacons {
                 .iter()
                 .filter(|one| limits.get(&one.address).is_none_or(|it| it.contains(&partner)));
             !config.addresses_of(own).is_empty()
+                && !is_split
+                && !self.partner.as_ref().is_some_and(Partner::is_replaced)
                 && shared.all(|one| one.interfaces.iter().any(|name| reaches(name, partner)))
         });
+        status.warnings.extend(duplicates);
+        status.warnings.extend(self.former.running(now).map(|at| Warning::FormerPartner { at }));
         let served = self.rivals.served().into_iter().filter(|_| status.majority == Some(true));
         status.warnings.extend(served.map(|(holder, addresses)| Warning::OtherCluster { holder, addresses }));
         // A node that knows of a problem with its interface reports that itself.

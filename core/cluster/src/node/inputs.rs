@@ -78,7 +78,7 @@ impl Node {
             pace,
             health: HealthChecks::default(),
             addresses,
-            beacons: Beacons::default(),
+            beacons: Beacons::new(own, incarnation),
             clients: Clients::new(own, incarnation),
             maintenance: MaintenanceState::new(startup),
             assignment: Assignment::default(),

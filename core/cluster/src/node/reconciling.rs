@@ -22,7 +22,15 @@ impl Node {
     pub(super) fn reconcile(&mut self, cx: &mut Context<'_>) {
         while let Some(address) = self.addresses.next_marked().or_else(|| {
             let is_defended = |address| self.beacons.defends(cx.now, address);
-            self.addresses.next_aborted_wait(cx, &self.peers, &self.quorum, &self.pace, is_defended)
+            let is_barred = |address| self.beacons.is_barred(address);
+            self.addresses.next_aborted_wait(
+                cx,
+                &self.peers,
+                &self.quorum,
+                &self.pace,
+                is_defended,
+                is_barred,
+            )
         }) {
             let is_assigned = is_assigned(address, &self.quorum, &self.shutdown);
             if self.addresses.delays_release(cx, address, is_assigned, &self.quorum) {

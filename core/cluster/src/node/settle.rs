@@ -115,6 +115,9 @@ impl Node {
         self.clock.last_housekeeping = cx.now;
         self.poll_peers(cx);
         self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
+        let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);
+        regained.into_iter().for_each(|address| self.addresses.announce(cx, address));
+        self.changes.record(changed);
         self.poll_commands(cx);
         self.poll_hooks(cx);
         self.changes.record(self.transport.poll_blocked(cx, &self.settings, &self.peers));

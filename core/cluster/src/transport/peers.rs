@@ -28,6 +28,9 @@ const LATE: Duration = Duration::from_millis(150);
 /// Queued heartbeats arrive together. If later ones seem late too, the sender's clock has stood still.
 const BURST: Duration = Duration::from_millis(50);
 
+/// A daemon that starts asks the link for other holders before it offers anything.
+const OFFERS_WITHIN: Duration = Duration::from_millis(300);
+
 /// Incarnations that are closer than this are of one process: each starts at the time of day in microseconds, and counts up.
 const INCARNATIONS_APART: u64 = 1_000;
 
@@ -40,7 +43,10 @@ pub(crate) struct Peer {
     pub(crate) up: bool,
     /// When the first of those arrived.
     pub(crate) up_since: Instant,
-    /// When the last of those arrived.
+    /// When the first heartbeat of its present daemon arrived.
+    #[cfg_attr(feature = "serde", serde(default))]
+    appeared: Instant,
+    /// When the last heartbeat under this node's list arrived.
     pub(crate) heard: Option<Instant>,
     /// The incarnation and number of the newest.
     newest: (u64, u64),
@@ -171,6 +177,9 @@ impl Peer {
         }
         if !self.up {
             self.up_since = now;
+        }
+        if !is_same_process {
+            self.appeared = now;
         }
         let new = report.lists.as_ref().filter(|_| report.digest != self.digest);
         if let Some(lists) = new {
@@ -408,6 +417,12 @@ impl Peers {
     /// How many nodes are up, and how many there are, both with this one.
     pub(crate) fn counts(&self) -> (u32, u32) {
         (self.0.values().filter(|peer| peer.up).count() as u32 + 1, self.0.len() as u32 + 1)
+    }
+
+    /// Whether a peer has started so recently that its first offers may be yet to come.
+    pub(crate) fn awaits_offers(&self, now: Instant) -> bool {
+        let may_serve = |peer: &&Peer| peer.up && !peer.state.stopping && !peer.state.witness;
+        self.0.values().filter(may_serve).any(|peer| now.since(peer.appeared) < OFFERS_WITHIN)
     }
 
     /// Whether a peer with a lease offers an address, if only as a degraded node.

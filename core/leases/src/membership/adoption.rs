@@ -32,7 +32,7 @@ impl Membership {
         leases: &Leases,
     ) -> Option<Adoption> {
         // A blank node that keeps its voters merely sees its first list committed.
-        let is_own_first = self.is_blank() && list.voter_addresses().eq(self.list.voter_addresses());
+        let is_own_first = self.is_blank() && list.has_same_voters(&self.list);
         if self.is_own_cluster(list, leases) {
             // Update: a later version of its own cluster's list.
             let adoption = if is_own_first || !self.is_blank() { Adoption::Later } else { Adoption::Restart };
@@ -41,7 +41,8 @@ impl Membership {
         // When all nodes are replaced at once, the file of a new one names none of the senders.
         let is_wanted = self.configured.contains(&from) || self.is_blank() && list.matches(&self.configured);
         let is_offered = is_wanted && list.find(self.me).is_some() && list.name() != self.name;
-        let adopts = is_offered && (self.follows(now, from, list, leases) || self.is_twin(now, list, leases));
+        let adopts = is_offered && (self.follows(now, from, list, leases) || self.is_twin(now, list, leases))
+            || self.is_twin_pair(now, from, list, leases);
         adopts.then_some(if is_own_first { Adoption::Later } else { Adoption::Foreign })
     }
 
@@ -73,6 +74,16 @@ impl Membership {
             && is_older(list, &self.list)
             && list.has_voters(&self.configured)
             && self.latest().has_voters(&self.configured)
+    }
+
+    /// Twin, for a pair that was founded twice. Each node is a quorum whatever its file says, so the file does not matter.
+    fn is_twin_pair(&self, now: Instant, from: IpAddr, list: &NodeList, leases: &Leases) -> bool {
+        let is_theirs =
+            |list: &NodeList| list.is_committed() && list.is_pair() && list.has_voters(&[self.me, from]);
+        is_theirs(list)
+            && is_theirs(self.latest())
+            && !self.is_list_active(now, leases)
+            && is_older(list, &self.list)
     }
 
     /// Found: the voters of a blank node are its file's nodes. Returns their list if the node has to switch to it.

@@ -47,11 +47,18 @@ impl Membership {
             };
             return leases.transfer_leadership_among(now, has_it, out);
         }
-        let wanted = leases.voters_are_settled(now).then(|| self.next_list(now, leases, out)).flatten();
+        // The list that begins a pair changes no voter, so it need not wait for earlier leases.
+        let wanted = (leases.voters_are_settled(now) || self.awaits_pair())
+            .then(|| self.next_list(now, leases, out))
+            .flatten();
         let Some(mut list) = wanted.filter(|_| leases.leads()) else { return self.proposal = None };
+        list.set_two_node_rule(self.is_pair_under(&list, leases));
         let term = leases.term();
-        let is_running =
-            |proposal: &Proposal| proposal.list.made.term == term && proposal.list.iter().eq(list.iter());
+        let is_running = |proposal: &Proposal| {
+            proposal.list.made.term == term
+                && proposal.list.two_node_rule == list.two_node_rule
+                && proposal.list.iter().eq(list.iter())
+        };
         if !self.proposal.as_ref().is_some_and(is_running) {
             let last = self.list.made.max(self.promised);
             list.made = ListVersion {
@@ -81,7 +88,8 @@ impl Membership {
         {
             let list = list.clone();
             drop(promoted);
-            return self.activate(now, list, Adoption::Later, leases, out);
+            self.activate(now, list, Adoption::Later, leases, out);
+            return self.hasten_pair();
         }
         let message = || Message::Nodes { list: Box::new(list.clone()), in_use: false };
         out.extend(missing().filter(|node| *node != self.me).map(|node| Effect::Tell(node, message())));
@@ -91,7 +99,7 @@ impl Membership {
     /// applies here too, or a survivor could not replace its dead partner.
     fn has_both_majorities(&self, next: &NodeList, leases: &Leases, counts: impl Fn(IpAddr) -> bool) -> bool {
         let has_majority = |list: &NodeList| {
-            let is_pair = self.is_pair && list.voter_addresses().eq(self.list.voter_addresses());
+            let is_pair = self.is_pair && list.has_same_voters(&self.list);
             let needed = match list.voters().count() {
                 2 if is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair) => 1,
                 voters => voters / 2 + 1,
@@ -155,7 +163,7 @@ impl Membership {
         let all_say =
             |test: fn(&super::Advertisement) -> bool| self.peers.values().all(|peer| test(&peer.says));
         let all_upgraded = all_say(|says| says.upgraded);
-        if self.is_blank() || self.list.identity.is_none() && all_upgraded {
+        if self.is_blank() || (self.list.identity.is_none() || self.is_unstated_pair()) && all_upgraded {
             return all_say(|says| says.configured != 0).then(|| self.list.clone());
         }
         if !all_upgraded || !self.all_configured_agree(now) {
@@ -166,6 +174,9 @@ impl Membership {
             list.set_configured(&self.configured);
             let agreed = self.majority_agrees(now) || leases.plants.has(Plant::OneFileSuffices);
             return (agreed && list.iter().count() <= NODES_MAX).then_some(list);
+        }
+        if self.awaits_pair() {
+            return Some(self.list.clone());
         }
         let list = self.change_one_vote(now, leases);
         let others_stay = || self.list.iter().all(|(_, entry)| entry.stays || entry.address == self.me);

@@ -60,6 +60,7 @@ impl Membership {
         if self.storage.writing.take_if(|writing| *writing == name).is_some() {
             self.storage.failed_at = None;
             self.acknowledge(now, leases, out);
+            self.hasten_pair();
             self.store(now, leases, out);
         }
     }

@@ -14,13 +14,14 @@ pub(crate) const REPLY: u8 = 2;
 pub(crate) const HEARS_PARTNER: u8 = 4;
 pub(crate) const PAIRED: u8 = 8;
 pub(crate) const LATE: u8 = 16;
+pub(crate) const MAJORITY: u8 = 32;
 
 /// For how long a capture keeps a round.
 pub(crate) const KEPT: Duration = Duration::from_secs(6);
 const BYTES_MAX: usize = 1_200;
 const ADDRESSES_MAX: usize = 1_024;
-/// A section with one block of addresses takes no more.
-const SECTION_BYTES_MAX: usize = 64;
+/// A section with one block of addresses takes no more, together with the room for echoes.
+const SECTION_BYTES_MAX: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mark {
@@ -74,7 +75,7 @@ impl Round {
         };
         for _ in 0..count {
             let (mark, age) = match (from.u8().ok()?, from.u32_le().ok()?) {
-                (1, age) if age == 0 || it.has(PAIRED) => (Mark::Held, age),
+                (1, age) if age == 0 || !it.has(MAJORITY) => (Mark::Held, age),
                 (2, 0) if it.has(PAIRED) => (Mark::Wanted, 0),
                 (3, 0) => (Mark::Asked, 0),
                 (4, 0) if it.has(PAIRED) => (Mark::Standby, 0),
@@ -82,6 +83,10 @@ impl Round {
             };
             it.sections.push((mark, Duration::from_millis(age.into()), take_addresses(&mut from).ok()?));
         }
+        // The daemon, the pair and the clock; then the echoes.
+        from.skip(16).ok()?;
+        let echoes = from.u8().ok().filter(|count| *count <= 3)?;
+        from.skip(12 * usize::from(echoes)).ok()?;
         let (bytes, addresses) =
             (beacon.payload.len(), it.sections.iter().map(|one| one.2.len()).sum::<usize>());
         it.is_full = bytes + SECTION_BYTES_MAX > BYTES_MAX || addresses == ADDRESSES_MAX;
@@ -119,7 +124,11 @@ impl Capture {
         while self.rounds.back().is_some_and(|old| new.at.since(old.at) > KEPT) {
             self.rounds.pop_back();
         }
-        match self.rounds.front_mut().filter(|it| it.is_full && (it.at, it.port) == (new.at, new.port)) {
+        match self
+            .rounds
+            .front_mut()
+            .filter(|it| it.is_full && (it.at, it.port, it.to) == (new.at, new.port, new.to))
+        {
             Some(round) if !new.sections.is_empty() => {
                 round.sections.extend(new.sections);
                 round.unassigned.extend(new.unassigned);

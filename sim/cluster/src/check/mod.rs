@@ -194,6 +194,11 @@ trait Rule: Default {
         Vec::new()
     }
 
+    /// The injected faults behind those, where an assumption can be broken in several ways.
+    fn excusing_faults(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// As [`Checker::coverage`].
     fn coverage(&self) -> Option<(&'static str, Coverage)> {
         None
@@ -284,7 +289,8 @@ impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
     }
 
     fn exceptions(&self) -> Vec<&'static str> {
-        self.rule.borrow().exceptions().into_iter().map(Assumption::clause).collect()
+        let rule = self.rule.borrow();
+        rule.exceptions().into_iter().map(Assumption::clause).chain(rule.excusing_faults()).collect()
     }
 
     fn broken_assumptions(&self) -> Vec<&'static str> {

@@ -21,6 +21,7 @@ mod neighbours;
 mod old_lists;
 mod operations;
 mod overload;
+mod pair_changes;
 mod paths;
 mod reloads;
 mod restraint;
@@ -69,7 +70,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 72] = [
+const SEQUENCES: [Sequence; 73] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -190,6 +191,7 @@ const SEQUENCES: [Sequence; 72] = [
     sequence(tolerances::NAME, |_| 0, tolerances::single_faults),
     sequence(old_lists::NAME, |_| 0, old_lists::upgrade),
     sequence(leaders::SLOW_EXPIRY, |_| 0, leaders::slow_expiry),
+    sequence(pair_changes::NAME, |_| 0, pair_changes::change_pair),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -225,6 +227,7 @@ pub(super) fn draw_sequences(
     if script.steps.is_empty() {
         first::draw(&mut script, rng.clone().bits(), &allowed);
     }
+    pair_changes::draw(&mut script, rng.clone().bits(), &allowed);
     beacons::draw(&mut script, rng.clone().bits(), &allowed);
     green_light::draw(&mut script, rng.clone().bits(), &allowed);
     services::draw(&mut script, rng.clone().bits(), &allowed);

@@ -119,6 +119,7 @@ impl fmt::Display for Verb {
             Self::Beacons(who, Dropped::Incoming) => write!(f, "beacons-drop {who} in"),
             Self::Beacons(who, Dropped::Outgoing) => write!(f, "beacons-drop {who} out"),
             Self::Beacons(who, Dropped::FirstInterface) => write!(f, "beacons-drop {who} eth1"),
+            Self::Beacons(who, Dropped::Broadcasts) => write!(f, "beacons-drop {who} broadcast"),
             Self::Beacons(who, Dropped::All) => write!(f, "beacons-drop {who}"),
             Self::Firewall(who, rule) => write!(f, "firewall {who} {}", firewall::written(*rule)),
             Self::MessageCost(who, cost) if cost.0 == 0 => write!(f, "message-cost {who} off"),

@@ -32,6 +32,8 @@ pub(crate) enum Assumption {
     ForcedQuorum,
     ManualAddress,
     Clone,
+    PairNodes,
+    PairTiming,
 }
 
 /// The name of each, and what breaks it.
@@ -43,6 +45,8 @@ pub(crate) const ASSUMPTIONS: &[(&str, &str)] = &[
     ("forced-quorum", "a quorum was forced"),
     ("manual-address", "an operator added an address to a host by hand"),
     ("clone", "two hosts ran with the same node address"),
+    ("pair-nodes", "`nodes` was changed while a node of a pair received no heartbeats"),
+    ("pair-timing", "a node of a pair stalled with a longer timing than its partner had heard of"),
 ];
 
 impl Assumption {
@@ -70,7 +74,7 @@ pub(crate) struct HostState {
     knows_of_defeat: bool,
     /// It may have a lease whose grants count on the defeated fence.
     trusts_defeated_fence: Lingering,
-    /// Its list, or that of its addresses, has two voters, or had until just now.
+    /// Its list, or that of its addresses, is a pair's, or was until just now.
     pub(crate) serves_in_pair: Lingering,
     /// For each other host, whether this one is cut off from it. Empty until it is in a pair.
     cut_off: Vec<Lingering>,
@@ -144,7 +148,7 @@ impl HostState {
         let now = seen.hosts.now;
         // A daemon that resumes may acquire an address and change its list between two observations.
         let lists = [seen.lists.served_under(host), seen.lists.of(host)];
-        self.serves_in_pair.update(now, lists.iter().flatten().any(|known| known.voters.len() == 2), REUNION);
+        self.serves_in_pair.update(now, lists.iter().flatten().any(|known| known.list.is_pair()), REUNION);
         self.cut_off.resize(seen.layout.hosts.len(), Lingering::default());
         self.protection.resize(seen.layout.hosts.len(), Protection::default());
         for other in world.members().filter(|other| *other != host) {
@@ -187,9 +191,19 @@ impl HostState {
         self.unfenced.applies(from) || self.trusts_defeated_fence.applies(from)
     }
 
-    /// Whether beacons may have let this host, the first, serve beside the second from `since` until now.
-    pub(crate) fn is_unprotected(&self, seen: &Observer, hosts: [HostId; 2], since: Moment) -> bool {
-        self.protection.get(hosts[1].index()).is_none_or(|it| it.permits_conflict(seen, hosts, since))
+    /// The fault of the beacons that may have let this host, the first, serve beside the second from `since` until now.
+    pub(crate) fn beacon_fault(
+        &self,
+        seen: &Observer,
+        hosts: [HostId; 2],
+        since: Moment,
+    ) -> Option<&'static str> {
+        self.protection.get(hosts[1].index())?.fault(seen, hosts, since)
+    }
+
+    /// Whether another host may have stalled since `from`, with a longer lease than this one could know of.
+    pub(crate) fn lacks_timing_of(&self, other: HostId, from: Moment) -> bool {
+        self.protection.get(other.index()).is_some_and(|it| it.lacks_timing.applies(from))
     }
 
     pub(crate) fn is_cut_off(&self, from: HostId, now: Moment) -> bool {
@@ -255,7 +269,8 @@ impl Assumptions {
                     Assumption::Pair,
                     voters.len() == 2
                         && partners.iter().any(|other| {
-                            state.is_cut_off(other, now) && state.is_unprotected(seen, [host, other], now)
+                            state.is_cut_off(other, now)
+                                && state.beacon_fault(seen, [host, other], now).is_some()
                         }),
                 ),
                 (Assumption::Clocks, voters.contains(host) && state.has_wrong_clock(now)),

@@ -22,6 +22,8 @@ const LOSS_PPM_MAX: u32 = 300_000;
 pub(crate) enum Passage {
     Clear,
     Lossy,
+    /// Broadcasts are lost, and all others arrive.
+    Unicast,
     /// They are late, or many are lost.
     Poor,
     #[default]
@@ -103,9 +105,13 @@ impl ClientLink {
                 let is_open = |from: HostId, to| {
                     self.ports[from.index()].value.has_beacons && network.open(Net::Public, from, to)
                 };
+                let drops_broadcasts =
+                    [one, other].iter().any(|it| self.ports[it.index()].value.dropped == Dropped::Broadcasts);
                 let passage = match network.weather(Net::Public, one, other).loss_ppm {
                     _ if !is_open(one, other) || !is_open(other, one) => Passage::Closed,
                     loss if loss > LOSS_PPM_MAX || delay(world, one, other) > NOTICE => Passage::Poor,
+                    0 if drops_broadcasts => Passage::Unicast,
+                    _ if drops_broadcasts => Passage::Poor,
                     0 => Passage::Clear,
                     _ => Passage::Lossy,
                 };

@@ -39,6 +39,10 @@ pub(crate) struct Known {
 }
 
 impl Known {
+    pub(crate) fn needs_majority(&self) -> bool {
+        self.voters.len() > 1 && !self.list.is_pair()
+    }
+
     /// Whether nodes can go from one of the two lists to the other without releasing their addresses.
     pub(crate) fn continues(&self, other: &Self) -> bool {
         let is_first = self.list.founded().is_none() || other.list.founded().is_none();
@@ -214,7 +218,7 @@ impl Lists {
         match () {
             () if list.generation() != parent.list.generation() => Err(Assumption::ForcedQuorum),
             () if parent.voters.len() == 2 && head.voters != parent.voters && voters != head.voters => {
-                Err(Assumption::Pair)
+                Err(Assumption::PairNodes)
             }
             () => Ok(parent.branch),
         }

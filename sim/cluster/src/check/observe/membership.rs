@@ -39,7 +39,7 @@ struct Host {
     /// When it last ran without a committed list of this cluster.
     outside_at: Option<Moment>,
     list_replacements: u32,
-    /// The nodes of the pairs that its daemon's files have named.
+    /// The nodes of the pairs that its daemon's files and node lists have named.
     pair: HostSet,
     /// The nodes of its earlier files, each with the time of its replacement.
     earlier: Vec<(HostSet, Moment)>,
@@ -143,6 +143,9 @@ impl Membership {
         }
         for (host, it) in (0..).map(HostId).zip(&mut self.hosts) {
             let Some(known) = lists.of(host) else { continue };
+            if known.list.is_pair() && known.voters.contains(host) {
+                it.pair = it.pair | known.voters;
+            }
             let (branch, founded) = self.cluster;
             let is_foreign = match known.list.founded() {
                 None => !hosts.get(host).file.new_cluster,

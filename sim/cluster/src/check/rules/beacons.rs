@@ -64,6 +64,8 @@ pub(super) struct Beacons {
     /// When beacons had last passed between all nodes for a while.
     intact: Option<Moment>,
     status_due: Moment,
+    /// When an address was last on two hosts.
+    split: Option<Moment>,
     logged: Vec<Logged>,
     reached: Reached,
     ticks: usize,
@@ -122,7 +124,7 @@ impl Beacons {
                 wire.check_header(host, round)?;
                 wire.check_answers(host, round)?;
                 wire.check_wants(host, round)?;
-                if round.to.is_none() && !round.has(PING | REPLY) {
+                if !round.has(PING | REPLY) {
                     wire.check_takeover(host, round)?;
                 }
             }
@@ -198,6 +200,8 @@ impl Beacons {
             Assumption::ForcedQuorum => seen.lists.get(host).voters_since,
             Assumption::NodeList => seen.hosts.get(host).started,
             Assumption::Pair
+            | Assumption::PairNodes
+            | Assumption::PairTiming
             | Assumption::Clocks
             | Assumption::Fence
             | Assumption::ManualAddress
@@ -299,6 +303,7 @@ impl Beacons {
                 && seen.lists.active(from).any(|(it, _)| it == other)
                 && seen.hosts.link(host, other).since <= from
                 && seen.client_link.connects(host, other, from)
+                && self.split < Some(from)
                 && seen.hosts.get(host).file.witnesses.is_empty();
             let file = &seen.hosts.get(host).file;
             let is_shared =
@@ -369,10 +374,18 @@ impl Rule for Beacons {
         if reads_wire(seen) { self.follow_log(seen, world, host, notice) } else { Ok(()) }
     }
 
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        if seen.holders.iter().any(|it| it.value == Holders::Several) {
+            self.split = Some(world.now());
+        }
+        Ok(())
+    }
+
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         if reads_wire(seen) {
             self.check_wire(seen, world)?;
         }
+        self.changed(seen, world)?;
         let now = world.now();
         let Some(from) = seen.horizon(now) else { return Ok(()) };
         for (address, holders) in

@@ -36,6 +36,12 @@ struct Sender {
     proposal: Option<(NodeList, HostSet)>,
 }
 
+/// Whether two voters that need each other stay, and no other node is listed to stay.
+fn begins_pair(old: &NodeList, new: &NodeList) -> bool {
+    let voters: Vec<_> = old.voter_addresses().collect();
+    !old.is_pair() && voters.len() == 2 && old.matches(&voters) && new.iter().eq(old.iter())
+}
+
 /// Why `new` may not follow `old`.
 fn wrong_step(old: &NodeList, new: &NodeList) -> Option<&'static str> {
     let votes = |list: &NodeList, member| list.get(member).is_some_and(|entry| entry.votes);
@@ -63,7 +69,11 @@ fn wrong_step(old: &NodeList, new: &NodeList) -> Option<&'static str> {
             "leaves fewer than three voters while a new node lacks its vote"
         }
         () if !new.lost().eq(still_lost) => "misstates which nodes a forced quorum has lost",
-        () if new.made.term == old.made.term && new.iter().eq(old.iter()) => "changes nothing",
+        () if new.is_pair() && old.voters().count() > 2 => "begins a pair while a third node may still vote",
+        () if old.is_pair() && changes == 0 && !new.is_pair() => "ends a pair without changing its voters",
+        () if new.made.term == old.made.term && new.iter().eq(old.iter()) && !begins_pair(old, new) => {
+            "changes nothing"
+        }
         () => return None,
     })
 }
@@ -105,9 +115,7 @@ fn may_commit(seen: &Observer, leader: HostId, [old, new]: [&NodeList; 2], ackno
         seen.layout.host_at(*node).is_some_and(|host| host == leader || acknowledged.contains(host))
     };
     let has_majority = |list: &NodeList| {
-        let is_pair = list.voters().count() == 2
-            && list.voters().eq(old.voters())
-            && !seen.membership.pair(leader).is_empty();
+        let is_pair = old.is_pair() && list.voters().eq(old.voters());
         is_pair || list.voter_addresses().filter(has).count() * 2 > list.voters().count()
     };
     has_majority(old)
@@ -163,7 +171,10 @@ impl Rule for ListChanges {
             self.looked += 1;
             let last = it.proposal.replace((NodeList::clone(new), HostSet::default()));
             let why = match () {
-                () if old.is_committed() && sent.clock.since(it.since) < SILENCE => {
+                () if old.is_committed()
+                    && sent.clock.since(it.since) < SILENCE
+                    && !begins_pair(old, new) =>
+                {
                     Some("follows the last too soon")
                 }
                 () if last.is_some_and(|(last, _)| last.made == new.made) => Some("reuses a version"),

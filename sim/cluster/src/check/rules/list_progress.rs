@@ -31,7 +31,8 @@ pub(super) struct ListProgress {
 fn overdue_step(seen: &Observer, host: HostId, from: Moment) -> Option<&'static str> {
     let (it, own, running) = (seen.hosts.get(host), seen.lists.of(host)?, seen.hosts.running);
     let nodes = it.nodes.value;
-    (!own.list.is_committed() || own.nodes != nodes || own.voters != nodes).then_some(())?;
+    let awaits_pair = own.voters == nodes && nodes.len() == 2 && !own.list.is_pair();
+    (awaits_pair || !own.list.is_committed() || own.nodes != nodes || own.voters != nodes).then_some(())?;
     let readers = running.filter(|other| seen.hosts.get(other).nodes.value == nodes);
     let from = if (own.nodes & (running - readers)).is_empty() { from } else { before(from, RESIGNATION)? };
     let is_ready = |other: HostId| {
@@ -60,6 +61,7 @@ fn overdue_step(seen: &Observer, host: HostId, from: Moment) -> Option<&'static 
             running.iter().all(|any| seen.hosts.get(any).file.new_cluster).then_some("been committed")
         }
         () if !own.list.matches(&it.file.nodes) => Some("begun to follow the files"),
+        () if awaits_pair => Some("begun the pair"),
         () if !((nodes - own.voters) & running).is_empty() => Some("promoted a new node"),
         () if (nodes - own.voters).is_empty() && running.is_majority_of(nodes) && is_drained() => {
             Some("removed a drained node")
@@ -75,6 +77,7 @@ fn is_copy(one: &NodeList, other: &NodeList) -> bool {
     };
     (one.made, one.founded(), majority(one)) == (other.made, other.founded(), majority(other))
         && one.iter().eq(other.iter())
+        && one.is_pair() == other.is_pair()
         && one.lost().eq(other.lost())
 }
 

@@ -71,7 +71,7 @@ fn wrong_status(seen: &Observer, at: HostId, status: &Status, from: Moment) -> O
         })
     };
     let warns = |test: &dyn Fn(&Warning) -> bool| status.warnings.iter().any(test);
-    let is_pair = own.voters.len() == 2 && own.voters == it.nodes.value;
+    let is_pair = own.list.is_pair() && own.voters.contains(at);
     Some(match () {
         () if status.quorum_lost && (has_lease || (heard & own.nodes).iter().any(is_active)) => {
             "says that the quorum is lost"

@@ -1,5 +1,6 @@
 //! No address is on two hosts, unless a broken [`Assumption`] explains why it is on these two at this time.
 
+use std::cmp::Reverse;
 use std::net::IpAddr;
 
 use standin_base::sorted::SortedSet;
@@ -12,7 +13,9 @@ use standin_sim_engine::world::time::Moment;
 
 use crate::check::observe::assumptions::Assumption;
 use crate::check::observe::host_set::HostSet;
+use crate::check::observe::lists::Known;
 use crate::check::observe::observer::{Daemon, Holders, Link, Observer};
+use crate::check::observe::protection::{CONFLICT_ENDS, are_partners};
 use crate::check::observe::timeline::before;
 use crate::check::{Coverage, Rule, Verdict};
 use crate::daemon::{Simulated, daemon};
@@ -21,12 +24,16 @@ use crate::daemon::{Simulated, daemon};
 const CLOCK_AFTERMATH: Duration = Duration::from_secs(4);
 /// How long a host takes to learn of a later list of its cluster over a clear link, and to release its addresses.
 const LEARNING: Duration = Duration::from_millis(500);
+/// How long a node that has missed the end of its pair may serve beside a node that knows of it.
+const YIELDING: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct OneHolder {
     /// For each address, the last host that had it alone.
     sole: Vec<Option<HostId>>,
     exceptions: SortedSet<Assumption>,
+    /// The faults of beacons that have broken the assumption of a pair.
+    faults: SortedSet<&'static str>,
     coverage: Coverage,
     looked: u64,
 }
@@ -44,18 +51,84 @@ struct Conflict {
 impl Conflict {
     /// The broken assumption that explains it.
     fn exception(self, seen: &Observer, world: &World<impl Simulated>) -> Option<Assumption> {
-        let [one, other] = self.hosts;
         if self.hosts.iter().any(|host| world.is_added_by_hand(*host, self.address)) {
             return Some(Assumption::ManualAddress);
         } else if self.hosts.iter().any(|host| self.outlasts_lease(seen, world, *host)) {
             return Some(Assumption::Fence);
+        } else if self.one_must_have_yielded(seen, world) {
+            return None;
         }
-        let pair = (serves_alone(seen, one, other, self.since) || serves_alone(seen, other, one, self.since))
-            .then_some(Assumption::Pair);
-        let apart = self.separation(seen).or(pair).filter(|_| !self.have_met(seen));
+        let apart =
+            self.separation(seen).or_else(|| self.exception_of_pair(seen)).filter(|_| !self.have_met(seen));
         apart
             .or_else(|| self.follows_wrong_clock(seen).then_some(Assumption::Clocks))
             .or_else(|| self.follows_double_vote(seen).then_some(Assumption::Clone))
+    }
+
+    /// Each host that may serve as the survivor of a pair, with the other.
+    fn survivors(self, seen: &Observer) -> impl Iterator<Item = [HostId; 2]> {
+        let [one, other] = self.hosts;
+        [[one, other], [other, one]].into_iter().filter(|[host, other]| serves_alone(seen, *host, *other))
+    }
+
+    fn beacon_fault(self, seen: &Observer) -> Option<&'static str> {
+        self.survivors(seen)
+            .find_map(|hosts| seen.assumptions.on(hosts[0]).beacon_fault(seen, hosts, self.since))
+    }
+
+    fn exception_of_pair(self, seen: &Observer) -> Option<Assumption> {
+        let lacks_timing =
+            |[host, other]: [HostId; 2]| seen.assumptions.on(host).lacks_timing_of(other, self.since);
+        match () {
+            () if self.beacon_fault(seen).is_some() => Some(Assumption::Pair),
+            () if self.survivors(seen).any(lacks_timing) => Some(Assumption::PairTiming),
+            () => self
+                .survivors(seen)
+                .any(|hosts| self.is_about_to_yield(seen, hosts))
+                .then_some(Assumption::PairNodes),
+        }
+    }
+
+    /// Whether `host` has missed the end of its pair, and the two have not had a second to settle their conflict. A daemon
+    /// that has seen the pair end knows better than to begin one.
+    fn is_about_to_yield(self, seen: &Observer, [host, other]: [HostId; 2]) -> bool {
+        let Some((old, new)) = seen.lists.served_under(host).zip(seen.lists.served_under(other)) else {
+            return false;
+        };
+        let run = |from| self.hosts.iter().all(|it| seen.hosts.get(*it).daemon.was(Daemon::Running, from));
+        let changed = seen.lists.get(other).since;
+        let knows_better = self.first == Some(host)
+            && seen.lists.previous(other).is_some_and(|it| it.voters == old.voters)
+            && run(changed)
+            && seen.client_link.connects(host, other, changed)
+            && seen.client_link.is_prompt(changed);
+        let has_lasted = before(seen.hosts.now, YIELDING).is_some_and(|from| self.since <= from && run(from));
+        old.list.made < new.list.made && !are_partners(seen, self.hosts) && !knows_better && !has_lasted
+    }
+
+    /// Whether the two have heard each other's beacons for long enough, and the one of the lower rank is a quorum alone.
+    /// Whatever has caused the conflict then no longer explains it.
+    fn one_must_have_yielded(self, seen: &Observer, world: &World<impl Simulated>) -> bool {
+        let [one, other] = self.hosts;
+        let slowest = if are_partners(seen, self.hosts) {
+            seen.hosts.longest_grant(self.hosts).times(3)
+        } else {
+            Duration::ZERO
+        };
+        let Some(from) = before(seen.hosts.now, CONFLICT_ENDS.max(slowest)) else { return false };
+        let is_steady = |host: &HostId| {
+            let it = seen.hosts.get(*host);
+            it.daemon.was(Daemon::Running, from)
+                && it.loaded.max(seen.lists.get(*host).since) <= from
+                && daemon(world, *host)
+                    .is_some_and(|(it, _)| it.assigned_addresses().any(|one| one == self.address))
+        };
+        let rank = |it: &&Known| (it.list.founded().map(Reverse), it.list.generation(), it.needs_majority());
+        let lower = self.hosts.into_iter().filter_map(|host| seen.lists.of(host)).min_by_key(rank);
+        self.since <= from
+            && seen.client_link.connects(one, other, from)
+            && lower.is_some_and(|it| !it.needs_majority())
+            && self.hosts.iter().all(is_steady)
     }
 
     /// Whether a host answers only because its fence does not hold. That of the rightful holder explains nothing.
@@ -127,8 +200,8 @@ impl Conflict {
     }
 }
 
-/// Whether `host` may serve as the survivor of a pair although `other` does.
-fn serves_alone(seen: &Observer, host: HostId, other: HostId, since: Moment) -> bool {
+/// Whether `host` is in a pair, and no heartbeats tell it that `other` serves.
+fn serves_alone(seen: &Observer, host: HostId, other: HostId) -> bool {
     let (pair, now) = (seen.membership.pair(host), seen.hosts.now);
     let is_cut_off = |from: HostId| seen.assumptions.on(host).is_cut_off(from, now);
     // A replaced host knows only its former partner.
@@ -139,7 +212,6 @@ fn serves_alone(seen: &Observer, host: HostId, other: HostId, since: Moment) -> 
     };
     !pair.is_empty()
         && seen.assumptions.on(host).serves_in_pair.applies(now)
-        && seen.assumptions.on(host).is_unprotected(seen, [host, other], since)
         && (is_cut_off(other) || !pair.contains(other) && pair.without(host).iter().any(is_lost))
 }
 
@@ -171,6 +243,7 @@ impl Rule for OneHolder {
                         return Err(Violation::safety("no-split-brain", what));
                     };
                     self.exceptions.insert(exception);
+                    self.faults.extend(conflict.beacon_fault(seen).filter(|_| exception == Assumption::Pair));
                 }
             }
         }
@@ -189,6 +262,10 @@ impl Rule for OneHolder {
 
     fn exceptions(&self) -> Vec<Assumption> {
         self.exceptions.iter().copied().collect()
+    }
+
+    fn excusing_faults(&self) -> Vec<&'static str> {
+        self.faults.iter().copied().collect()
     }
 
     fn coverage(&self) -> Option<(&'static str, Coverage)> {

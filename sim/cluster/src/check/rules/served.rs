@@ -56,6 +56,7 @@ fn quorum_of(
     };
     let is_survivor = pair.is_some_and(|pair| {
         pair.len() == 2
+            && seen.lists.of(server).is_some_and(|own| own.voters != pair || own.list.is_pair())
             && seen.hosts.get(server).nodes.was(pair, from)
             && pair.without(server).iter().all(is_gone)
     });

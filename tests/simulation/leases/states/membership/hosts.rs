@@ -92,8 +92,6 @@ pub(super) struct Daemon {
     pub(super) received: BTreeMap<usize, ListVersion>,
     /// The leader's last placement.
     goal: Option<(Term, BTreeMap<IpAddr, Member>)>,
-    /// Whether its file has named exactly two nodes at some time.
-    pub(super) was_pair: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -106,6 +104,8 @@ pub(super) struct Host {
     /// The addresses that it answers for, and when the fence ends that.
     holds: BTreeSet<IpAddr>,
     fenced_at: Instant,
+    /// The earliest list of a pair under which it has been cut off, unless it has since released everything under another.
+    pub(super) alone_under: Option<ListVersion>,
 }
 
 #[derive(Clone, Debug)]
@@ -126,7 +126,7 @@ pub(super) struct Hosts {
     /// The writes of these hosts fail.
     pub(super) full: Set,
     pub(super) plants: Plants,
-    /// Whether an address has been on two hosts, neither of which is a node of a pair.
+    /// Whether an address has been on two hosts, although [no beacons were needed](Self::needs_beacons) to prevent that.
     pub(super) twice: bool,
 }
 
@@ -141,6 +141,15 @@ impl Hosts {
 
     pub(super) fn is_served(&self) -> bool {
         ADDRESSES.iter().all(|address| self.hosts.iter().any(|host| host.holds.contains(address)))
+    }
+
+    /// Whether a partition has left a host alone in a pair whose beginning the other knows of. These hosts have no beacons,
+    /// so the partition is a fault of those too. It does not excuse a majority from before the pair.
+    fn needs_beacons(&self, host: usize, other: usize) -> bool {
+        let Host { daemon, disk, .. } = &self.hosts[other];
+        let list =
+            daemon.as_ref().map(|it| it.membership.list()).or_else(|| disk.as_ref().map(|it| &it.list));
+        self.hosts[host].alone_under.zip(list).is_some_and(|(made, list)| list.is_pair() || list.made > made)
     }
 
     pub(super) fn start(&mut self, at: usize) {
@@ -160,7 +169,6 @@ impl Hosts {
             writing: None,
             received: BTreeMap::new(),
             goal: None,
-            was_pair: file.len() == 2,
         }));
         self.run(at, |_, _, _| {});
     }
@@ -176,7 +184,6 @@ impl Hosts {
         let new_cluster = !self.hosts[at].joins_only;
         let nodes: Vec<IpAddr> = members(file).map(address).collect();
         self.run(at, |now, daemon, _| {
-            daemon.was_pair |= nodes.len() == 2;
             daemon.membership.set_configured(now, &nodes);
             daemon.membership.set_new_cluster(new_cluster);
         });
@@ -280,6 +287,13 @@ impl Hosts {
             daemon.activated_at = self.now;
             daemon.received.clear();
         }
+        let (pair, host) =
+            (daemon.membership.is_pair().then(|| daemon.membership.list().made), &mut self.hosts[at]);
+        if self.apart != 0 {
+            host.alone_under = host.alone_under.or(pair);
+        } else if pair.is_none() && host.holds.is_empty() {
+            host.alone_under = None;
+        }
         for effect in effects {
             self.carry_out(at, effect);
         }
@@ -307,10 +321,11 @@ impl Hosts {
                 self.after(WRITE_TIME, at, Event::Written);
             }
             Effect::PutOn(address) => {
-                let is_excused = |host: &Host| host.daemon.as_ref().is_some_and(|daemon| daemon.was_pair);
                 self.hosts[at].holds.insert(address);
-                let holders = self.hosts.iter().filter(|host| host.holds.contains(&address));
-                self.twice |= holders.filter(|host| !is_excused(host)).count() > 1;
+                let mut others =
+                    (0..self.hosts.len()).filter(|it| *it != at && self.hosts[*it].holds.contains(&address));
+                self.twice |=
+                    others.any(|other| !self.needs_beacons(at, other) && !self.needs_beacons(other, at));
                 self.run(at, |now, daemon, out| daemon.leases.handle(now, Input::IsOn(address), out));
             }
             Effect::TakeOff(address) => self.after(RELEASE_TIME, at, Event::Released(address)),

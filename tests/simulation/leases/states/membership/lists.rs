@@ -41,7 +41,7 @@ impl View {
                 (leases.leads() && leases.term() == membership.list().made.term).into(),
                 (leases.leads() && cluster.now.since(daemon.activated_at) >= SETTLED).into(),
                 leases.lease_end().is_some().into(),
-                daemon.was_pair.into(),
+                host.alone_under.is_some().into(),
                 membership.is_pair().into(),
                 membership.is_removed().into(),
                 membership.advertisement().storage_failed.into(),
@@ -61,6 +61,7 @@ impl View {
     fn list(&mut self, list: &NodeList) {
         let sets = [nodes(list, |_| true), nodes(list, |it| it.votes), nodes(list, |it| it.stays)];
         self.bytes.extend(sets);
+        self.bytes.push(list.is_pair().into());
         self.versions.push(list.made);
     }
 
@@ -108,12 +109,12 @@ impl Hosts {
     /// Whether two lists can have disjoint majorities, now or after restarts.
     ///
     /// A list is usable while some host has it in memory or on disk. A voter can come to use it unless its disk has a later
-    /// one. This holds for pairs too; they are exempt only from needing a majority.
+    /// one. A pair's quorum is one against every earlier majority. Later voters know of the pair, and heed its beacons.
     pub(super) fn has_disjoint_majorities(&self) -> bool {
         let active = self.daemons().map(|(_, daemon)| daemon.membership.list());
         let writing = self.daemons().filter_map(|(_, daemon)| daemon.writing.as_ref());
         let stored = self.hosts.iter().filter_map(|host| host.disk.as_ref()).chain(writing);
-        let mut usable = Vec::new();
+        let (mut usable, mut majorities, mut pairs) = (Vec::new(), Vec::new(), Vec::new());
         for list in active.chain(stored.map(|stored| &stored.list)) {
             let can_use = |at: &usize| {
                 let disk = self.hosts.get(*at).map(|host| host.disk.as_ref());
@@ -124,9 +125,19 @@ impl Hosts {
             let majority = voters.count_ones() / 2 + 1;
             if able.count_ones() >= majority {
                 usable.push((able, majority));
+                majorities.extend((!list.is_pair() && majority > 1).then_some((able, majority, list.made)));
             }
+            pairs.extend((list.is_pair() && able != 0).then_some((able, list.made)));
         }
-        usable.iter().any(|one| usable.iter().any(|other| (one.0 | other.0).count_ones() >= one.1 + other.1))
+        let escapes = |&(pair, began): &(Set, ListVersion)| {
+            majorities
+                .iter()
+                .any(|&(able, majority, made)| made < began && (able | pair).count_ones() > majority)
+        };
+        pairs.iter().any(escapes)
+            || usable
+                .iter()
+                .any(|one| usable.iter().any(|other| (one.0 | other.0).count_ones() >= one.1 + other.1))
     }
 
     /// Whether those of `wanted` that run use and have stored a list of exactly these voters.
@@ -136,6 +147,7 @@ impl Hosts {
                 let list = daemon.membership.list();
                 [nodes(list, |_| true), nodes(list, |it| it.votes && it.stays)] == [wanted; 2]
                     && host.disk.as_ref().is_some_and(|disk| disk.list.made == list.made)
+                    && daemon.membership.is_pair() == (wanted.count_ones() == 2)
                     && !daemon.membership.is_removed()
             })
         })

@@ -1,8 +1,8 @@
 //! Changes of the nodes, on the real `Membership` and `Leases`: at every point of a change a daemon may crash, the network
 //! may split, disks may fill up or a list message may be lost. Each fault is repaired at every later point.
 //!
-//! - No address is on two hosts, unless one of them is a node of a pair.
-//! - No two lists that are in use or on a disk can have disjoint majorities.
+//! - No address is on two hosts, unless a partition has divided an established pair, which then needs beacons.
+//! - No two lists that are in use or on a disk can have disjoint quorums.
 //! - A change without faults costs no outage, and once all faults are repaired the files win.
 //!
 //! A point is any moment at which the [view](lists::View) changes: a list, a disk, a write, a list message, a lease
@@ -55,7 +55,11 @@ fn changes() -> Vec<(Change, u8, u8)> {
         (Change { to: 0b111, ..then(change("take a change back", 0b111, 0b1111), edit(0b111)) }, 0, 1),
         (then(change("lose the leader", 0b111, 0b1111), Action::LoseLeader), 0, 1),
         (change("a pair grows", 0b11, 0b111), 1, 1),
-        (change("three become a pair", 0b111, 0b11), 1, 1),
+        (change("three become a pair", 0b111, 0b11), 1, 2),
+        (change("one becomes a pair", 0b1, 0b11), 1, 1),
+        (change("a pair becomes one", 0b11, 0b1), 1, 2),
+        (change("replace a partner", 0b11, 0b101), 1, 1),
+        (Change { dead: 0b10, ..change("replace a dead partner", 0b11, 0b101) }, 1, 1),
         (Change { steps: wrong_file, ..change("one wrong file", 0b111, 0b111) }, 1, 2),
         (Change { dead: 0b11000, steps: corrected, ..change("correct a file", 0b11111, 0b11111) }, 0, 1),
         (Change { steps: late_files, ..change("five to one", 0b11111, 0b1) }, 0, 0),
@@ -92,6 +96,8 @@ fn slow_changes_of_the_nodes_are_safe_and_complete_with_more_faults() {
 fn planted_bugs_of_membership_are_found() {
     for (plant, name, faults, expected) in [
         (Plant::AnyTwoVotersAreAPair, "replace a dead one", 1, TwoHosts),
+        (Plant::PairBeginsAtOnce, "three become a pair", 1, TwoHosts),
+        (Plant::PairBeginsAtOnce, "three become a pair", 0, DisjointMajorities),
         (Plant::FailedWriteIsAcknowledged, "three to five", 1, DisjointMajorities),
         (Plant::ProposalCountsAtAStart, "correct a file", 1, Stuck),
         (Plant::OneFileSuffices, "one wrong file", 0, Stuck),

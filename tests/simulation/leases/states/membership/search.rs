@@ -22,7 +22,7 @@ const MOVE: Duration = Duration::from_millis(200);
 /// What a search looks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Violation {
-    /// An address is on two hosts, neither of which is a node of a pair.
+    /// An address is on two hosts, and no partition of an established pair explains it.
     TwoHosts,
     /// Two lists that are in use or on a disk can have disjoint majorities.
     DisjointMajorities,
@@ -245,7 +245,13 @@ impl State {
         self.done +=
             usize::from(matches!(action, Action::Edit { .. } | Action::Boot(_) | Action::LoseLeader));
         match action {
-            Action::Edit { hosts, file } => members(hosts).for_each(|at| self.cluster.edit(at, file)),
+            Action::Edit { hosts, file } => {
+                for at in members(hosts) {
+                    // As the manual demands. One new host of two would otherwise be a second cluster by itself.
+                    self.cluster.hosts[at].joins_only = file.count_ones() == 2;
+                    self.cluster.edit(at, file);
+                }
+            }
             Action::Boot(hosts) => members(hosts).for_each(|at| self.cluster.start(at)),
             Action::LoseLeader => self.cluster.crash(self.cluster.leader().expect("a node leads")),
             Action::Crash(at) => {

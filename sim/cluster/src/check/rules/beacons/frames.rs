@@ -9,7 +9,7 @@ use standin_sim_engine::world::time::Moment;
 
 use super::wire::{PERIOD, REPEAT, RIVAL_SILENCE, SLACK, Wire, at_least, at_most, earlier};
 use super::{ANSWERED, BOUNDED, BROADCAST, REGULAR, TRUE, require};
-use crate::beacons::capture::{HEARS_PARTNER, LATE, Mark, PAIRED, PING, REPLY, Round};
+use crate::beacons::capture::{HEARS_PARTNER, LATE, MAJORITY, Mark, PAIRED, PING, REPLY, Round};
 use crate::check::Verdict;
 use crate::check::observe::client_link::{NOTICE, Passage};
 use crate::check::observe::faults;
@@ -35,6 +35,7 @@ impl<M: Simulated> Wire<'_, M> {
         says(it.sender == seen.layout.address(host), "node address")?;
         says(!it.has(LATE) || !self.is_steady(host, earlier(at, NOTICE.times(2))), "flag `late`")?;
         says(!it.has(PAIRED) || known.voters.len() == 2, "flag `in a pair`")?;
+        says(!it.has(MAJORITY) || known.needs_majority() || !known.voters.contains(host), "flag `majority`")?;
         says(it.founded == known.list.founded().unwrap_or(0), "founding time")?;
         says(it.version == (known.list.made.term.number, known.list.made.number), "list version")?;
         let Some(other) = self.partner(host, it).filter(|_| !it.sections.is_empty()) else { return Ok(()) };
@@ -48,9 +49,10 @@ impl<M: Simulated> Wire<'_, M> {
             self.heard((other, from), (host, it.port, at), |one| one.list_name == it.list_name).is_none()
         };
         says(is_true, "flag `hears its partner`")?;
-        let is_apart =
-            seen.hosts.are_apart(host, other, earlier(at, seen.hosts.longest_grant([host, other])));
-        says(it.to.is_none() || !is_apart || !self.echoes(other), "destination")
+        // Every round also goes to the hardware address of a partner that is heard.
+        let is_direct =
+            || self.sent(host, at).any(|one| (one.at, one.port) == (at, it.port) && one.to.is_some());
+        says(!it.has(HEARS_PARTNER) || is_direct(), "destination")
     }
 
     /// Each node replies to a ping, and a holder answers at once if its address is asked for.

@@ -1,0 +1,49 @@
+//! When two voters become a pair, in which either is a quorum.
+//!
+//! The list that leaves two of three voters does not begin that rule: a voter that missed its commit would still form a
+//! majority with the removed node. A further list does, which both acknowledge only once they have stored the former. Until then
+//! they need each other. The rule is part of the list, so it lasts until the voters change, whatever the configuration says.
+
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+
+use super::Membership;
+use crate::node_list::NodeList;
+use crate::{Leases, Plant};
+
+/// Whether the node `me` follows the two-node rule under a list. Earlier releases leave that to the configuration.
+pub(super) fn is_in_pair(list: &NodeList, me: IpAddr, configured: &[IpAddr]) -> bool {
+    list.is_voter(me) && (list.is_pair() || list.two_node_rule.is_none() && list.is_pair_of(configured))
+}
+
+impl Membership {
+    /// Whether two voters need each other although the configuration names only them.
+    pub(super) fn awaits_pair(&self) -> bool {
+        !self.is_pair && self.list.is_pair_of(&self.configured) && self.list.matches(&self.configured)
+    }
+
+    /// Whether the rule applies, but the committed list is of a release that did not state it.
+    pub(super) const fn is_unstated_pair(&self) -> bool {
+        self.is_pair && self.list.two_node_rule.is_none()
+    }
+
+    /// Whether the rule is to apply under the next list.
+    pub(super) fn is_pair_under(&self, next: &NodeList, leases: &Leases) -> bool {
+        if next.has_same_voters(&self.list) {
+            return self.is_pair || self.awaits_pair() && self.list.made.term == leases.term();
+        }
+        // A single voter leaves no majority behind, and the node that it promotes has to acknowledge that.
+        let is_direct = self.list.voters().count() == 1 || leases.plants.has(Plant::PairBeginsAtOnce);
+        is_direct && next.is_pair_of(&self.configured)
+    }
+
+    /// Makes a poll due if the pair is about to begin, because until then the loss of either node is an outage. That
+    /// includes the time from the acknowledgement of the list of two voters to its commit.
+    pub(super) fn hasten_pair(&mut self) {
+        let leaves_two = || self.accepted.as_ref().is_some_and(|(list, _)| list.is_pair_of(&self.configured));
+        if self.awaits_pair() || !self.is_pair && leaves_two() {
+            self.polled_at = Instant::START;
+        }
+    }
+}
