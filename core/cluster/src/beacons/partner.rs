@@ -74,7 +74,6 @@ struct Identity {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Holder {
     daemon: u64,
-    mac: Option<[u8; 6]>,
     /// Until when its last such beacon counts.
     until: Instant,
 }
@@ -123,23 +122,13 @@ impl Partner {
         self.identity.twin = sender.founded;
     }
 
-    /// Takes in the header and the source of its beacon, and whether that `holds` any address.
-    pub(super) fn beacon(
-        &mut self,
-        now: Instant,
-        own: &Sender,
-        (from, mac): (&Header, Option<[u8; 6]>),
-        holds: bool,
-    ) {
+    /// Takes in the header of its beacon, and whether that `holds` any address.
+    pub(super) fn beacon(&mut self, now: Instant, own: &Sender, from: &Header, holds: bool) {
         let (Sender { founded, daemon, .. }, it) = (from.sender, &mut self.identity);
         self.stated_grant = from.grant;
         it.is_twin = founded != own.founded && founded != 0 && own.founded != 0;
         if founded == own.founded && founded != 0 {
             it.present_until = now + PRESENT_FOR;
-        }
-        // Another daemon on the same interface is a restart, whose heartbeats report what is left there.
-        for former in it.holders.iter_mut().filter(|holder| holder.mac == mac && holder.daemon != daemon) {
-            former.until = Instant::START;
         }
         if holds && daemon != 0 {
             if it.holders[0].daemon != daemon {
@@ -147,7 +136,7 @@ impl Partner {
             }
             // A clone with a partner of its own sends this node only its broadcasts.
             let pause = if daemon == it.daemon { Duration::ZERO } else { PRESENT_FOR };
-            it.holders[0] = Holder { daemon, mac, until: now + from.grant + pause };
+            it.holders[0] = Holder { daemon, until: now + from.grant + pause };
         }
     }
 
@@ -258,7 +247,7 @@ impl Partner {
         self.is_logged &= now >= it.apart_at;
         if !self.is_logged
             && quorum.leases().is_active(now)
-            && now >= it.apart_at
+            && now >= it.apart_at.max(quorum.leases().apart_at())
             && steps.partner_changed.iter().any(serves)
         {
             self.is_logged = true;

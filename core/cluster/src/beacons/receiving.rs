@@ -83,7 +83,7 @@ impl Beacons {
         if let Some(partner) = self.partner.as_mut().filter(|it| it.address == from.sender.address) {
             if relation != Relation::Rival {
                 let holds = marks.iter().any(|(_, mark)| matches!(mark, Mark::Held(_)));
-                partner.beacon(now, &own.sender, (&from, beacon.mac), holds);
+                partner.beacon(now, &own.sender, &from, holds);
             }
             let heard = Heard { grant: from.grant, is_mutual: from.flags.contains(Flags::HEARS_PARTNER) };
             let it = partner.situation(now, times, leases);

@@ -38,6 +38,10 @@ struct Answer {
     log_at: Instant,
     #[cfg_attr(feature = "serde", serde(default))]
     weight: Weight,
+    #[cfg_attr(feature = "serde", serde(default))]
+    grant: Duration,
+    #[cfg_attr(feature = "serde", serde(default))]
+    has_joined: bool,
 }
 
 /// What another holder's beacon demands of this node.
@@ -54,10 +58,10 @@ pub(super) enum Weight {
 }
 
 impl Answer {
-    /// Whether its sender may still serve under a lease that it has granted itself in a pair. This cluster's leases do not
-    /// wait for that one, even once the sender has joined them.
-    fn covers_own_lease(&self, now: Instant) -> bool {
-        self.holder.is_paired && now + ANSWER_LASTS < self.until
+    /// Its sender has joined this cluster, whose leases do not wait for one that it has granted itself before.
+    fn cover_own_lease(&mut self, now: Instant) {
+        self.until = self.until.min(if self.holder.is_quorum_alone() { now + self.grant } else { now });
+        (self.has_joined, self.log_at) = (true, Instant::NEVER);
     }
 }
 
@@ -153,10 +157,10 @@ impl Rivals {
         } else if known.is_none() {
             self.due = self.due.min(if now < self.asks_until { self.asks_until } else { now });
         }
-        let log_at = known.map_or(now + LOG_AFTER, |known| known.log_at);
+        let log_at = known.filter(|it| !it.has_joined).map_or(now + LOG_AFTER, |known| known.log_at);
         // A holder that has shortened its timing may still have its longer lease.
         let until = known.map_or(now, |known| known.until).max(now + grant + ANSWER_LASTS);
-        *known = Some(Answer { holder, until, log_at, weight: weight.max(before) });
+        *known = Some(Answer { holder, until, log_at, weight: weight.max(before), grant, has_joined: false });
     }
 
     pub(super) fn is_due(&self, now: Instant) -> bool {
@@ -178,19 +182,15 @@ impl Rivals {
         let has_lease = leases.lease_end().is_some();
         let is_rival = |sender: &Sender| senders.relation(sender) == Relation::Rival;
         for known in self.open.values_mut() {
-            *known = known.filter(|answer| {
-                now < answer.until && is_rival(&answer.holder) || answer.covers_own_lease(now)
-            });
+            known.iter_mut().filter(|it| !is_rival(&it.holder)).for_each(|it| it.cover_own_lease(now));
+            known.take_if(|answer| now >= answer.until);
         }
         let has_holder = |address: &IpAddr| {
             let mut members = senders.peers.iter().filter(|(at, _)| !senders.former.contains(*at));
             leases.serves(*address)
                 || has_lease && members.any(|(_, peer)| peer.lists.holds.contains(address))
         };
-        let is_settled = |address: &IpAddr, answer: &mut Option<Answer>| match answer
-            .filter(|it| is_rival(&it.holder))
-            .map(|it| it.weight)
-        {
+        let is_settled = |address: &IpAddr, answer: &mut Option<Answer>| match answer.map(|it| it.weight) {
             None | Some(Weight::Advisory) => has_holder(address),
             Some(Weight::Binding) => leases.serves(*address),
             Some(Weight::Prevailing) => false,
@@ -294,7 +294,10 @@ impl Rivals {
     /// The addresses that this node leaves to other clusters, by their holders. A flood of senders yields few entries.
     pub(super) fn served(&self) -> Vec<(IpAddr, Vec<IpAddr>)> {
         let mut all: BTreeMap<IpAddr, Vec<IpAddr>> = BTreeMap::new();
-        for (address, answer) in self.open.iter().filter_map(|(address, answer)| Some((*address, (*answer)?)))
+        for (address, answer) in self
+            .open
+            .iter()
+            .filter_map(|(address, answer)| Some((*address, answer.filter(|it| !it.has_joined)?)))
         {
             all.entry(answer.holder.address).or_default().push(address);
         }
