@@ -1,6 +1,6 @@
-//! A pair whose caller has the last word on each address, because it has evidence other than heartbeats.
+//! A caller that has the last word on each address: by beacons in a pair, and by permits in a majority.
 //!
-//! An assigned address then waits to be admitted. In return a node leads itself as soon as heartbeats fail in either
+//! An assigned address then waits to be admitted. In return a node of a pair leads itself as soon as heartbeats fail in either
 //! direction, and never yields to a partner that does not hear it.
 
 use alloc::vec::Vec;
@@ -8,6 +8,8 @@ use core::net::IpAddr;
 
 use standin_base::time::Instant;
 
+use super::hosted::State;
+use super::message::{Addresses, Lists, Report};
 use super::{Effect, Leases, Member, Mode};
 
 impl Leases {
@@ -15,6 +17,52 @@ impl Leases {
     #[doc(hidden, alias = "internal")]
     pub const fn require_admission(&mut self) {
         self.pair.requires_admission = true;
+    }
+
+    /// The same while this node needs a majority. All its heartbeats then have their lists, for the caller to read and omit.
+    #[doc(hidden, alias = "internal")]
+    pub const fn require_permits(&mut self) {
+        self.requires_permits = true;
+    }
+
+    /// Whether that applies now.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    #[inline]
+    pub fn needs_permits(&self) -> bool {
+        self.requires_permits && self.mode() == Mode::Majority
+    }
+
+    pub(super) fn needs_admission(&self) -> bool {
+        self.needs_permits() || self.partner().is_some()
+    }
+
+    /// Whether this node's start-up silence is over, and nothing else keeps it from granting.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn may_grant(&self, now: Instant) -> bool {
+        !self.is_quarantined(now)
+    }
+
+    /// The lists of a peer's report, which may have only their digest.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn lists_of<'a>(&'a self, peer: Member, report: &'a Report) -> Option<&'a Lists> {
+        report.lists.as_deref().or_else(|| self.peers.lists_with(peer, report.digest))
+    }
+
+    /// The addresses that the host has, or is adding.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn present_addresses(&self) -> Addresses {
+        self.hosted_addresses().collect()
+    }
+
+    /// Whether the host has yet to remove an address.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn releases(&self, address: IpAddr) -> bool {
+        self.holdings.state(address) == Some(State::Releasing)
     }
 
     /// The other voter, if addresses wait to be admitted.

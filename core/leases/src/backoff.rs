@@ -12,11 +12,12 @@
 //!    for that retry. The last three retries of a lease are quick, so stalls are tolerated as in a small cluster.
 //! 4. Campaigns back off too, if answers are that late, or if such a large cluster has had no leader for a second. The
 //!    first live voter retries as usual, and each further one waits two validities of a vote longer.
+//!    With late answers, each campaign also waits four times as long for its votes.
 
 use standin_base::time::{Duration, Instant};
 
-use super::Leases;
 use super::relative::Shift;
+use super::{Leases, Plant};
 
 /// The quick retries that one period of congestion allows.
 const FINAL_RETRIES: u8 = 3;
@@ -100,6 +101,12 @@ impl Leases {
             let soon = now.max(self.heartbeats.sent_at() + self.timing.retry);
             self.heartbeats.send_at(self.heartbeats.due().min(soon));
         }
+    }
+
+    /// For how many validities of a vote a campaign stays open. Over a slow link, votes take longer than one.
+    pub(super) fn campaign_length(&self) -> u64 {
+        // The planted bug needs a campaign that times out.
+        if self.backoff.is_congested && !self.plants.has(Plant::CandidateCountsAsLeader) { 4 } else { 1 }
     }
 
     /// For how many validities of a vote this node postpones its next campaign.

@@ -323,16 +323,17 @@ impl Leases {
         let stagger = Duration(validity.0 * self.rank(self.me) as u64 / self.voters().len().max(1) as u64);
         // Other nodes notice the leader's loss a few milliseconds later, and a pre-vote binds nobody.
         let just_lost = self.election.leaderless_since.is_some_and(|since| now.since(since) < VOTE_VALIDITY);
+        let length = validity.times(self.campaign_length());
         let retry = if round == Round::PreVote && just_lost {
             self.timing.shortened(PRE_VOTE_RETRY)
         } else {
             let lasts =
                 self.election.leaderless_since.is_some_and(|since| now.since(since) >= PREFER_CONNECTED);
-            validity + stagger + validity.times(self.campaigns_to_skip(now, lasts))
+            length + stagger + validity.times(self.campaigns_to_skip(now, lasts))
         };
         self.election.retry_at = now + retry;
         self.election.role =
-            Role::Candidate(Campaign { term, round, closes_at: now + validity, votes: SortedMap::new() });
+            Role::Candidate(Campaign { term, round, closes_at: now + length, votes: SortedMap::new() });
         let real = round == Round::Vote;
         out.push(Effect::SendAll(Message::Candidate { term, real, reaches: self.reach(now) }));
         self.count_votes(now, out);

@@ -104,7 +104,7 @@ impl Leases {
         self.lease.sent(number, now);
         let asks = if self.external.is_active() { EXTERNAL_GRANT } else { self.timing.requested() };
         let mut report = self.report(now);
-        if self.others().all(|other| self.knows_lists(now, other, report.digest)) {
+        if !self.requires_permits && self.others().all(|other| self.knows_lists(now, other, report.digest)) {
             report.lists = None;
         }
         let shuns = self.election.as_leader().map(Leader::excluded).unwrap_or_default();

@@ -121,18 +121,19 @@ impl Leases {
     /// Acquires the assigned addresses if this node has a lease. One that is still being released is acquired again
     /// once that has completed.
     pub(super) fn acquire_assigned(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        // What waits to be admitted is acquired once this node is no longer in a pair.
-        let is_due = self.holdings.incomplete || self.holdings.awaits_admission && self.partner().is_none();
+        // What waits to be admitted is acquired once this node is the only voter.
+        let is_due = self.holdings.incomplete || self.holdings.awaits_admission && !self.needs_admission();
         if is_due && self.lease.is_held() && self.has_lease(now) {
-            self.holdings.acquire(self.partner().is_some(), out);
+            self.holdings.acquire(self.needs_admission(), out);
         }
     }
 
     /// The host has removed an address. Thousands may follow one by one, so the others are visited only if they may be due.
     pub(super) fn on_released(&mut self, now: Instant, address: IpAddr, out: &mut Vec<Effect>) {
-        let (in_pair, has_lease) = (self.partner().is_some(), self.lease.is_held() && self.has_lease(now));
+        let (needs_admission, has_lease) =
+            (self.needs_admission(), self.lease.is_held() && self.has_lease(now));
         let holdings = &mut self.holdings;
-        let was_complete = !holdings.incomplete && holdings.awaits_admission == in_pair;
+        let was_complete = !holdings.incomplete && holdings.awaits_admission == needs_admission;
         if !holdings.released(address) {
             return;
         }
@@ -140,7 +141,7 @@ impl Leases {
             return self.acquire_assigned(now, out);
         }
         holdings.incomplete = false;
-        if holdings.admitted.remove(&address) || !in_pair {
+        if holdings.admitted.remove(&address) || !needs_admission {
             holdings.hosted.set(address, State::Acquiring);
             holdings.changes += 1;
             out.push(Effect::PutOn(address));

@@ -1,6 +1,7 @@
 //! The leader's state. It assigns an address only once it knows that no other node has it.
 
 mod blocking;
+mod reckless;
 mod relative;
 
 use alloc::collections::BTreeMap;
@@ -332,7 +333,9 @@ impl Leader {
         if self.goal.is_none() {
             return;
         }
-        if core::mem::take(&mut self.replan) {
+        if view.plants.has(Plant::RecklessLeader) || view.plants.has(Plant::RecklessLeaderIsObeyed) {
+            self.assign_at_random(view);
+        } else if core::mem::take(&mut self.replan) {
             let all_reported = view.plants.has(Plant::GivesUnheard)
                 || (!self.frozen && view.voters.iter().all(|voter| self.nodes.contains_key(voter)));
             let mut wanted = self.plan(all_reported);

@@ -86,6 +86,31 @@ impl Leases {
         }
     }
 
+    /// Transfers leadership to a node that hears one which this node does not reach, and is connected at least as well.
+    /// Returns whether there is one. Excluded nodes get no grants, so this goes by what the nodes hear.
+    #[doc(hidden, alias = "internal")]
+    pub fn transfer_leadership_towards(
+        &mut self,
+        now: Instant,
+        unreachable: Member,
+        out: &mut Vec<Effect>,
+    ) -> bool {
+        let own = self.others().filter(|other| self.is_live(now, *other)).count() as u32;
+        let qualifies = |(member, report): &(&Member, &Report)| {
+            report.leased
+                && self.is_live(now, **member)
+                && report.hears.contains(unreachable)
+                && report.hears.len() >= own
+        };
+        let best = self.peers.reports().iter().filter(qualifies).max_by_key(|(_, report)| report.hears.len());
+        let is_cut = self.silence(now, unreachable).is_none_or(|silence| silence >= self.timing.lease);
+        let Some(successor) = best.map(|(member, _)| *member).filter(|_| self.leads() && is_cut) else {
+            return false;
+        };
+        self.transfer_leadership(successor, out);
+        true
+    }
+
     /// Transfers leadership to the best connected live lease holder among the `eligible` nodes, if there is one.
     pub(super) fn transfer_leadership_among(
         &mut self,

@@ -189,6 +189,9 @@ pub struct Leases {
     grants: Grants,
     peers: Peers,
     pair: Pair,
+    /// See [`admission`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    requires_permits: bool,
     election: Election,
     holdings: Holdings,
     external: External,
@@ -218,6 +221,7 @@ impl Leases {
             grants: Grants::default(),
             peers: Peers::default(),
             pair: Pair::default(),
+            requires_permits: false,
             election: Election::new(),
             holdings: Holdings::new(),
             external: External::default(),

@@ -8,7 +8,7 @@ use standin_base::time::{Duration, Instant};
 use super::Member;
 use super::lists::Digested;
 use super::members::Members;
-use super::message::{Addresses, Report};
+use super::message::{Addresses, Lists, Report};
 use super::relative::{Count, Renumber, Shift};
 
 /// How long the exclusions in a leader's heartbeat apply.
@@ -95,6 +95,16 @@ impl Peers {
     pub(super) fn digest_of(&self, member: Member) -> u64 {
         let lists = self.contacts.get(&member).and_then(|contact| contact.lists.as_ref());
         lists.map_or(0, |known| known.digest)
+    }
+
+    /// A node's lists, if those with this digest are known.
+    pub(super) fn lists_with(&self, member: Member, digest: u64) -> Option<&Lists> {
+        self.contacts
+            .get(&member)?
+            .lists
+            .as_ref()
+            .filter(|known| known.digest == digest)
+            .map(|known| &*known.lists)
     }
 
     /// Fills in a report's lists from its digest. `None` if they are not known.

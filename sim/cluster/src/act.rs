@@ -71,6 +71,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::HangService(who, _)
         | Verb::Routes(who, _)
         | Verb::FlushRoutes(who)
+        | Verb::Removals(who, _)
         | Verb::Provider(who, _)
         | Verb::KillGuard(who)
         | Verb::Unit(who, ..)
@@ -156,6 +157,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::Service(_, name, runs) => service(world, host, name, *runs),
         Verb::HangService(_, name) => hang_service(world, host, name),
         Verb::Routes(_, accepts) => host::faults_mut(world, host).refuses_routes = !accepts,
+        Verb::Removals(_, accepts) => host::faults_mut(world, host).refuses_removals = !accepts,
         Verb::FlushRoutes(_) => {
             host::activity_mut(world, host).routes.clear();
             world.report(host, Fact::RoutesChanged);

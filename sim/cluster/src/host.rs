@@ -99,6 +99,7 @@ pub(super) struct Faults {
     /// By the name of the unit.
     pub(super) units: SortedMap<String, systemd::UnitEvent>,
     pub(super) refuses_routes: bool,
+    pub(super) refuses_removals: bool,
     /// Its log is not read, and the queue before it is full.
     pub(super) log_stalled: bool,
     pub(super) drops_announcements: bool,
@@ -429,6 +430,11 @@ impl<M: Simulated> HostModel<M> for Layout {
                         false => holders.insert(one.address, one.to.zip(one.to_address)),
                     };
                 }
+                None
+            }
+            Job::RemoveAddress(_) if faults(world, host).refuses_removals => {
+                let failure = Done::Address(Err(host::AddressError::Other));
+                world.finish_after(host, job, Duration::from_millis(1), failure);
                 None
             }
             Job::Tickle { .. }

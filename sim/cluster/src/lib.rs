@@ -185,8 +185,10 @@ impl Kit for ClusterKit {
         (Plant::OutrankedHolderStays.name(), 2_000),
         (Plant::BeaconGrantIsCut.name(), 2_000),
         (Plant::PairOnlyBroadcasts.name(), 2_000),
+        (Plant::RecklessLeaderIsObeyed.name(), 200),
     ];
-    const RARE_PLANTS: &'static [&'static str] = &[Plant::RestartedVoterObeys.name()];
+    const RARE_PLANTS: &'static [&'static str] =
+        &[Plant::RestartedVoterObeys.name(), Plant::RecklessLeader.name()];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),
         Plant::RemovedNodeIsSilent.name(),

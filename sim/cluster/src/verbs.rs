@@ -63,6 +63,8 @@ pub(super) const VERBS: &[&str] = &[
     "routes-refuse",
     "routes-accept",
     "routes-flush",
+    "removals-refuse",
+    "removals-accept",
     "provider-refuse",
     "provider-throttle",
     "provider-hang",
@@ -169,6 +171,8 @@ pub(crate) enum Verb {
     /// Whether the kernel accepts routes.
     Routes(Target, bool),
     FlushRoutes(Target),
+    /// Whether the kernel removes addresses when the daemon asks it to.
+    Removals(Target, bool),
     /// What happens to the calls of the host's claims.
     Provider(Target, Option<ProviderFault>),
     /// Someone else has the provider route an address to a host.
@@ -303,6 +307,9 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         }
         "service-hang" => Verb::HangService(words.who()?, check_name(words)?),
         "routes-refuse" | "routes-accept" => Verb::Routes(words.who()?, first.text == "routes-accept"),
+        "removals-refuse" | "removals-accept" => {
+            Verb::Removals(words.who()?, first.text == "removals-accept")
+        }
         "routes-flush" => Verb::FlushRoutes(words.who()?),
         "provider-refuse" => Verb::Provider(words.who()?, Some(ProviderFault::Refuses)),
         "provider-throttle" => Verb::Provider(words.who()?, Some(ProviderFault::Throttles)),
@@ -467,6 +474,7 @@ impl Verb {
             Self::Check(who, name, Some(_)) => Self::Check(who, name, None),
             Self::Hook(who, name, Some(_)) => Self::Hook(who, name, None),
             Self::Service(who, name, false) | Self::HangService(who, name) => Self::Service(who, name, true),
+            Self::Removals(who, false) => Self::Removals(who, true),
             Self::Routes(who, false) => Self::Routes(who, true),
             Self::Provider(who, Some(_)) => Self::Provider(who, None),
             Self::Unit(who, name, UnitEvent::Broken | UnitEvent::Slow(_)) => {

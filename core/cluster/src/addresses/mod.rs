@@ -138,6 +138,12 @@ impl Addresses {
         self.blocked_revision += 1;
     }
 
+    /// Silences addresses at once that are being released.
+    pub(crate) fn block(&mut self, addresses: &[IpAddr]) {
+        self.blocked.extend(addresses);
+        self.blocked_revision += 1;
+    }
+
     /// Ends the block of an address that is gone, or assigned here again.
     pub(crate) fn unblock_if_wanted(&mut self, address: IpAddr, quorum: &Quorum) {
         if !self.blocked.is_empty() && !self.is_unwanted(address, quorum) {

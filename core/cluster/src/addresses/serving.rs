@@ -49,6 +49,7 @@ impl Addresses {
             let is_held_elsewhere = || peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
             incarnation == leases.incarnation()
                 && !is_barred(address)
+                && !quorum.is_withdrawn(address)
                 && leases.lease_end().is_some_and(|end| cx.now < end)
                 && !(quorum.mode() == Mode::Pair
                     && (is_held_elsewhere()

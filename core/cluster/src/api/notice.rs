@@ -322,6 +322,10 @@ notices! {
     "unit-not-stopped" Warn UnitNotStopped { unit: String, problem: String } [unit] => "{unit}: {problem}";
     /// A unit runs that this daemon has not started. If it starts at boot, disable it with `systemctl disable`.
     "stray-unit" Warn StrayUnit { unit: String } [unit] => "{unit} was not started by this daemon: stopping it";
+    /// A voter keeps refusing addresses that are assigned to this node, because another daemon's heartbeats still name them.
+    /// Look for a node that cannot remove them, or for a clone.
+    "permit-refused" Warn PermitRefused { addresses: Vec<IpAddr>, at: IpAddr } [addresses, at]
+        => "not serving {}: node {at} has reserved that for another host", summarise(addresses.iter().copied()).unwrap_or_default();
 }
 
 words! {

@@ -351,5 +351,13 @@ problems! {
             /// Its node address.
             at: IpAddr,
         } => "{at} has missed the change of `nodes`, and may still serve alone: let its heartbeats pass, or stop it";
+        /// This node does not serve addresses that are assigned to it, because voters have reserved them for another daemon.
+        "permit_refused" PermitRefused {
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// The node addresses of those voters.
+            voters: Vec<IpAddr>,
+        } => "this node may not serve {}, which {} reserved for another host: look for a node that still has it, or for a clone",
+            summarise(addresses.iter().copied()).unwrap_or_default(), summarise(voters.iter().copied()).unwrap_or_default();
     }
 }

@@ -58,14 +58,14 @@ problems! {
             why: String,
         } => "flapping: {failovers} failovers of {} in {RECENT_MINUTES} min (last: {why}); `standin why` lists \
             the causes", summarise(addresses.iter().copied()).unwrap_or_default();
-        /// This node is so far from another that votes between them arrive too late.
+        /// This node is so far from another that elections are slow.
         "slow_link" SlowLink {
             /// The round trip.
             measured_ms: u32,
             /// What the timing tolerates.
             tolerated_ms: u32,
         } => "a round trip to another node takes {measured_ms} ms, but `timing` tolerates {tolerated_ms} ms: \
-            if the leader is lost, the election can fail; choose a longer `timing`";
+            if the leader is lost, the failover takes seconds; choose a longer `timing`";
     }
 }
 

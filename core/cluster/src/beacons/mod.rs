@@ -31,7 +31,7 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Lists, digest};
 use standin_leases::message::Report;
-use standin_leases::{Mode, Plant};
+use standin_leases::{Leases, Mode, Plant};
 
 use self::dead_ports::DeadPorts;
 use self::former_partners::FormerPartners;
@@ -375,8 +375,7 @@ impl Beacons {
     /// Sends the beacons that are due. To be called last with each input.
     pub(crate) fn send(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) {
         let (now, leases, times) = (cx.now, quorum.leases(), self.times(parts));
-        let has_changed = core::mem::take(&mut self.frames_outdated)
-            && self.pack_frames(now, parts, &leases.lists(), leases.mode());
+        let has_changed = core::mem::take(&mut self.frames_outdated) && self.pack_frames(now, parts, leases);
         let rule = self.partner.as_ref().map(|partner| &partner.rule);
         let gives_notice = rule.is_some_and(PairRule::gives_notice);
         let renews = differs(&mut self.followed.heartbeat, leases.heartbeat_number());
@@ -406,7 +405,8 @@ impl Beacons {
 
     /// Returns whether there is any link.
     #[inline(never)]
-    fn pack_frames(&mut self, now: Instant, parts: &Parts<'_>, lists: &Lists, mode: Mode) -> bool {
+    fn pack_frames(&mut self, now: Instant, parts: &Parts<'_>, leases: &Leases) -> bool {
+        let (lists, mode) = (leases.lists(), leases.mode());
         // A group is yielded as a whole, so its members must not rank differently.
         for group in self.rivals.groups().iter().filter(|_| mode == Mode::Single) {
             if let Some(oldest) = group.iter().filter_map(|one| self.held_since.get(one).copied()).min() {
@@ -421,7 +421,11 @@ impl Beacons {
         let mut marks: Vec<_> = match &self.partner {
             _ if self.links.is_empty() => return false,
             Some(partner) => partner.rule.marks().collect(),
-            None => lists.holds.iter().map(|address| (Mark::Held(since(address)), *address)).collect(),
+            None => {
+                let permitted =
+                    lists.holds.iter().filter(|one| !leases.needs_permits() || leases.is_admitted(**one));
+                permitted.map(|address| (Mark::Held(since(address)), *address)).collect()
+            }
         };
         // An address that is not served yet blocks like any other, but has no age, and so counts as no move.
         for (mark, _) in marks

@@ -142,6 +142,7 @@ impl Node {
         }
         self.transport.clear_tunneled();
         self.beacons.confirm(cx.now, &mut self.quorum);
+        self.quorum.expire_permits(cx.now);
         let result = input(self, cx);
         self.settle(cx);
         Some(result)

@@ -129,6 +129,7 @@ impl Node {
             }
         };
         timer(self.has_news().then_some(Instant::START), "offers");
+        timer(self.quorum.permits_due(), "permits");
         timer(Some(self.clock.peer_timeout), "peers");
         timer(Some(self.transport.streams().next_deadline()), "streams");
         timer(self.addresses.local().next_deadline(), "addresses");
@@ -179,7 +180,7 @@ impl Node {
     }
 
     pub(crate) fn lease_end(&self) -> Option<Instant> {
-        self.quorum.leases().lease_end().map(|end| self.beacons.fence_end(end))
+        self.quorum.leases().lease_end().map(|end| self.beacons.fence_end(end).min(self.quorum.permits_end()))
     }
 
     pub(crate) const fn config(&self) -> &Config {

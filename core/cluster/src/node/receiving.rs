@@ -14,6 +14,7 @@ use crate::api::notice::Notice;
 use crate::context::Context;
 use crate::transport::datagram::Counter;
 use crate::transport::heartbeat::{Advertised, Trailer, advertisement};
+use crate::transport::peers::Peer;
 use crate::transport::replies::Requester;
 use crate::transport::streams::{Event, Release};
 use crate::transport::{clones, datagram, wire};
@@ -106,7 +107,7 @@ impl Node {
         self.changes.record(self.peers.heard_by_udp(cx.now, from));
         self.changes.record(self.transport.path_delivered(cx, from, remote, &self.peers));
         if !self.transport.is_ignored(remote, false, bytes, &self.settings) {
-            self.lease_received(cx, from, said, counter, fields);
+            self.lease_received(cx, from, (said, message), counter, fields);
         }
     }
 
@@ -119,10 +120,8 @@ impl Node {
         bytes: &[u8],
     ) {
         let from = self.transport.paths().node_at(remote);
-        let (Some((ref said, counter, fields)), Some(peer)) = (datagram::open(bytes), self.peers.get(from))
-        else {
-            return;
-        };
+        let Some((message, counter, fields)) = datagram::split(bytes) else { return };
+        let (Ok(said), Some(peer)) = (&Message::decode(message), self.peers.get(from)) else { return };
         let is_stream_only = peer.path.stream_needed(cx.now, self.pace.timing().lease) == Some(true);
         self.changes.record(self.peers.heard_by_stream(cx, self.settings.socket_of(from), misses_udp));
         // While another path carries datagrams, a stream does not make up for those that this one loses.
@@ -130,7 +129,7 @@ impl Node {
             self.changes.record(self.transport.path_delivered(cx, from, remote, &self.peers));
         }
         if !self.transport.is_ignored(remote, true, bytes, &self.settings) {
-            self.lease_received(cx, from, said, counter, fields);
+            self.lease_received(cx, from, (said, message), counter, fields);
         }
     }
 
@@ -138,7 +137,7 @@ impl Node {
         &mut self,
         cx: &mut Context<'_>,
         from: IpAddr,
-        said: &Envelope,
+        (said, encoded): (&Envelope, &[u8]),
         counter: Option<Counter>,
         fields: &[u8],
     ) {
@@ -169,7 +168,7 @@ impl Node {
             return self.other_list_message(cx, from, said, fields);
         }
         if let Some((of, incarnation)) = said.message.as_death_notice() {
-            self.quorum.receive(cx.now, said);
+            self.quorum.receive(cx.now, from, said);
             if self.peers.peer_died(cx, of, incarnation, self.quorum.leases()) {
                 self.beacons.peer_died(incarnation);
                 self.poll_peers(cx);
@@ -190,12 +189,16 @@ impl Node {
         if let Message::Answer { number, life, .. } = said.message
             && life == self.quorum.leases().incarnation()
         {
+            // A grant that has lost its end would look like that of an earlier release, which refuses nothing.
+            let is_cut = counter.is_none() && self.peers.get(from).is_some_and(Peer::sends_checksums);
+            let Some(refused) = datagram::refused(encoded).filter(|_| !is_cut) else { return };
+            self.quorum.heartbeat_granted(from, number, refused);
             self.peers.measure_round_trip(cx.now, from, number, self.quorum.leases());
             self.addresses.heartbeat_answered(said.from, number, counter, self.quorum.leases());
         }
         self.peers.stop_field_received(&said.message, fields);
 
-        self.quorum.receive(cx.now, said);
+        self.quorum.receive(cx.now, from, said);
         if let Message::Gone { of, life: incarnation, .. } = said.message {
             self.revocation_seen(cx, of, incarnation);
         }

@@ -43,6 +43,12 @@ impl Node {
                         self.revocation_seen(cx, of, life);
                     } else if let Message::Heartbeat { number, .. } = *message {
                         self.addresses.heartbeat_sent(number);
+                        self.quorum.heartbeat_sent(
+                            cx.now,
+                            self.settings.endpoint.ip(),
+                            message,
+                            self.pace.timing(),
+                        );
                     }
                 }
                 Effect::Tell(to, ref message) => self.send_lease_to(cx, to, message),
@@ -114,6 +120,9 @@ impl Node {
         let (now, mut bytes) = (cx.now, cx.out.buffer());
         bytes.reserve(320);
         message.encode(self.quorum.me(), self.quorum.list_name(), &mut bytes);
+        if let Some(refused) = self.quorum.refused_by(message) {
+            datagram::put_refused(&mut bytes, refused);
+        }
         datagram::put_counter(&mut bytes, self.addresses.serials().counter());
         if matches!(message, Message::Heartbeat { .. }) {
             let start = bytes.len();

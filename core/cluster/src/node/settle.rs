@@ -9,6 +9,7 @@ use standin_base::time::Duration;
 use standin_leases::Member;
 
 use super::Node;
+use crate::api::config::Fence;
 use crate::api::notice::Notice;
 use crate::changes::Changed;
 use crate::context::Context;
@@ -65,6 +66,7 @@ impl Node {
             );
             self.apply_lease_effects(cx);
             self.lease_changes(cx);
+            self.poll_permits(cx);
             if self.addresses.needs_reconciling() {
                 self.reconcile(cx);
             }
@@ -118,6 +120,7 @@ impl Node {
         let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);
         regained.into_iter().for_each(|address| self.addresses.announce(cx, address));
         self.changes.record(changed);
+        self.changes.record(self.quorum.poll_refusals(cx, self.pace.timing()));
         self.poll_commands(cx);
         self.poll_hooks(cx);
         self.changes.record(self.transport.poll_blocked(cx, &self.settings, &self.peers));
@@ -139,6 +142,18 @@ impl Node {
         if self.moves.has_pending() {
             self.moves.record_moves(cx, false, &overview!(self));
         }
+    }
+
+    /// In a majority, acquires and releases what the voters' grants call for.
+    fn poll_permits(&mut self, cx: &mut Context<'_>) {
+        let local = self.addresses.local();
+        let group_of = |address| local.configured(address).and_then(|one| one.group.as_ref()).ok_or(address);
+        let withdrawn = self.quorum.poll_permits(cx.now, self.pace.timing(), group_of);
+        if !withdrawn.is_empty() && self.pace.fence() == Fence::Packets {
+            self.addresses.block(&withdrawn);
+            self.quorum.close_blocked(&withdrawn);
+        }
+        self.apply_lease_effects(cx);
     }
 
     /// In a pair, acquires and releases what the partner's heartbeats and beacons call for.

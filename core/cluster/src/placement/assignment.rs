@@ -15,6 +15,7 @@ use standin_leases::{Leases, Member, Mode};
 use super::paused_placement::PausedPlacement;
 use super::rollout::Rollout;
 use super::stages::{forget_holders, place_in_stages};
+use super::stranded::Stranded;
 use crate::api::config::Config;
 use crate::beacons::Beacons;
 use crate::health::criteria::{Criteria, Ranking};
@@ -36,6 +37,8 @@ pub(crate) struct Assignment {
     /// The last placement was not carried out, because a pair's other node may not hear this one.
     #[cfg_attr(feature = "serde", serde(default))]
     awaits_echo: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    stranded: Stranded,
 }
 
 impl Assignment {
@@ -95,6 +98,7 @@ impl Assignment {
         beacons: &Beacons,
         quorum: &mut Quorum,
     ) {
+        self.stranded.poll(now, quorum);
         let leases = quorum.leases();
         if !self.failback.has_started() && leases.lease_end().is_some() {
             self.failback.poll_startup(now, leases.all_report(now, has_arrived));
@@ -176,6 +180,7 @@ impl Assignment {
             return;
         }
         self.paused.iter_mut().for_each(|paused| paused.placed(&goal, &offered));
+        self.stranded.placed(now, &goal, config, leases, list);
         leases.assign(now, goal, effects);
     }
 }

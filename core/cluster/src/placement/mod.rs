@@ -6,3 +6,4 @@ mod paused_placement;
 pub(crate) mod plan;
 mod rollout;
 mod stages;
+mod stranded;

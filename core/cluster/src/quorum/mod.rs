@@ -1,10 +1,13 @@
 //! This node's part in the lease protocol: the leases themselves, the agreed list of nodes, and its storage.
 //! `timing` and `fence` choose how long leases last, and what silences the addresses when one ends.
+//! `permits` has the voters check each address, and `admission` makes the leases obey that.
 
+mod admission;
 pub(crate) mod disk_stalls;
 mod fence;
 mod grant_limit;
 mod other_clusters;
+mod permits;
 mod stalls;
 pub(crate) mod timing;
 
@@ -20,8 +23,9 @@ use standin_leases::membership::{Advertisement, Membership};
 use standin_leases::message::{Envelope, Message};
 use standin_leases::node_list::NodeList;
 use standin_leases::timing::Timing;
-use standin_leases::{Effect, Input, Leases, Member, Mode, Plants, node_list_file};
+use standin_leases::{Effect, Input, Leases, Member, Mode, Plant, Plants, node_list_file};
 
+use self::admission::Admission;
 use self::disk_stalls::WriteWatch;
 use crate::api::config::Config;
 use crate::api::host::Job;
@@ -57,6 +61,8 @@ pub(crate) struct Quorum {
     logged: Logged,
     /// An address of this node's file that the last heartbeat under another list has named.
     contested: Option<IpAddr>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    admission: Admission,
 }
 
 /// The state of the leases as it was last logged.
@@ -91,6 +97,10 @@ impl Quorum {
         membership.set_new_cluster(file.new_cluster);
         let mut leases = membership.start_leases(now, timing, incarnation, plants)?;
         leases.require_admission();
+        // Permits would hide the other planted bugs, whose rules still protect older peers.
+        if plants == Plants::default() || plants.has(Plant::RecklessLeader) {
+            leases.require_permits();
+        }
         let (me, list_name) = (membership.list().find(own)?, membership.list().name());
         Some(Self {
             leases,
@@ -101,15 +111,12 @@ impl Quorum {
             list_write: WriteWatch::default(),
             logged: Logged::default(),
             contested: None,
+            admission: Admission::default(),
         })
     }
 
     pub(crate) fn input(&mut self, now: Instant, input: Input) {
         self.leases.handle(now, input, &mut self.effects);
-    }
-
-    pub(crate) fn receive(&mut self, now: Instant, envelope: &Envelope) {
-        self.leases.handle_message(now, envelope.from, &envelope.message, &mut self.effects);
     }
 
     /// Runs the leases' timers, the end of the lease first.
@@ -246,6 +253,7 @@ impl Quorum {
     pub(crate) fn adopt_list(&mut self, own: IpAddr) -> Changed {
         self.me = self.membership.list().find(own).expect("a node only uses lists that name it");
         self.list_name = self.membership.list().name();
+        self.follow_voters();
         Changed::STATUS
     }
 
@@ -261,6 +269,7 @@ impl Quorum {
     /// Takes back the emptied vector, to save an allocation.
     pub(crate) fn recycle_effects(&mut self, emptied: Vec<Effect>) {
         self.effects = emptied;
+        self.forget_refusals();
     }
 
     /// What the leader needs to assign addresses.
@@ -289,7 +298,7 @@ impl Quorum {
         self.membership.force(now, unix_seconds, &mut self.leases, &mut self.effects);
     }
 
-    /// In a pair, acquires and releases assigned addresses.
+    /// Acquires and releases assigned addresses.
     pub(crate) fn admit(&mut self, now: Instant, acquire: &[IpAddr], release: &[IpAddr]) {
         if !acquire.is_empty() || !release.is_empty() {
             self.leases.admit(now, acquire, release, &mut self.effects);

@@ -80,6 +80,7 @@ impl Overview<'_> {
         status.warnings = self.warnings(&status, &views);
         status.warnings.extend(self.timing_warnings(&views));
         status.warnings.extend(self.maintenance.pause_warning(now, &status));
+        status.warnings.extend(self.quorum.refusal_warning());
         self.add_forced_quorum(now, &mut status);
         self.beacons.add_to_status(now, &mut status, self.settings, self.peers);
         add_client_links(&mut status, &views);

@@ -37,6 +37,11 @@ const SKIP_WITHIN: Duration = Duration::from_millis(200);
 pub(crate) const DISABLED_BY: [Plant; 3] =
     [Plant::CloneIsBelieved, Plant::PlacementOutlivesRestart, Plant::OutdatedReportIsAMove];
 
+/// Whether two incarnations of a node are of one process: each starts at the time of day in microseconds, and counts up.
+pub(crate) const fn is_same_daemon(one: u64, other: u64) -> bool {
+    one.abs_diff(other) < 1_000
+}
+
 impl Peers {
     /// Whether to ignore a message, because it comes from another daemon while the known one may still be serving.
     pub(crate) fn is_from_clone(

@@ -5,12 +5,34 @@
 
 use alloc::vec::Vec;
 
+use standin_base::bytes::{Reader, Writer};
+use standin_leases::lists::{Addresses, put_addresses, take_addresses};
 use standin_leases::message::{Envelope, Message, VERSION};
 
 const MAGIC: [u8; 4] = *b"STDN";
 
 /// Follows the counter, which is a u64 and a u8 that is 1 while its sender is recovering it.
 const COUNTER_MAGIC: [u8; 4] = *b"SERL";
+
+const COUNTER_BYTES: usize = 13;
+
+/// Precedes the addresses that a grant refuses, between the message and the counter.
+const REFUSED_MAGIC: [u8; 4] = *b"RFSD";
+/// The length of a grant, with its header.
+const GRANT_BYTES: usize = 68;
+
+/// Appends the addresses that a grant refuses.
+pub(crate) fn put_refused(datagram: &mut Vec<u8>, refused: &Addresses) {
+    datagram.extend(REFUSED_MAGIC);
+    put_addresses(&mut Writer::new(datagram), refused);
+}
+
+/// The addresses that a grant refuses, given the message as [`split`] returns it. None if they cannot be read.
+pub(crate) fn refused(grant: &[u8]) -> Option<Addresses> {
+    let between = grant.get(GRANT_BYTES..grant.len().saturating_sub(COUNTER_BYTES)).unwrap_or_default();
+    let Some(list) = between.strip_prefix(&REFUSED_MAGIC) else { return Some(Addresses::new()) };
+    take_addresses(&mut Reader::new(list)).ok()
+}
 
 /// Appends the serial counter to a message.
 pub(crate) fn put_counter(datagram: &mut Vec<u8>, counter: Counter) {
@@ -132,6 +154,21 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn refusals_travel_between_a_grant_and_the_counter(all: Vec<core::net::IpAddr>, highest: u64, noise: Vec<u8>) {
+            let (mut bytes, all) = (Vec::new(), Addresses::from_iter(all));
+            let grant = Message::Answer { number: 1, life: 2, term: Default::default(), knows: 3 };
+            grant.encode(Member(1), 9, &mut bytes);
+            _ = refused(&[&bytes[..], &REFUSED_MAGIC, &noise].concat());
+            if !all.is_empty() {
+                put_refused(&mut bytes, &all);
+            }
+            put_counter(&mut bytes, Counter { highest, is_recovering: false });
+            finish(&mut bytes, &[]);
+            prop_assert_eq!(split(&bytes).and_then(|(message, ..)| refused(message)), Some(all));
+            prop_assert_eq!(open(&bytes).map(|(said, counter, _)| (said.message, counter.map(|it| it.highest))), Some((grant, Some(highest))));
+        }
+
         #[test]
         fn a_damaged_datagram_is_dropped(fields: Vec<u8>, highest: u64, is_recovering: bool, at: usize, flip in 1_u8..) {
             let (mut bytes, counter) = (message(), Counter { highest, is_recovering });

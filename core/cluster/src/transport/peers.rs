@@ -13,6 +13,7 @@ use standin_leases::message::{Lists, Report};
 use standin_leases::node_list::NodeList;
 
 use super::clock_lead::ClockLead;
+use super::clones::is_same_daemon;
 use super::hearing::Hearing;
 use super::heartbeat::{Advertised, NodeState, Trailer};
 use super::round_trip::RoundTrip;
@@ -30,9 +31,6 @@ const BURST: Duration = Duration::from_millis(50);
 
 /// A daemon that starts asks the link for other holders before it offers anything.
 const OFFERS_WITHIN: Duration = Duration::from_millis(300);
-
-/// Incarnations that are closer than this are of one process: each starts at the time of day in microseconds, and counts up.
-const INCARNATIONS_APART: u64 = 1_000;
 
 /// Another node of the list.
 #[derive(Clone, Debug, Default)]
@@ -215,7 +213,7 @@ impl Peer {
 
     /// Whether an incarnation belongs to the daemon that sent the newest heartbeat.
     pub(super) const fn is_same_process(&self, incarnation: u64) -> bool {
-        self.newest.0.abs_diff(incarnation) < INCARNATIONS_APART
+        is_same_daemon(self.newest.0, incarnation)
     }
 
     /// Whether a heartbeat was held up by TCP or a queue while the peer counted as down: its sender may be gone.
@@ -242,6 +240,11 @@ impl Peer {
     /// Whether the heartbeat with this incarnation and number is the newest that was taken in.
     pub(crate) fn is_newest(&self, heartbeat: (u64, u64)) -> bool {
         self.newest == heartbeat
+    }
+
+    /// Whether its release ends each datagram with a checksum, so that one without is damaged.
+    pub(crate) const fn sends_checksums(&self) -> bool {
+        self.sent > 0
     }
 
     /// The incarnation that its lists are from.

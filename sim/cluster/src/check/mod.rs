@@ -80,6 +80,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("holder-has-serial", "serials", "docs/development/serials.md, Where it appears"),
     ("times-follow-file", "protocol", "docs/development/lease-protocol.md, Times"),
     ("start-is-silent", "protocol", "docs/development/lease-protocol.md, Start-up silence"),
+    ("address-has-permit", "permits", "docs/no-split-brain.md, The rule"),
     (
         "lease-rests-on-grants",
         "protocol",

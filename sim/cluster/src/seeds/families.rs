@@ -147,4 +147,8 @@ pub(crate) const FAMILIES: &[Family<Action>] = &[
         let who = host_or(rng, setup, "all");
         said(setup, &green_light::firewall(rng, &who))
     }),
+    Family::new("message-kind", A_WHILE, |rng, setup| {
+        let who = host_or(rng, setup, "all");
+        said(setup, &format!("firewall {who} message {}", pick(rng, &crate::firewall::MESSAGES).1))
+    }),
 ];

@@ -92,6 +92,9 @@ impl fmt::Display for Verb {
             Self::Routes(who, accepts) => {
                 write!(f, "routes-{} {who}", if *accepts { "accept" } else { "refuse" })
             }
+            Self::Removals(who, accepts) => {
+                write!(f, "removals-{} {who}", if *accepts { "accept" } else { "refuse" })
+            }
             Self::FlushRoutes(who) => write!(f, "routes-flush {who}"),
             Self::Provider(who, fault) => match fault {
                 None => write!(f, "provider-fine {who}"),

@@ -90,7 +90,7 @@ impl<M: Machine> World<M> {
 
     #[inline]
     fn send_datagram(&mut self, host: HostId, to: SocketAddr, bytes: Vec<u8>, remark: &str, late: Duration) {
-        let way = self.datagram_way(host, to, bytes.len());
+        let way = self.datagram_way(host, to, &bytes);
         if self.now >= self.log_from {
             self.log_sent(host, to, &bytes, remark, way.err());
         }
@@ -130,12 +130,12 @@ impl<M: Machine> World<M> {
         &mut self,
         host: HostId,
         to: SocketAddr,
-        size: usize,
+        bytes: &[u8],
     ) -> Result<(HostId, SocketAddr, Duration), &'static str> {
         const NO_HOST: &str = "no host has that address";
         const NO_LINK: &str = "the sender has no link";
         const NO_SOCKET: &str = "the sender has no socket";
-        let sender = self.host(host);
+        let (sender, size) = (self.host(host), bytes.len());
         let socket = sender
             .machine()
             .map_or(sender.guard.socket, |machine| source_for(machine, to))
@@ -158,7 +158,7 @@ impl<M: Machine> World<M> {
         }
         let (has_link, is_blocked) =
             (here.kernel.usable(ours), here.drops_datagrams || self.host(far).drops_datagrams);
-        let passes = self.filter_datagram(host, far);
+        let passes = self.filter_datagram(host, far, bytes);
         match self.network.datagram(net, host, far, &mut self.datagrams) {
             _ if !has_link => Err(NO_LINK),
             _ if is_blocked || !passes => Err("a firewall drops it"),

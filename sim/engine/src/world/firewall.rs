@@ -19,6 +19,13 @@ pub enum Drops {
     Outgoing,
     /// Those that arrive, unless they belong to an established connection or answer this host's datagrams.
     Unsolicited,
+    /// The datagrams that leave with this byte at this offset.
+    Matching {
+        /// The position in the payload.
+        offset: u8,
+        /// The byte.
+        value: u8,
+    },
 }
 
 /// A protocol that a firewall can tell apart.
@@ -68,8 +75,13 @@ impl<M: Machine> World<M> {
     }
 
     /// Tracks a datagram, and returns whether both firewalls let it pass.
-    pub(super) fn filter_datagram(&mut self, from: HostId, to: HostId) -> bool {
+    pub(super) fn filter_datagram(&mut self, from: HostId, to: HostId, bytes: &[u8]) -> bool {
         let both @ [sender, receiver] = [from, to].map(|host| self.firewall(host));
+        if let Some(Firewall { drops: Drops::Matching { offset, value }, .. }) = sender
+            && bytes.get(usize::from(offset)) == Some(&value)
+        {
+            return false;
+        }
         if drops(sender, Drops::Unsolicited, IpProtocol::Udp) {
             self.hosts[from.index()].flows.insert(to, self.now);
         }

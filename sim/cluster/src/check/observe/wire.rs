@@ -31,6 +31,8 @@ pub(crate) struct Sent<'a> {
     pub(crate) daemon: &'a Cluster,
     pub(crate) disk: &'a Disk,
     pub(crate) envelope: &'a Envelope,
+    /// The whole datagram.
+    pub(crate) bytes: &'a [u8],
 }
 
 pub(crate) type Reader = Box<dyn Fn(&Observer, &Sent<'_>)>;
@@ -62,7 +64,18 @@ fn read(seen: &Observer, readers: &[Reader], world: &World<impl Simulated>, host
         };
         // The copies for a second path have no node address.
         for to in copies.iter().filter_map(|copy| seen.layout.host_at(copy.peer.ip())) {
-            let sent = Sent { host, to, life, at, clock, is_caught_up, daemon, disk, envelope };
+            let sent = Sent {
+                host,
+                to,
+                life,
+                at,
+                clock,
+                is_caught_up,
+                daemon,
+                disk,
+                envelope,
+                bytes: &copies[0].bytes,
+            };
             readers.iter().for_each(|reader| reader(seen, &sent));
         }
     }

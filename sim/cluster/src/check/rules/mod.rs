@@ -23,6 +23,7 @@ mod losses;
 mod maintenance;
 mod one_holder;
 mod overload;
+mod permits;
 mod placement;
 mod protocol;
 mod reachable;
@@ -38,6 +39,7 @@ mod units;
 use std::cell::RefCell;
 use std::rc::Rc;
 
+use standin_leases::Plant;
 use standin_sim_engine::check::Checker;
 
 pub(crate) use self::clocks::COMPARISON;
@@ -49,8 +51,13 @@ use crate::settings::Layout;
 
 pub(crate) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
     let observer = Rc::new(RefCell::new(Observer::new(layout.clone())));
+    let one_holder = RuleChecker::<one_holder::OneHolder>::boxed(&observer, true);
+    // A leader that assigns at random breaks all promises of placement and availability.
+    if layout.plants.has(Plant::RecklessLeader) || layout.plants.has(Plant::RecklessLeaderIsObeyed) {
+        return vec![one_holder];
+    }
     vec![
-        RuleChecker::<one_holder::OneHolder>::boxed(&observer, true),
+        one_holder,
         RuleChecker::<served::Served>::boxed(&observer, false),
         RuleChecker::<recovery::Recovery>::boxed(&observer, false),
         RuleChecker::<stability::Stability>::boxed(&observer, false),
@@ -83,5 +90,6 @@ pub(crate) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<protocol::Protocol>::boxed(&observer, false),
         RuleChecker::<tolerances::Tolerances>::boxed(&observer, false),
         RuleChecker::<lease_log::LeaseLog>::boxed(&observer, false),
+        RuleChecker::<permits::Permits>::boxed(&observer, false),
     ]
 }
