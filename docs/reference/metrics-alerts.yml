@@ -117,7 +117,7 @@ groups:
           summary: "{{ $labels.instance }} stalled for more than 150 ms, {{ $value | humanize }} times in ten minutes"
           description: "Stalls can cause unnecessary failovers. Find what is taking its CPU time, for example a snapshot of the virtual machine."
       - alert: StandinDuplicateAddress
-        expr: max by (job, kind) (standin_problem{kind=~"other_holder|split_brain"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"other_holder|split_brain|permit_refused"}) > 0
         for: 30s
         labels:
           severity: critical

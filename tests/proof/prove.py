@@ -13,7 +13,7 @@ EFFORT = 20_000_000
 ACQUIRE = " send reserve reserve open "
 HANDOVERS = ["wait", "close send release", "close die death_notice", "restart wait"]
 # The steps after which a second daemon can acquire the address too, if the guard is missing.
-ATTACKS = {
+COUNTEREXAMPLES = {
     Guard.ONE_RESERVATION: ACQUIRE,
     Guard.NEVER_SHRINKS: ACQUIRE + "send reserve wait",
     Guard.NEWEST_RELEASES: "send" + ACQUIRE + "release",
@@ -98,7 +98,7 @@ def main() -> None:
 
     for guard in Guard:
         model = Model(without=guard, finite=True)
-        run = Run(model, ATTACKS[guard] + ACQUIRE)
+        run = Run(model, COUNTEREXAMPLES[guard] + ACQUIRE)
         split, failure = run.example(Not(model.one_holder(run.states[-1]))), unproved(Model(without=guard))
         require(bool(split and failure), f"split brain, and no proof at `{failure}`, unless {guard.value}")
         if "--verbose" in sys.argv:

@@ -43,6 +43,15 @@ fn cluster_seeds_pass() {
     });
 }
 
+/// Without permits the same leader splits most seeds: that is the planted bug `reckless-leader-is-obeyed`.
+#[test]
+fn a_leader_that_assigns_at_random_causes_no_split_brain() {
+    let reckless = Overrides { plant: Some("reckless-leader".into()), ..Overrides::default() };
+    parallel::for_each(&(1..=40).collect::<Vec<_>>(), |&seed| {
+        passed(seed, &run_seed::<ClusterKit>(seed, &reckless, false).expect("it can be planted"));
+    });
+}
+
 #[test]
 fn cluster_seeds_pass_and_repeat() {
     passes_and_repeats::<ClusterKit>(10, &[]);

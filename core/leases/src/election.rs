@@ -329,7 +329,9 @@ impl Leases {
         } else {
             let lasts =
                 self.election.leaderless_since.is_some_and(|since| now.since(since) >= PREFER_CONNECTED);
-            length + stagger + validity.times(self.campaigns_to_skip(now, lasts))
+            // A repeated pre-vote has the same term, so late answers to the last one count for it.
+            let wait = if round == Round::Vote { length } else { validity };
+            wait + stagger + validity.times(self.campaigns_to_skip(now, lasts))
         };
         self.election.retry_at = now + retry;
         self.election.role =

@@ -333,7 +333,9 @@ impl Leader {
         if self.goal.is_none() {
             return;
         }
-        if view.plants.has(Plant::RecklessLeader) || view.plants.has(Plant::RecklessLeaderIsObeyed) {
+        let is_reckless =
+            view.plants.has(Plant::RecklessLeader) || view.plants.has(Plant::RecklessLeaderIsObeyed);
+        if is_reckless && view.timeout.is_none() {
             self.assign_at_random(view);
         } else if core::mem::take(&mut self.replan) {
             let all_reported = view.plants.has(Plant::GivesUnheard)

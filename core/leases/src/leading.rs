@@ -86,13 +86,15 @@ impl Leases {
         }
     }
 
-    /// Transfers leadership to a node that hears one which this node does not reach, and is connected at least as well.
+    /// Transfers leadership to a node that hears one which this node does not reach, hears the `needed` ones, and is
+    /// connected at least as well.
     /// Returns whether there is one. Excluded nodes get no grants, so this goes by what the nodes hear.
     #[doc(hidden, alias = "internal")]
     pub fn transfer_leadership_towards(
         &mut self,
         now: Instant,
         unreachable: Member,
+        needed: &[Member],
         out: &mut Vec<Effect>,
     ) -> bool {
         let own = self.others().filter(|other| self.is_live(now, *other)).count() as u32;
@@ -100,6 +102,7 @@ impl Leases {
             report.leased
                 && self.is_live(now, **member)
                 && report.hears.contains(unreachable)
+                && needed.iter().all(|one| one == *member || report.hears.contains(*one))
                 && report.hears.len() >= own
         };
         let best = self.peers.reports().iter().filter(qualifies).max_by_key(|(_, report)| report.hears.len());

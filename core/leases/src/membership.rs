@@ -509,6 +509,7 @@ impl Membership {
             (self.is_pair || list.is_pair()) && self.list.is_voter(self.me) && !list.is_voter(self.me);
         let start_over = adoption != Adoption::Later
             || missed_removal
+            || self.was_left_behind(now, &list, leases)
             || self.is_removed()
             || self.is_other_generation(&list)
             || !list.has_same_numbers(&self.list);

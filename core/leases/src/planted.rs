@@ -192,7 +192,7 @@ plants! {
     BeaconGrantIsCut "beacon-grant-is-cut",
     /// A node of a pair only broadcasts its beacons while heartbeats fail.
     PairOnlyBroadcasts "pair-only-broadcasts",
-    /// The leader assigns addresses at random, also to several nodes. Permits must still prevent split brain.
+    /// A majority's leader assigns addresses at random, also to several nodes. Permits must still prevent split brain.
     RecklessLeader "reckless-leader",
     /// The same, and nodes obey it without permits.
     RecklessLeaderIsObeyed "reckless-leader-is-obeyed",

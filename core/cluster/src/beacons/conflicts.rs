@@ -179,7 +179,8 @@ mod tests {
     /// The millisecond at which each of two holders yields. A delay of `None` loses all of that node's beacons.
     fn run(senders: [Sender; 2], ages: [u64; 2], delays: [Option<u64>; 2]) -> [Option<u64>; 2] {
         let mut conflicts = [Conflicts::default(), Conflicts::default()];
-        let (mut under_way, mut sent, mut yielded) = ([VecDeque::new(), VecDeque::new()], [0; 2], [None; 2]);
+        let mut under_way: [VecDeque<(u64, Header, Duration)>; 2] = Default::default();
+        let (mut sent, mut yielded) = ([0; 2], [None; 2]);
         for (millis, at) in (0..150).flat_map(|tick| [(tick * TICK, 0), (tick * TICK, 1)]) {
             let (now, age) = (Instant((9_000 + millis) * 1_000), Duration::from_millis(ages[at] + millis));
             if under_way[1 - at].front().is_some_and(|(arrival, ..)| *arrival <= millis) {

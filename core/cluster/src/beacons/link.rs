@@ -247,6 +247,7 @@ impl Link {
         from: &Header,
         mut own: Header,
     ) {
+        self.rivals.retain(|(known, _)| Some(*known) != mac);
         let is_late = cx.now < self.backlog_ends;
         own.flags = Flags::REPLY;
         own.flags.set(Flags::LATE, is_late);

@@ -71,7 +71,9 @@ impl Beacons {
             return;
         } else if relation != Relation::Rival && parts.peers.get(from.sender.address).is_some() {
             link.hear(cx, beacon.mac, &from, own);
-        } else if let Some(mac) = beacon.mac.filter(|_| relation == Relation::Rival && !marks.is_empty()) {
+        } else if let Some(mac) = beacon.mac.filter(|_| relation == Relation::Rival && !marks.is_empty())
+            && (own.sender.is_quorum_alone() || from.sender.is_quorum_alone())
+        {
             link.hear_rival(now, mac);
         }
         for &(address, mark) in marks.iter().filter(|(_, mark)| !matches!(mark, Mark::Held(_))) {

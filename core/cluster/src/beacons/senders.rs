@@ -65,6 +65,8 @@ impl Senders<'_> {
         let may_miss_change =
             !own.needs_majority && own.version < sender.version || self.is_left_behind(sender);
         let is_up = || self.peers.get(sender.address).is_some_and(|peer| peer.up);
-        sender.list_name == own.list_name || is_same_cluster(own, sender) && is_up() && !may_miss_change
+        // A beacon may be from before the first list was committed.
+        let is_ours = is_same_cluster(own, sender) || sender.founded == 0 && sender.needs_majority;
+        sender.list_name == own.list_name || is_ours && is_up() && !may_miss_change
     }
 }

@@ -168,7 +168,7 @@ impl Node {
             return self.other_list_message(cx, from, said, fields);
         }
         if let Some((of, incarnation)) = said.message.as_death_notice() {
-            self.quorum.receive(cx.now, from, said);
+            self.quorum.receive(cx.now, from, said, Trailer::tagged(fields));
             if self.peers.peer_died(cx, of, incarnation, self.quorum.leases()) {
                 self.beacons.peer_died(incarnation);
                 self.poll_peers(cx);
@@ -198,7 +198,7 @@ impl Node {
         }
         self.peers.stop_field_received(&said.message, fields);
 
-        self.quorum.receive(cx.now, from, said);
+        self.quorum.receive(cx.now, from, said, Trailer::tagged(fields));
         if let Message::Gone { of, life: incarnation, .. } = said.message {
             self.revocation_seen(cx, of, incarnation);
         }

@@ -129,6 +129,7 @@ impl Node {
             bytes.extend_from_slice(&self.own.state().trailer(now, self.quorum.advertisement(now)));
             self.maintenance.advertise_pause(now, &mut bytes);
             self.pace.advertised_limit().put(&mut bytes);
+            self.quorum.put_field(&mut bytes);
             self.beacons.put_fields(&mut bytes);
             datagram::finish_from(&mut bytes, start);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {

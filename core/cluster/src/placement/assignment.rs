@@ -180,7 +180,7 @@ impl Assignment {
             return;
         }
         self.paused.iter_mut().for_each(|paused| paused.placed(&goal, &offered));
-        self.stranded.placed(now, &goal, config, leases, list);
+        self.stranded.placed(now, (&goal, &offered), config, leases, list);
         leases.assign(now, goal, effects);
     }
 }

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
+use standin_leases::message::Report;
 use standin_leases::node_list::NodeList;
 use standin_leases::{Leases, Member};
 
@@ -21,6 +22,8 @@ const PAUSE: Duration = Duration::from_secs(30);
 pub(super) struct Stranded {
     /// The unreachable voters whose files let them serve an address that has no place.
     servers: Vec<Member>,
+    /// While there are any: the nodes that alone offer one of their addresses, which the next leader must not lose.
+    sole_servers: Vec<Member>,
     not_before: Instant,
 }
 
@@ -29,7 +32,7 @@ impl Stranded {
     pub(super) fn placed(
         &mut self,
         now: Instant,
-        goal: &BTreeMap<IpAddr, Member>,
+        (goal, reports): (&BTreeMap<IpAddr, Member>, &[(Member, Report)]),
         config: &Config,
         leases: &Leases,
         list: &NodeList,
@@ -41,6 +44,13 @@ impl Stranded {
         if servers.iter().any(|server| !self.servers.contains(server)) {
             self.not_before = self.not_before.max(now + WAIT);
         }
+        let is_sole_server = |node: &Member| {
+            let has_standby = |address| {
+                reports.iter().any(|(other, it)| other != node && it.lists().offers.contains(address))
+            };
+            !servers.is_empty() && goal.iter().any(|(address, to)| to == node && !has_standby(address))
+        };
+        self.sole_servers = reports.iter().map(|(node, _)| *node).filter(is_sole_server).collect();
         self.servers = servers;
     }
 
@@ -50,7 +60,10 @@ impl Stranded {
         if !leases.leads() {
             self.servers.clear();
         } else if now >= self.not_before
-            && self.servers.iter().any(|server| leases.transfer_leadership_towards(now, *server, effects))
+            && self
+                .servers
+                .iter()
+                .any(|server| leases.transfer_leadership_towards(now, *server, &self.sole_servers, effects))
         {
             self.not_before = now + PAUSE;
         }

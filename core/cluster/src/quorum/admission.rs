@@ -17,7 +17,10 @@ use crate::api::notice::Notice;
 use crate::api::status::Warning;
 use crate::changes::Changed;
 use crate::context::Context;
+use crate::transport::datagram;
 
+/// The tag of the heartbeat's empty field that sets [`Heartbeat::leaving_is_open`].
+const TAG: u8 = 12;
 /// A refusal is reported once it has lasted this much longer than a grant, which the previous holder's reservation may take.
 const LASTING: Duration = Duration::from_secs(1);
 
@@ -48,13 +51,14 @@ pub(super) struct Admission {
 
 impl Quorum {
     /// Passes a peer's message to the leases, and reserves what they grant.
-    pub(crate) fn receive(&mut self, now: Instant, node: IpAddr, envelope: &Envelope) {
+    pub(crate) fn receive(&mut self, now: Instant, node: IpAddr, envelope: &Envelope, tagged: &[u8]) {
         let known = self.effects.len();
         self.leases.handle_message(now, envelope.from, &envelope.message, &mut self.effects);
         let Admission { reservations, refusals, .. } = &mut self.admission;
         if let Message::Heartbeat { number, asks, ref report, .. } = envelope.message {
             // The leases deny a heartbeat whose lists they do not know.
             let Some(lists) = self.leases.lists_of(envelope.from, report) else { return };
+            let leaving_is_open = datagram::field(tagged, TAG).is_some();
             let heartbeat = Heartbeat {
                 node,
                 incarnation: report.life,
@@ -62,6 +66,7 @@ impl Quorum {
                 length: asks,
                 lists,
                 digest: report.digest,
+                leaving_is_open,
             };
             let is_grant =
                 |effect: &Effect| matches!(effect, Effect::Send(_, Message::Answer { number: 1.., .. }));
@@ -79,6 +84,19 @@ impl Quorum {
         }
     }
 
+    /// Appends the tagged field of a heartbeat.
+    pub(crate) fn put_field(&self, fields: &mut Vec<u8>) {
+        if self.leaving_is_open() {
+            datagram::put_field(fields, TAG, &[]);
+        }
+    }
+
+    /// An address may wait for its units for minutes, and must keep its permit although voters restart meanwhile.
+    fn leaving_is_open(&self) -> bool {
+        self.leases.is_releasing()
+            && self.leases.lists().leaving.iter().all(|one| self.admission.permits.is_open(*one))
+    }
+
     /// The addresses that have to go with a message, because it is a grant that refuses them.
     pub(crate) fn refused_by(&self, message: &Message) -> Option<&Addresses> {
         let &Message::Answer { life, number, .. } = message else { return None };
@@ -93,11 +111,18 @@ impl Quorum {
     /// Records this node's heartbeat, and its own vote on that.
     pub(crate) fn heartbeat_sent(&mut self, now: Instant, node: IpAddr, message: &Message, timing: &Timing) {
         let &Message::Heartbeat { number, asks, ref report, .. } = message else { return };
-        let it = &mut self.admission;
+        let (leaving_is_open, it) = (self.leaving_is_open(), &mut self.admission);
         // Where permits are required, the leases leave it to the caller to omit the lists.
         let Some(lists) = &report.lists else { return };
-        let heartbeat =
-            Heartbeat { node, incarnation: report.life, number, length: asks, lists, digest: report.digest };
+        let heartbeat = Heartbeat {
+            node,
+            incarnation: report.life,
+            number,
+            length: asks,
+            lists,
+            digest: report.digest,
+            leaving_is_open,
+        };
         it.permits.send(now, &heartbeat, timing.fence);
         if self.leases.may_grant(now) {
             it.permits.granted(node, number, it.reservations.reserve(now, &heartbeat));

@@ -4,7 +4,7 @@
 //!
 //! 1. A voter that grants a heartbeat [reserves](Reservations::reserve) each address in `holds` for its sender, unless
 //!    another daemon's reservation is running. During its start-up silence it grants nothing, not even to itself.
-//! 2. `leaving`, and heartbeats that were overtaken, only renew reservations.
+//! 2. Heartbeats that were overtaken only renew reservations. So does `leaving`, unless its sender has permits for it.
 //! 3. The grant lists the named addresses that the voter has not reserved.
 //! 4. A reservation never shrinks. Only its daemon [ends it early](Reservations::release): by a later heartbeat that omits
 //!    the address, or by its death notice.
@@ -40,6 +40,8 @@ pub(super) struct Heartbeat<'a> {
     pub(super) lists: &'a Lists,
     /// The digest of those lists. While it stays the same, the work does not grow with the number of addresses.
     pub(super) digest: u64,
+    /// The sender has permits for all of `leaving`, so none of that is a leftover.
+    pub(super) leaving_is_open: bool,
 }
 
 impl Heartbeat<'_> {
@@ -103,15 +105,16 @@ impl Reservations {
         let known = self.remove(heartbeat.node, heartbeat.incarnation);
         let mut own =
             known.unwrap_or_else(|| Reservation { newest: id, arrived: now, ..Reservation::default() });
+        let named = heartbeat.named();
         if id == own.newest {
+            let wanted = if heartbeat.leaving_is_open { &named } else { &heartbeat.lists.holds };
             let is_free = |address: &IpAddr| {
                 self.by_node.values().flatten().all(|other| !other.addresses.contains(address))
             };
-            let new = difference(&heartbeat.lists.holds, &own.addresses).copied().filter(is_free).collect();
+            let new = difference(wanted, &own.addresses).copied().filter(is_free).collect();
             own.addresses.merge(&new);
         }
         own.renew(heartbeat.length);
-        let named = heartbeat.named();
         own.digest = (named == own.addresses).then_some(heartbeat.digest);
         let refused = difference(&named, &own.addresses).copied().collect();
         self.by_node.entry(heartbeat.node).or_default().push(own);
@@ -224,8 +227,11 @@ impl Permits {
     /// Moves the deadline towards `wanted`, as far as the permits of all open addresses allow.
     pub(super) fn extend(&mut self, wanted: Instant) {
         let since = self.lists_since.map_or(u64::MAX, |(_, number)| number);
-        let covers_all =
-            |grant: &&Grant| grant.number >= since && grant.refused.is_empty() && grant.end >= wanted;
+        let covers_all = |grant: &&Grant| {
+            grant.number >= since
+                && grant.end >= wanted
+                && !grant.refused.iter().any(|one| self.is_open(*one))
+        };
         let end = if self.grants_of_voters().filter(covers_all).count() >= self.majority() {
             wanted
         } else {
@@ -242,6 +248,10 @@ impl Permits {
     /// This node has served without a majority so far. Its addresses need permits from the end of that lease on.
     pub(super) fn carry_over(&mut self, addresses: Addresses, lease_end: Instant) {
         (self.open, self.open_until) = (addresses, lease_end);
+    }
+
+    pub(super) fn is_open(&self, address: IpAddr) -> bool {
+        self.open.contains(&address)
     }
 
     /// When the fence has to close.

@@ -38,6 +38,14 @@ impl Membership {
         is_direct && next.is_pair_of(&self.configured)
     }
 
+    /// Whether others have ended this node's pair while it was apart. They may serve its addresses, so the lease that it has
+    /// granted itself must not run on.
+    pub(super) fn was_left_behind(&self, now: Instant, next: &NodeList, leases: &Leases) -> bool {
+        let is_apart = leases.partner().is_some() && now >= leases.apart_at();
+        let is_own = next.get(next.made.term.leader).is_some_and(|leader| leader.address == self.me);
+        is_apart && !is_own && !next.has_same_voters(&self.list) && leases.serving().next().is_some()
+    }
+
     /// Makes a poll due if the pair is about to begin, because until then the loss of either node is an outage. That
     /// includes the time from the acknowledgement of the list of two voters to its commit.
     pub(super) fn hasten_pair(&mut self) {

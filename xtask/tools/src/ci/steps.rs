@@ -94,6 +94,7 @@ pub(super) const STEPS: &[Step] = &[
         tool: Some("cargo deny"),
         ..COMPUTES
     },
+    Step { name: "proof", work: Work::Tool("tests/proof/run"), tool: Some("python3"), ..COMPUTES },
     Step {
         name: "build-sim",
         work: Work::Cargo(&["test", "--no-run", "--profile", "sim", "-p", "standin-simulation"]),

@@ -18,17 +18,26 @@ struct Sent {
     number: u64,
     length: Duration,
     lists: Lists,
+    leaving_is_open: bool,
 }
 
 impl Sent {
     fn new(node: u8, number: u64, holds: &[u8], leaving: &[u8]) -> Self {
         let lists = Lists { holds: addresses(holds), leaving: addresses(leaving), ..Lists::default() };
-        Self { node, incarnation: 1, number, length: LONGEST, lists }
+        Self { node, incarnation: 1, number, length: LONGEST, lists, leaving_is_open: false }
     }
 
     fn heartbeat(&self) -> Heartbeat<'_> {
-        let &Self { node, incarnation, number, length, ref lists } = self;
-        Heartbeat { node: host(node), incarnation, number, length, lists, digest: lists.digest() }
+        let &Self { node, incarnation, number, length, ref lists, leaving_is_open } = self;
+        Heartbeat {
+            node: host(node),
+            incarnation,
+            number,
+            length,
+            lists,
+            digest: lists.digest(),
+            leaving_is_open,
+        }
     }
 }
 
@@ -89,6 +98,7 @@ impl Node {
         }
         self.last.incarnation += u64::from(rng.chance(50_000));
         self.last.number += 1;
+        self.last.leaving_is_open = rng.chance(300_000);
         self.last.length = if rng.chance(300_000) { FENCE.times(3) } else { LONGEST };
         let named = self.last.heartbeat().named();
         self.added.retain(|address| named.contains(address));
@@ -214,6 +224,7 @@ fn only_the_newest_heartbeat_begins_or_ends_a_reservation() {
         (&omits, &holds(1), false),
         (&holds(1), &leaves, true),
         (&leaves, &leaves, false),
+        (&leaves, &Sent { leaving_is_open: true, ..leaves.clone() }, true),
         (&holds(1), &restarted, true),
     ] {
         assert_eq!(is_reserved(&[(10, first), (20, second)], at(30)), stays);
