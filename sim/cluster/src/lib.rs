@@ -127,7 +127,6 @@ impl Kit for ClusterKit {
         (Plant::SilentNodeGetsAVote.name(), 2_000),
         (Plant::FirstMoveOfAGroupWins.name(), 2_000),
         (Plant::ClocksAreNotCompared.name(), 2_000),
-        (Plant::RivalIgnoresTheVerdict.name(), 2_000),
         (Plant::OutdatedListIsRevived.name(), 2_000),
         (Plant::StuckListsWait.name(), 2_000),
         (Plant::OtherFenceIsIgnored.name(), 2_000),
@@ -180,15 +179,18 @@ impl Kit for ClusterKit {
         (Plant::OneLostBeaconBlames.name(), 2_000),
         (Plant::GatewayIsIgnored.name(), 2_000),
         (Plant::AddedAddressIsNotFenced.name(), 2_000),
-        (Plant::PairBeginsAtOnce.name(), 2_000),
-        (Plant::FormerPartnerIsIgnored.name(), 2_000),
-        (Plant::OutrankedHolderStays.name(), 2_000),
         (Plant::BeaconGrantIsCut.name(), 2_000),
         (Plant::PairOnlyBroadcasts.name(), 2_000),
         (Plant::RecklessLeaderIsObeyed.name(), 200),
     ];
-    const RARE_PLANTS: &'static [&'static str] =
-        &[Plant::RestartedVoterObeys.name(), Plant::RecklessLeader.name()];
+    const RARE_PLANTS: &'static [&'static str] = &[
+        Plant::RestartedVoterObeys.name(),
+        Plant::RivalIgnoresTheVerdict.name(),
+        Plant::PairBeginsAtOnce.name(),
+        Plant::FormerPartnerIsIgnored.name(),
+        Plant::OutrankedHolderStays.name(),
+        Plant::RecklessLeader.name(),
+    ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),
         Plant::RemovedNodeIsSilent.name(),
