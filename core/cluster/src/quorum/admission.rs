@@ -219,6 +219,19 @@ impl Quorum {
         withdrawn
     }
 
+    /// Acquires and releases assigned addresses.
+    pub(crate) fn admit(&mut self, now: Instant, acquire: &[IpAddr], release: &[IpAddr]) {
+        if !acquire.is_empty() || !release.is_empty() {
+            self.leases.admit(now, acquire, release, &mut self.effects);
+        }
+    }
+
+    /// The fence has closed at `end`, although the lease may have been renewed.
+    pub(crate) fn end_lease(&mut self, now: Instant, end: Instant) {
+        self.logged.lease_end = self.logged.lease_end.map(|logged| logged.min(end));
+        self.leases.end_lease(now, &mut self.effects);
+    }
+
     /// Follows which addresses are assigned, and which can no longer answer.
     fn follow_holdings(&mut self, now: Instant) {
         let (it, leases) = (&mut self.admission, &self.leases);

@@ -109,7 +109,7 @@ impl Node {
     fn receive(&mut self, now: Instant, message: &Message, denies: bool) -> Option<Message> {
         match message {
             Message::Heartbeat(of) if denies || now < self.silent_until => {
-                self.reservations.release(now, &of.heartbeat())
+                self.reservations.release(now, &of.heartbeat());
             }
             Message::Heartbeat(of) => {
                 let refused = self.reservations.reserve(now, &of.heartbeat());
@@ -120,7 +120,7 @@ impl Node {
             }
             Message::Grant { .. } => {}
             Message::DeathNotice(node, incarnation) => {
-                self.reservations.death_notice(host(*node), *incarnation)
+                self.reservations.death_notice(host(*node), *incarnation);
             }
         }
         None
@@ -173,7 +173,7 @@ fn run(seed: u64) -> usize {
         match &sent {
             Some(grant @ Message::Grant { of, .. }) => network.push((of.node, grant.clone())),
             Some(message) => {
-                network.extend((0..=voters).filter(|_| rng.chance(850_000)).map(|to| (to, message.clone())))
+                network.extend((0..=voters).filter(|_| rng.chance(850_000)).map(|to| (to, message.clone())));
             }
             None => {}
         }
