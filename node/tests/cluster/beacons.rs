@@ -110,7 +110,7 @@ fn the_younger_of_two_single_nodes_yields_when_their_link_is_joined() {
     for node in [1, 0] {
         write(&bed, &(nodes_line(&[node]) + LONG_LEASES + &section(&address)));
         bed.start(node).unwrap();
-        shows(|| log(&bed, node), "taken");
+        shows(|| log(&bed, node), " taken ");
     }
     bed.heal(Network::Public).unwrap();
     shows(|| log(&bed, 0), "yielding");

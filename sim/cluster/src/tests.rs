@@ -50,6 +50,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "hook-fail n0 fit and hook-hang n0 start and hook-slow n0 address-up 2s and hook-fine n0 unfit",
         "service-stop n0 web and service-hang n2 web and service-start n1 web",
         "routes-refuse n0 and routes-accept n1 and routes-flush all",
+        "removals-refuse n0 and removals-accept all",
         "kill-guard n0 and udp all off",
         "firewall n0 stateful and firewall n1 in udp and firewall all out tcp and firewall n2 off",
         "unit n0 web.service start",

@@ -439,7 +439,7 @@ impl Beacons {
             (since != Instant::NEVER).then_some((address, since))
         });
         self.held_since = aged.collect();
-        marks.extend(self.rivals.open().map(|address| (Mark::Asked, address)));
+        marks.extend(self.rivals.asked().map(|address| (Mark::Asked, address)));
         let mut by_link: BTreeMap<&String, Vec<_>> = BTreeMap::new();
         for (mark, address) in marks {
             // An address that a reload has removed may have been on any of them.

@@ -167,7 +167,7 @@ impl Rivals {
         now >= self.due || self.has_heard(now) && now >= self.sweep_at
     }
 
-    /// To be called when [due](Self::is_due). Returns whether the open or the withheld addresses have changed.
+    /// To be called when [due](Self::is_due). Returns whether the asked or the withheld addresses have changed.
     #[inline(never)]
     pub(super) fn poll(
         &mut self,
@@ -176,7 +176,7 @@ impl Rivals {
         can_ask: bool,
         quorum: &Quorum,
     ) -> bool {
-        let (now, leases, count) = (cx.now, quorum.leases(), self.open.len());
+        let (now, leases, count) = (cx.now, quorum.leases(), self.asked().count());
         let sweeps = self.has_heard(now) && now >= self.sweep_at;
 
         let has_lease = leases.lease_end().is_some();
@@ -236,7 +236,7 @@ impl Rivals {
         let mut withheld: Addresses = self.open().filter(|address| asks && !leases.keeps(*address)).collect();
         withheld.merge(&self.barred);
         core::mem::replace(&mut self.withheld, withheld) != self.withheld
-            || count != self.open.len()
+            || count != self.asked().count()
             || is_news
     }
 
@@ -283,7 +283,13 @@ impl Rivals {
         }
     }
 
-    pub(super) fn open(&self) -> impl Iterator<Item = IpAddr> {
+    /// The open addresses, without those that only wait for the old lease of a member.
+    pub(super) fn asked(&self) -> impl Iterator<Item = IpAddr> {
+        let only_waits = |it: Answer| it.has_joined && it.weight > Weight::Advisory;
+        self.open.iter().filter(move |(_, it)| !it.is_some_and(only_waits)).map(|(address, _)| *address)
+    }
+
+    fn open(&self) -> impl Iterator<Item = IpAddr> {
         self.open.keys().copied()
     }
 

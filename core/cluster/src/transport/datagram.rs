@@ -156,7 +156,7 @@ mod tests {
     proptest! {
         #[test]
         fn refusals_travel_between_a_grant_and_the_counter(all: Vec<core::net::IpAddr>, highest: u64, noise: Vec<u8>) {
-            let (mut bytes, all) = (Vec::new(), Addresses::from_iter(all));
+            let (mut bytes, all) = (Vec::new(), all.iter().map(core::net::IpAddr::to_canonical).collect::<Addresses>());
             let grant = Message::Answer { number: 1, life: 2, term: Default::default(), knows: 3 };
             grant.encode(Member(1), 9, &mut bytes);
             _ = refused(&[&bytes[..], &REFUSED_MAGIC, &noise].concat());

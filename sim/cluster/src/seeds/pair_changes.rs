@@ -44,7 +44,11 @@ pub(super) fn change_pair(it: &mut Script<'_>) {
         it.boot(added);
     }
     it.former_nodes = std::mem::replace(&mut it.nodes, nodes);
-    it.wait(300, 2_500);
+    if host == leaving {
+        it.during(&format!("removals-refuse {host}"), |it| it.wait(300, 2_500));
+    } else {
+        it.wait(300, 2_500);
+    }
     it.during(&cut, |it| {
         it.wait(4_000, 6_000);
         let stalled = it.node();

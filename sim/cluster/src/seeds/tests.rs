@@ -34,11 +34,16 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
         families.extend(plan.steps.iter().filter_map(|step| step.family));
         words.extend(text.split_whitespace().map(str::to_owned));
     }
-    // A rare sequence is drawn by itself, and so is the one with a rare verb.
+    // A rare sequence is drawn by itself, and so are those with a rare verb.
     for name in SEQUENCE_NAMES {
+        let rare_verb = match name {
+            "replace-disk" => Some("copy-node-list"),
+            "change-pair" => Some("removals-refuse"),
+            _ => None,
+        };
         let alone = Overrides { families: Some(vec![name.to_owned()]), ..Overrides::default() };
         for seed in 0..50 {
-            if families.contains(name) && (name != "replace-disk" || words.contains("copy-node-list")) {
+            if families.contains(name) && rare_verb.is_none_or(|verb| words.contains(verb)) {
                 break;
             }
             let (_, plan) =
