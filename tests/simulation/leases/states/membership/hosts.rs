@@ -154,6 +154,10 @@ impl Hosts {
 
     pub(super) fn start(&mut self, at: usize) {
         let host = &mut self.hosts[at];
+        // A daemon refuses to start with a file that omits it.
+        if !has(host.file, at) {
+            return;
+        }
         let file: Vec<IpAddr> = members(host.file).map(address).collect();
         let mut membership = Membership::new(address(at), &file, host.disk.clone().map(|stored| stored.list));
         membership.set_new_cluster(!host.joins_only);

@@ -127,7 +127,9 @@ impl Hosts {
                 usable.push((able, majority));
                 majorities.extend((!list.is_pair() && majority > 1).then_some((able, majority, list.made)));
             }
-            pairs.extend((list.is_pair() && able != 0).then_some((able, list.made)));
+            // A node that is cut off makes later lists of a pair that has begun before.
+            let earlier = members(able).filter_map(|at| self.hosts[at].alone_under);
+            pairs.extend((list.is_pair() && able != 0).then(|| (able, earlier.fold(list.made, Ord::min))));
         }
         let escapes = |&(pair, began): &(Set, ListVersion)| {
             majorities

@@ -33,6 +33,12 @@ fn change(name: &'static str, from: Set, to: Set) -> Change {
     Change { name, from, to, steps: [edit(to)].into_iter().chain(boot).collect(), ..Change::default() }
 }
 
+/// A partner that runs has to consent to its removal.
+fn with_consent(mut change: Change) -> Change {
+    change.steps[0] = Action::Edit { hosts: change.from | change.to, file: change.to };
+    change
+}
+
 fn then(mut change: Change, step: Action) -> Change {
     change.steps.push(step);
     change
@@ -57,8 +63,8 @@ fn changes() -> Vec<(Change, u8, u8)> {
         (change("a pair grows", 0b11, 0b111), 1, 1),
         (change("three become a pair", 0b111, 0b11), 1, 2),
         (change("one becomes a pair", 0b1, 0b11), 1, 1),
-        (change("a pair becomes one", 0b11, 0b1), 1, 2),
-        (change("replace a partner", 0b11, 0b101), 1, 1),
+        (with_consent(change("a pair becomes one", 0b11, 0b1)), 0, 0),
+        (with_consent(change("replace a partner", 0b11, 0b101)), 1, 1),
         (Change { dead: 0b10, ..change("replace a dead partner", 0b11, 0b101) }, 1, 1),
         (Change { steps: wrong_file, ..change("one wrong file", 0b111, 0b111) }, 1, 2),
         (Change { dead: 0b11000, steps: corrected, ..change("correct a file", 0b11111, 0b11111) }, 0, 1),
@@ -83,6 +89,15 @@ fn search_all(bound: impl Fn(u8, u8) -> u8) {
 #[test]
 fn changes_of_the_nodes_are_safe_and_complete() {
     search_all(|quick, _| quick);
+}
+
+/// A known limit: the remaining node can renew its own lease and fail before its partner has learnt of its removal.
+/// The scenario `pairs/survivor_stalls_after_a_removal` shows that beacons prevent the overlap.
+#[test]
+fn removing_a_running_partner_needs_beacons() {
+    let change = with_consent(change("a pair becomes one", 0b11, 0b1));
+    search(&change, 1, Plants::default(), &[TwoHosts]).unwrap_err();
+    search(&change, 1, Plants::default(), &[DisjointMajorities, Outage, Stuck]).unwrap();
 }
 
 #[test]
