@@ -267,6 +267,7 @@ fn a_refusal_limits_the_deadline_only_while_its_address_is_open() {
         (at(600), vec![host(101)], vec![host(2)])
     );
     holder.close(|address| address == host(101));
+    assert_eq!(both.map(|address| holder.is_open(address)), [true, false]);
     holder.extend(at(900));
     assert_eq!(holder.deadline(), at(700));
 }
