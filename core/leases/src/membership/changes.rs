@@ -88,7 +88,13 @@ impl Membership {
         {
             let list = list.clone();
             drop(promoted);
+            let removed_partner =
+                self.list.voter_addresses().find(|node| self.is_pair && list.find(*node).is_none());
             self.activate(now, list, Adoption::Later, leases, out);
+            if let Some(partner) = removed_partner {
+                // It gets no more heartbeats, and would take over while this node's next lease is running.
+                self.send_list(partner, out);
+            }
             return self.hasten_pair();
         }
         let message = || Message::Nodes { list: Box::new(list.clone()), in_use: false };

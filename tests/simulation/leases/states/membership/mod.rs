@@ -63,7 +63,7 @@ fn changes() -> Vec<(Change, u8, u8)> {
         (change("a pair grows", 0b11, 0b111), 1, 1),
         (change("three become a pair", 0b111, 0b11), 1, 2),
         (change("one becomes a pair", 0b1, 0b11), 1, 1),
-        (with_consent(change("a pair becomes one", 0b11, 0b1)), 0, 0),
+        (with_consent(change("a pair becomes one", 0b11, 0b1)), 1, 1),
         (with_consent(change("replace a partner", 0b11, 0b101)), 1, 1),
         (Change { dead: 0b10, ..change("replace a dead partner", 0b11, 0b101) }, 1, 1),
         (Change { steps: wrong_file, ..change("one wrong file", 0b111, 0b111) }, 1, 2),
@@ -89,15 +89,6 @@ fn search_all(bound: impl Fn(u8, u8) -> u8) {
 #[test]
 fn changes_of_the_nodes_are_safe_and_complete() {
     search_all(|quick, _| quick);
-}
-
-/// A known limit: the remaining node can renew its own lease and fail before its partner has learnt of its removal.
-/// The scenario `pairs/survivor_stalls_after_a_removal` shows that beacons prevent the overlap.
-#[test]
-fn removing_a_running_partner_needs_beacons() {
-    let change = with_consent(change("a pair becomes one", 0b11, 0b1));
-    search(&change, 1, Plants::default(), &[TwoHosts]).unwrap_err();
-    search(&change, 1, Plants::default(), &[DisjointMajorities, Outage, Stuck]).unwrap();
 }
 
 #[test]
