@@ -101,7 +101,23 @@ impl Leases {
     #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn is_admitted(&self, address: IpAddr) -> bool {
-        self.serves(address) || self.holdings.is_admitted(address)
+        self.serves(address) || self.holdings.admitted().contains(&address)
+    }
+
+    /// All [admitted](Self::is_admitted) addresses.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn admitted_addresses(&self) -> Addresses {
+        let mut all: Addresses = self.serving().collect();
+        all.merge(self.holdings.admitted());
+        all
+    }
+
+    /// All addresses that the host [has yet to remove](Self::releases).
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn releasing_addresses(&self) -> Addresses {
+        self.holdings.releasing().collect()
     }
 
     /// Ends the lease early.

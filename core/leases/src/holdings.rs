@@ -325,8 +325,7 @@ impl Holdings {
 
     /// The lease has ended: the fence cuts off what is being released by this time, even if the host never reports it.
     pub(super) fn expect_fence(&mut self, at: Instant) {
-        let releasing = self.hosted.iter().filter(|(_, state)| *state == State::Releasing);
-        (self.fenced, self.fenced_at) = (releasing.map(|(address, _)| address).collect(), at);
+        (self.fenced, self.fenced_at) = (self.releasing().collect(), at);
     }
 
     /// A new lease has reached the fence, possibly before it acted.
@@ -385,8 +384,12 @@ impl Holdings {
         self.release(release.iter().copied().filter(is_served).collect(), out);
     }
 
-    pub(super) fn is_admitted(&self, address: IpAddr) -> bool {
-        self.admitted.contains(&address)
+    pub(super) const fn admitted(&self) -> &Addresses {
+        &self.admitted
+    }
+
+    pub(super) fn releasing(&self) -> impl Iterator<Item = IpAddr> {
+        self.hosted.all_in(State::Releasing)
     }
 
     pub(super) const fn revision(&self) -> (u64, u64) {
@@ -409,7 +412,7 @@ impl Holdings {
             self.changes += 1;
             out.push(Effect::PutOn(address));
         }
-        self.admitted.retain(|address| !self.hosted.get(*address).is_some_and(State::is_served));
+        self.admitted = difference(self.admitted.iter().copied(), self.serving()).collect();
     }
 
     fn release_unassigned(&mut self, out: &mut Vec<Effect>) {

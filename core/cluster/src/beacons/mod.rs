@@ -27,7 +27,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::sorted::SortedMap;
+use standin_base::sorted::{SortedMap, difference};
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Lists, digest};
 use standin_leases::message::Report;
@@ -413,7 +413,7 @@ impl Beacons {
                 group.iter().for_each(|one| _ = self.held_since.insert(*one, oldest));
             }
         }
-        let since = |address| match mode {
+        let since = |address: &IpAddr| match mode {
             // A majority wins or stays whatever the ages.
             Mode::Majority => Instant::NEVER,
             Mode::Single | Mode::Pair => self.held_since.get(address).copied().unwrap_or(now),
@@ -422,16 +422,16 @@ impl Beacons {
             _ if self.links.is_empty() => return false,
             Some(partner) => partner.rule.marks().collect(),
             None => {
-                let permitted =
-                    lists.holds.iter().filter(|one| !leases.needs_permits() || leases.is_admitted(**one));
+                let admitted = leases.admitted_addresses();
+                let waiting = difference(&lists.holds, &admitted).filter(|_| leases.needs_permits());
+                let permitted = difference(&lists.holds, waiting);
                 permitted.map(|address| (Mark::Held(since(address)), *address)).collect()
             }
         };
         // An address that is not served yet blocks like any other, but has no age, and so counts as no move.
-        for (mark, _) in marks
-            .iter_mut()
-            .filter(|(mark, address)| matches!(mark, Mark::Held(_)) && lists.coming.contains(address))
-        {
+        for (mark, _) in marks.iter_mut().filter(|(mark, address)| {
+            matches!(mark, Mark::Held(since) if *since != Instant::NEVER) && lists.coming.contains(address)
+        }) {
             *mark = Mark::Held(Instant::NEVER);
         }
         let aged = marks.iter().filter_map(|&(mark, address)| {

@@ -5,6 +5,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Effect;
 use standin_leases::lists::Addresses;
@@ -47,6 +48,25 @@ pub(super) struct Admission {
     /// The voters whose lasting refusal has been logged.
     refusers: Vec<IpAddr>,
     due: Option<Instant>,
+}
+
+impl Admission {
+    /// Opens and returns the waiting addresses whose whole group has permits. Mostly that is none of them, or all.
+    fn open_waiting<G: Ord>(&mut self, needed: Instant, group_of: impl Fn(IpAddr) -> G) -> Vec<IpAddr> {
+        if self.waiting.iter().all(|address| self.permits.permit_end(*address) <= needed) {
+            return Vec::new();
+        }
+        if self.permits.open(needed, &self.waiting) {
+            return core::mem::take(&mut self.waiting);
+        }
+        let mut groups: BTreeMap<G, Vec<IpAddr>> = BTreeMap::new();
+        self.waiting.drain(..).for_each(|address| groups.entry(group_of(address)).or_default().push(address));
+        let mut opened = Vec::new();
+        for group in groups.into_values() {
+            if self.permits.open(needed, &group) { &mut opened } else { &mut self.waiting }.extend(group);
+        }
+        opened
+    }
 }
 
 impl Quorum {
@@ -194,12 +214,7 @@ impl Quorum {
         // A permit that ends before the lease must leave time for a release.
         let release_time = Duration(timing.lease.0 / 4);
         let needed = (now + release_time).min(Instant(lease_end.0.saturating_sub(1))).max(now);
-        let mut groups: BTreeMap<G, Vec<IpAddr>> = BTreeMap::new();
-        it.waiting.drain(..).for_each(|address| groups.entry(group_of(address)).or_default().push(address));
-        let mut admitted = Vec::new();
-        for group in groups.into_values() {
-            if it.permits.open(needed, &group) { &mut admitted } else { &mut it.waiting }.extend(group);
-        }
+        let admitted = it.open_waiting(needed, group_of);
         let deadline = it.permits.deadline();
         let mut withdrawn = if deadline <= needed { it.permits.expiring(needed) } else { Vec::new() };
         withdrawn.retain(|address| it.withdrawn.insert(*address));
@@ -246,18 +261,15 @@ impl Quorum {
             it.waiting.clear();
         }
         if enforced.is_some() && it.revision.replace(leases.lists_revision()) != it.revision {
-            it.permits.close(|address| !leases.is_admitted(address) && !leases.releases(address));
+            let admitted = leases.admitted_addresses();
+            let mut may_answer = leases.releasing_addresses();
+            may_answer.merge(&admitted);
+            it.permits.close_all_but(&may_answer);
             it.withdrawn.retain(|address| leases.releases(*address) && !leases.is_admitted(*address));
             if it.waiting.is_empty() {
                 it.waiting_since = now;
             }
-            it.waiting = leases
-                .lists()
-                .coming
-                .iter()
-                .copied()
-                .filter(|address| !leases.is_admitted(*address))
-                .collect();
+            it.waiting = difference(&leases.lists().coming, &admitted).copied().collect();
             it.has_news = true;
         }
     }

@@ -52,6 +52,11 @@ impl Heartbeat<'_> {
     }
 }
 
+/// In one pass over both, because thousands of addresses may change with each heartbeat.
+fn intersection(one: &Addresses, other: &Addresses) -> Addresses {
+    difference(one, difference(one, other)).copied().collect()
+}
+
 /// What a voter has reserved for one daemon.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -81,8 +86,7 @@ impl Reservations {
         let Some(own) = self.of_sender(heartbeat).filter(|own| id > own.newest) else { return };
         (own.newest, own.arrived) = (id, now);
         if own.digest != Some(heartbeat.digest) {
-            let named = heartbeat.named();
-            own.addresses.retain(|address| named.contains(address));
+            own.addresses = intersection(&own.addresses, &heartbeat.named());
             own.digest = None;
         }
     }
@@ -189,11 +193,14 @@ impl Permits {
         self.sent.push_front((heartbeat.number, now + Duration(heartbeat.length.0.saturating_sub(fence.0))));
         self.sent.truncate(SENT_MAX);
         if self.lists_since.is_none_or(|(digest, _)| digest != heartbeat.digest) {
-            let since =
-                |address| (address, self.named_since.get(&address).copied().unwrap_or(heartbeat.number));
-            self.named_since = heartbeat.named().into_iter().map(since).collect();
+            let named = heartbeat.named();
+            self.close_all_but(&named);
+            if !self.named_since.keys().eq(&named) {
+                let since =
+                    |address| (address, self.named_since.get(&address).copied().unwrap_or(heartbeat.number));
+                self.named_since = named.into_iter().map(since).collect();
+            }
             self.lists_since = Some((heartbeat.digest, heartbeat.number));
-            self.open.retain(|address| self.named_since.contains_key(address));
         }
     }
 
@@ -217,9 +224,14 @@ impl Permits {
 
     /// Lets all of these addresses answer if their permits last beyond `needed`, and else none. Returns whether it has.
     pub(super) fn open(&mut self, needed: Instant, addresses: &[IpAddr]) -> bool {
-        let end = addresses.iter().map(|address| self.permit_end(*address)).min();
-        let Some(end) = end.filter(|end| needed < *end) else { return false };
-        self.open_until = self.deadline().min(end);
+        let mut deadline = self.deadline();
+        for end in addresses.iter().map(|address| self.permit_end(*address)) {
+            if end <= needed {
+                return false;
+            }
+            deadline = deadline.min(end);
+        }
+        self.open_until = deadline;
         addresses.iter().for_each(|address| _ = self.open.insert(*address));
         true
     }
@@ -243,6 +255,11 @@ impl Permits {
     /// Addresses that can no longer answer do not limit the deadline.
     pub(super) fn close(&mut self, is_silent: impl Fn(IpAddr) -> bool) {
         self.open.retain(|address| !is_silent(*address));
+    }
+
+    /// The same for all but these addresses.
+    pub(super) fn close_all_but(&mut self, addresses: &Addresses) {
+        self.open = intersection(&self.open, addresses);
     }
 
     /// This node has served without a majority so far. Its addresses need permits from the end of that lease on.
