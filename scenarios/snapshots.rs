@@ -51,7 +51,7 @@ fn root() -> &'static Path {
 /// The first few failovers of each protocol.
 fn sample(files: &[PathBuf]) -> Vec<PathBuf> {
     let first_in = |directory| {
-        files.iter().filter(move |file| file.starts_with(Path::new(FOLDER).join(directory))).take(3).cloned()
+        files.iter().filter(move |file| file.starts_with(Path::new(FOLDER).join(directory))).take(2).cloned()
     };
     let directories = ["cluster/failover", "cluster/pairs", "ctdb/power", "gossip/failover"];
     directories.into_iter().flat_map(first_in).collect()

@@ -22,6 +22,7 @@ const GATE_PACKAGES: &[&str] = &[
     "standin-frozen",
     "standin-fuzz",
     "standin-live-scenarios",
+    "standin-sim",
     "standin-sim-cluster",
     "standin-sim-ctdb",
     "standin-sim-engine",
