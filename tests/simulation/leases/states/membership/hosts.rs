@@ -100,6 +100,8 @@ pub(super) struct Host {
     pub(super) file: Set,
     /// Whether the file says `new-cluster = false`.
     pub(super) joins_only: bool,
+    /// Its daemon has refused to start, so whoever corrects the file starts it again.
+    pub(super) was_refused: bool,
     pub(super) disk: Option<Stored>,
     /// The addresses that it answers for, and when the fence ends that.
     holds: BTreeSet<IpAddr>,
@@ -155,7 +157,8 @@ impl Hosts {
     pub(super) fn start(&mut self, at: usize) {
         let host = &mut self.hosts[at];
         // A daemon refuses to start with a file that omits it.
-        if !has(host.file, at) {
+        host.was_refused = !has(host.file, at);
+        if host.was_refused {
             return;
         }
         let file: Vec<IpAddr> = members(host.file).map(address).collect();
@@ -185,6 +188,9 @@ impl Hosts {
 
     pub(super) fn edit(&mut self, at: usize, file: Set) {
         self.hosts[at].file = file;
+        if self.hosts[at].was_refused {
+            return self.start(at);
+        }
         let new_cluster = !self.hosts[at].joins_only;
         let nodes: Vec<IpAddr> = members(file).map(address).collect();
         self.run(at, |now, daemon, _| {
