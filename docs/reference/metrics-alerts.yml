@@ -117,7 +117,7 @@ groups:
           summary: "{{ $labels.instance }} stalled for more than 150 ms, {{ $value | humanize }} times in ten minutes"
           description: "Stalls can cause unnecessary failovers. Find what is taking its CPU time, for example a snapshot of the virtual machine."
       - alert: StandinDuplicateAddress
-        expr: max by (job, kind) (standin_problem{kind=~"other_holder|split_brain|permit_refused"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"other_holder|split_brain|permit_refused|address_readded"}) > 0
         for: 30s
         labels:
           severity: critical
@@ -196,7 +196,7 @@ groups:
           summary: "The configuration on {{ $labels.instance }} was changed and not reloaded"
           description: "Its next start would use the changed files. Run `standin check` and `standin reload` there, or undo the edit."
       - alert: StandinHostDegraded
-        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|disconnected|other_network|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|guard_missing|hook_failed|timing_too_short"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|disconnected|other_network|no_interface|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|guard_missing|hook_failed|timing_too_short"}) > 0
         for: 5m
         labels:
           severity: warning

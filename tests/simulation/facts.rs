@@ -27,6 +27,8 @@ const PRODUCED: &[(&str, &str, &[&str])] = &[
 
 const NOT_PRODUCED: &[(&str, &str)] = &[
     ("Key", "the driver seals datagrams outside the machine, so simulated hosts have no key"),
+    ("OtherVrfs", "the simulated kernel has no VRFs"),
+    ("InterfacesChosen", "a simulated file always names the interfaces"),
     ("MacChanged", "the simulated client's neighbour entries name hosts, not MAC addresses"),
     ("AddressCleanedUp", "the launcher process, which runs that hook for a hung daemon, is not modelled"),
 ];

@@ -48,6 +48,8 @@ impl HostFacts {
             | Fact::InterfaceProblems(_)
             | Fact::ProcessExited(_)
             | Fact::RoutesChanged
+            | Fact::OtherVrfs(_)
+            | Fact::InterfacesChosen(_)
             | Fact::AddressCleanedUp(_)
             | Fact::BeaconInterfaces(_)
             | Fact::Beacons(_)

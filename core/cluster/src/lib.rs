@@ -81,7 +81,9 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Leases;
 use standin_leases::node_list::NodeList;
 
-pub use self::api::beacon_types::{BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus};
+pub use self::api::beacon_types::{
+    BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus, GatewayProbe,
+};
 pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::api::config::{
     AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, HostContext, LinkConfig, PATHS_MAX, PORT,

@@ -32,7 +32,8 @@ fn beacon(bytes: &[u8]) -> Option<String> {
         Mark::Held(_) => "holds",
         Mark::Wanted => "wants",
         Mark::Asked => "asks who serves",
-        Mark::Standby => "stands by for",
+        Mark::Standby => "could serve",
+        Mark::Ready => "stands by for",
     };
     for alike in sections.chunk_by(|one, next| verb(&one.0) == verb(&next.0)) {
         let all = alike.iter().flat_map(|(_, some)| some.iter().copied());

@@ -44,6 +44,12 @@ impl Leases {
         self.pair.senior.contains(&address)
     }
 
+    /// This node has the clients, so it does not release its addresses for having started after its partner.
+    #[doc(hidden, alias = "internal")]
+    pub const fn ignore_start_order(&mut self) {
+        self.pair.has_met = true;
+    }
+
     /// Whether a partner whose incarnation was revoked may go on with it. It has held its lease throughout, since in a
     /// pair it needs no grant, and a revocation would end its clients' connections.
     pub(super) fn spares_partner(&self, is_excluded: bool) -> bool {

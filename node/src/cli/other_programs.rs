@@ -9,6 +9,8 @@ use standin_core::ctdb::files::public_addresses::PublicAddresses;
 
 use crate::cli::import::addresses_of_keepalived;
 
+const KEEPALIVED_FILE: &str = "/etc/keepalived/keepalived.conf";
+
 /// Such a program, which runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OtherProgram {
@@ -43,6 +45,17 @@ pub fn running() -> Vec<OtherProgram> {
     found
 }
 
+/// The addresses of the keepalived that systemd starts at boot, if it is enabled.
+pub(super) fn of_enabled_keepalived() -> BTreeSet<IpAddr> {
+    let units = Path::new("/etc/systemd/system");
+    let is_masked =
+        fs::read_link(units.join("keepalived.service")).is_ok_and(|to| to == Path::new("/dev/null"));
+    match units.join("multi-user.target.wants/keepalived.service").exists() && !is_masked {
+        true => addresses_of_keepalived(Path::new(KEEPALIVED_FILE)).into_iter().collect(),
+        false => BTreeSet::new(),
+    }
+}
+
 /// The file that a keepalived was started with.
 fn configuration(process: &Path) -> PathBuf {
     let line = fs::read(process.join("cmdline")).unwrap_or_default();
@@ -52,7 +65,7 @@ fn configuration(process: &Path) -> PathBuf {
         "-f" | "--use-file" => words.get(at + 1).copied(),
         word => word.strip_prefix("--use-file=").or_else(|| word.strip_prefix("-f")),
     });
-    let file = named.filter(|file| !file.is_empty()).unwrap_or("/etc/keepalived/keepalived.conf");
+    let file = named.filter(|file| !file.is_empty()).unwrap_or(KEEPALIVED_FILE);
     fs::read_link(process.join("cwd")).unwrap_or_default().join(file)
 }
 

@@ -152,6 +152,11 @@ impl Rehearsal {
             "each host has {what} for heartbeats and clients{why} (otherwise use `--cables {other}`)"
         ));
         self.assume("clients still reach both sides when the nodes' network splits");
+        if cables == 2 {
+            self.assume(
+                "the hosts' default gateway is in the clients' network, and so reveals a dead switch port",
+            );
+        }
     }
 
     fn adapt_paths(&mut self, config: &mut Config) {
@@ -497,7 +502,7 @@ mod tests {
         let file = "nodes = [['10.0.0.1', '192.0.2.1'], ['10.0.0.2', '192.0.2.2'], '10.0.0.3']\nfence = 'guard'\n\
                     [[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
         let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
-        assert!(head.contains("set second-path 0,1\n") && assumed.len() == 4, "{head}{assumed:?}");
+        assert!(head.contains("set second-path 0,1\n") && assumed.len() == 5, "{head}{assumed:?}");
     }
 
     #[test]

@@ -171,6 +171,11 @@ pub(crate) fn nagios(status: Outcome<Status>) -> u8 {
     code
 }
 
+/// What a node lacks that does not [know the holders](Status::knows_holders).
+pub(super) fn lacking(status: &Status) -> &'static str {
+    if status.majority == Some(false) { "quorum" } else { "link" }
+}
+
 fn nagios_result(status: &Status) -> (u8, &'static str, String) {
     let (unserved, risks) = (joined(status.unserved(), ", "), status.risks());
     let (code, word, headline) = if unserved.is_empty() && risks.is_empty() && status.is_healthy() {
@@ -179,6 +184,8 @@ fn nagios_result(status: &Status) -> (u8, &'static str, String) {
         (1, "WARNING", None)
     } else if status.knows_holders() {
         (2, "CRITICAL", Some(format!("not served: {unserved}")))
+    } else if status.majority != Some(false) {
+        (2, "CRITICAL", Some(format!("no link, and no node is known to serve {unserved}")))
     } else if others_have_quorum(status) {
         (3, "UNKNOWN", Some(format!("this node has no quorum, and cannot know who serves {unserved}")))
     } else {
@@ -369,9 +376,10 @@ fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::v
     if status.addresses.is_empty() {
         return table::say("No addresses are configured.");
     }
-    let none = if status.knows_holders() { "NOT SERVED" } else { "unknown: no quorum" };
+    let none =
+        if status.knows_holders() { "NOT SERVED".into() } else { format!("unknown: no {}", lacking(status)) };
     let row = |one: &AddressStatus| {
-        let holder = one.node.map_or_else(|| none.to_owned(), |node| nodes::name(status, node));
+        let holder = one.node.map_or_else(|| none.clone(), |node| nodes::name(status, node));
         let scores =
             one.scores.iter().map(|one| format!("{} on node {}", one.score, nodes::short(status, one.node)));
         let notes = [
@@ -434,7 +442,7 @@ fn summary(status: &Status) -> String {
     let addresses = match status.unserved().count() {
         0 => "All addresses are served".to_owned(),
         _ if !status.knows_holders() => {
-            "Without a quorum this node cannot know who serves the addresses".to_owned()
+            format!("Without a {} this node cannot know who serves the addresses", lacking(status))
         }
         count => format!("Addresses not served: {count} of {}", status.addresses.len()),
     };

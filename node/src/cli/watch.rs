@@ -119,7 +119,11 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
         let line = match held.node {
             Some(node) => format!("{} is served by node {}{from}", held.address, nodes::name(now, node)),
             None if !now.knows_holders() => {
-                format!("without a quorum it is unknown who serves {}{from}", held.address)
+                format!(
+                    "without a {} it is unknown who serves {}{from}",
+                    super::status::lacking(now),
+                    held.address
+                )
             }
             None => format!("{} is not served{from}", held.address),
         };

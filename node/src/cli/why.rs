@@ -155,7 +155,8 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
         }
         (Some(cluster), None) if cluster.address(address).is_some() && !cluster.knows_holders() => {
             table::say(format_args!(
-                "This node has no quorum: it does not serve {address}, and cannot know who does."
+                "This node has no {}: it does not serve {address}, and cannot know who does.",
+                super::status::lacking(cluster)
             ));
         }
         (Some(cluster), None) if cluster.address(address).is_some() => {

@@ -5,8 +5,10 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use standin_core::cluster::{Config, Renumbering, RouteSet};
+use standin_core::cluster::{Config, Fact, Renumbering, RouteSet};
+use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 
@@ -20,12 +22,17 @@ use super::last_reload::LastReload;
 use super::restart::recorder_change;
 use super::{Address, ClusterFile};
 use crate::net::Net;
+use crate::net::gateways::ClusterAddresses;
 use crate::net::routes::worker::WithAddress;
 use crate::os::instance;
 use crate::os::launcher::{Launcher, Proposal};
+use crate::os::thread_pool::spawn_blocking;
 use crate::os::worker::Worker;
 use crate::runtime::cluster_key::{ClusterKey, Key, Keys};
 use crate::runtime::metrics::Metrics;
+
+/// How often the host's networks are searched for an interface that could not be chosen.
+const CHOOSE_EVERY: Duration = Duration::from_secs(1);
 
 /// A file that is valid, and fits this host.
 #[derive(Debug)]
@@ -38,6 +45,8 @@ pub(super) struct Loaded {
     sections: BTreeMap<String, String>,
     keys: Vec<Key>,
     host: Host,
+    /// Why some addresses have no interface, a line each.
+    unplaced: Vec<String>,
     renumbering: Option<Renumbering>,
     /// None at the start.
     proposal: Option<Proposal>,
@@ -77,14 +86,19 @@ impl Loaded {
         let keys = file.keys()?.all.into_iter().filter_map(Rc::into_inner).collect();
         let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
         let unchosen = file.choose_interfaces(&host, active.addresses.iter().map(|one| one.public.address));
-        if file.role_of(&host).node.is_none() {
-            file.keep_interfaces(active);
-        }
+        file.keep_interfaces(active);
         let role = file.role_of(&host);
         if let Some(why) = role.instance_refusal() {
             return Err(format!("{}: {why}", path.display()));
         }
-        let findings = unchosen.into_iter().map(|it| it.finding).chain(role.complaints(&host));
+        let missing = role.unplaced.iter().map(|one| one.public.address).zip(role.complaints(&host));
+        let findings = unchosen.into_iter().map(|it| (it.address, it.finding)).chain(missing);
+        // A network that is down must not keep a daemon from starting, or from reloading. Only a change can be a mistake.
+        let is_starting = active.nodes.is_empty();
+        let (unplaced, findings): (Vec<_>, Vec<_>) =
+            findings.partition(|(address, _)| is_starting || file.places_alike(active, role.node, *address));
+        let unplaced = unplaced.iter().map(|(_, what)| file.located(path, what)).collect();
+        let findings = findings.into_iter().map(|(_, what)| what);
         let units = role.node.map(|own| file.unit_findings(own, launcher).0).unwrap_or_default();
         let errors: Vec<_> = findings.chain(units).map(|what| file.located(path, &what)).collect();
         if !errors.is_empty() {
@@ -106,6 +120,7 @@ impl Loaded {
                 sources: Arc::new(sources),
                 sections,
                 host,
+                unplaced,
                 keys,
                 renumbering: None,
                 proposal: None,
@@ -119,6 +134,10 @@ impl Loaded {
 #[derive(Debug)]
 pub(super) struct Active {
     pub(super) file: Arc<ClusterFile>,
+    pub(super) addresses: Arc<ClusterAddresses>,
+    /// The addresses of this host whose interface is still to be chosen, and when that was last tried.
+    unchosen: BTreeSet<IpAddr>,
+    searched: Instant,
     pub(super) edits: Edits,
     pub(super) last_reload: LastReload,
     pub(super) key: ClusterKey,
@@ -136,7 +155,19 @@ impl Active {
         let (last_reload, (file, key, metrics)) = (LastReload::none(path, &loaded.file), Default::default());
         let (net, interfaces) = (kernel.net.clone(), kernel.watch_uplinks());
         let edits = Edits::start();
-        let mut active = Self { file, edits, last_reload, key, metrics, net, interfaces, read_only_sockets };
+        let mut active = Self {
+            file,
+            addresses: Arc::default(),
+            unchosen: BTreeSet::new(),
+            searched: Instant::now(),
+            edits,
+            last_reload,
+            key,
+            metrics,
+            net,
+            interfaces,
+            read_only_sockets,
+        };
         active.apply(loaded);
         active
     }
@@ -166,7 +197,42 @@ impl Active {
         self.last_reload.write();
     }
 
-    fn apply(&mut self, Loaded { file, sources, sections, host, keys, node, is_witness, .. }: Loaded) {
+    /// Reports [`Fact::InterfacesChosen`] once a missing network has come up.
+    pub(super) fn look_for_interfaces(&mut self, facts: &UnboundedSender<Fact>) {
+        if self.unchosen.is_empty() || self.searched.elapsed() < CHOOSE_EVERY {
+            return;
+        }
+        self.searched = Instant::now();
+        let (file, unchosen, facts) = (Arc::clone(&self.file), self.unchosen.clone(), facts.clone());
+        drop(spawn_blocking(move || {
+            let mut file = ClusterFile::clone(&file);
+            file.choose_interfaces(&Host::read().unwrap_or_default(), []);
+            let found = file
+                .host_specific()
+                .filter(|one| unchosen.contains(&one.address) && !one.interfaces.is_empty());
+            let chosen: BTreeMap<_, _> = found.map(|one| (one.address, one.interfaces.clone())).collect();
+            if !chosen.is_empty() {
+                let _ = facts.send(Fact::InterfacesChosen(chosen));
+            }
+        }));
+    }
+
+    /// The machine is about to get that fact.
+    pub(super) fn interfaces_chosen(&mut self, chosen: &BTreeMap<IpAddr, Vec<String>>) {
+        for Address { public, .. } in &mut Arc::make_mut(&mut self.file).addresses {
+            if let Some(names) = chosen.get(&public.address).filter(|_| self.unchosen.remove(&public.address))
+            {
+                public.interfaces.clone_from(names);
+                self.interfaces.send_modify(|all| all.extend(names.iter().cloned()));
+            }
+        }
+    }
+
+    fn apply(
+        &mut self,
+        Loaded { file, sources, sections, host, unplaced, keys, node, is_witness, .. }: Loaded,
+    ) {
+        unplaced.iter().for_each(|why| tracing::warn!("{why}"));
         let all = keys.into_iter().map(Rc::new).collect();
         self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
         // A reload repeats no warning, and `accept-without-key` is a step in adding a key.
@@ -192,6 +258,16 @@ impl Active {
         self.net.label(file.addresses.iter().filter_map(label).collect());
         let served =
             file.addresses.iter().filter(|one| !is_witness && file.permits(node, one.public.address));
+        self.unchosen = served
+            .clone()
+            .filter(|one| one.public.interfaces.is_empty())
+            .map(|one| one.public.address)
+            .collect();
+        // An address that this reload removes may still be in the kernel.
+        let floating =
+            file.addresses.iter().chain(&self.file.addresses).map(|one| one.public.address).collect();
+        let nodes = file.nodes.iter().flat_map(|node| file.addresses_of_node(*node)).collect();
+        self.addresses = Arc::new(ClusterAddresses { floating, nodes });
         self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
         self.metrics.name_nodes(file.names.clone());
         self.edits.activated(&file, &sources);

@@ -13,8 +13,6 @@
 //!
 //! So a flood from other hardware addresses does not hide a partner that is being heard. It can hide another cluster,
 //! and it shortens the time that the flight recorder covers.
-//!
-//! A probe of a link's gateways asks up to three next hops of its routes, from any table, three times within 0.5 s.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::task::spawn_local;
 
 use crate::net::uplinks::Uplinks;
+use crate::net::vrfs::Vrfs;
 use crate::net::{self, Net};
 use crate::runtime::cluster_key::peers::{Has, Peers};
 
@@ -45,18 +46,33 @@ impl Kernel {
         self.forward();
     }
 
-    /// Reports [`Fact::InterfaceProblems`] and [`Fact::MacChanged`] for the interfaces that are sent to the result, until that is dropped.
+    /// Queues the first [`Fact::OtherVrfs`], which has to precede the removal of leftover addresses.
+    pub(super) async fn report_other_vrfs(&self, names: &BTreeSet<String>) {
+        let others = self.net.in_other_vrfs(&mut Vrfs::default(), names).await.unwrap_or_default();
+        if !others.is_empty() {
+            let _ = self.facts.send(Fact::OtherVrfs(others));
+        }
+    }
+
+    /// Reports [`Fact::InterfaceProblems`], [`Fact::OtherVrfs`] and [`Fact::MacChanged`] for the interfaces that are sent to the result, until that is dropped.
     pub(super) fn watch_uplinks(&self) -> watch::Sender<BTreeSet<String>> {
         let (Self { net, facts, .. }, (sender, mut names)) = (self.clone(), watch::channel(BTreeSet::new()));
         spawn_local(async move {
             let (mut uplinks, mut reported) = (Uplinks::default(), BTreeMap::new());
             let mut macs = BTreeMap::new();
+            let (mut vrfs, mut in_other_vrfs) = (Vrfs::default(), BTreeMap::new());
             loop {
                 tokio::select! {
                     () = net.links_changed() => {}
                     changed = names.changed() => if changed.is_err() { return },
                 }
                 let names = names.borrow_and_update().clone();
+                if let Ok(others) = net.in_other_vrfs(&mut vrfs, &names).await
+                    && others != in_other_vrfs
+                {
+                    in_other_vrfs.clone_from(&others);
+                    let _ = facts.send(Fact::OtherVrfs(others));
+                }
                 if let Ok(now) = net.macs(&names).await {
                     for (name, before) in std::mem::replace(&mut macs, now) {
                         if macs.get(&name).is_some_and(|mac| *mac != before) {

@@ -1,5 +1,6 @@
 //! Applies the machine's [`Instructions`] to the guard, the packet fence and the kernel's address lifetimes.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use standin_core::cluster::{Cluster, Fact, FenceInstructor};
@@ -15,7 +16,7 @@ use crate::clock::Clock;
 use crate::net::Net;
 use crate::net::fence::{self, Deadline, Lifetimes};
 use crate::net::guard_supervisor::GuardSupervisor;
-use crate::net::link_scope::LinkScopes;
+use crate::net::link_scope::{LinkScopes, exemption};
 use crate::net::packet_fence::{Owner, Started, Verdict};
 
 /// What keeps addresses off the network after the lease has ended.
@@ -34,6 +35,9 @@ pub(super) struct Fencing {
     lifetimes: Lifetimes,
     instructor: FenceInstructor,
     scopes: LinkScopes,
+    /// The interfaces of [`Fact::OtherVrfs`], and the names that exempt them from the removal of addresses.
+    other_vrfs: BTreeMap<String, u32>,
+    exemptions: BTreeSet<IpAddr>,
     /// The lease that `net` knows.
     lease: Option<Lease>,
     /// Last, so that it outlives the packet fence.
@@ -61,6 +65,8 @@ impl Fencing {
             lifetimes,
             instructor: FenceInstructor::default(),
             scopes,
+            other_vrfs: BTreeMap::new(),
+            exemptions: BTreeSet::new(),
             lease: None,
             owner,
         }
@@ -103,6 +109,11 @@ impl Fencing {
                 .collect();
             let _ = facts.send(Fact::PacketFence(self.attach(interfaces, facts.clone())));
         }
+    }
+
+    pub(super) fn set_other_vrfs(&mut self, all: &BTreeMap<String, u32>) {
+        self.other_vrfs.clone_from(all);
+        self.instructor.repeat();
     }
 
     pub(super) fn lacks_guard(&self) -> bool {
@@ -159,15 +170,27 @@ impl Fencing {
             }
         }
         if let Some(end) = renew_lifetimes {
-            let held = || self.scopes.apply(cluster.held_addresses().map(|placed| placed.address));
-            self.lifetimes.renew(end, || self.scopes.apply(cluster.assigned_addresses()), held);
+            let exemptions = || self.exemptions.iter().copied();
+            let held = || {
+                self.scopes.apply(cluster.held_addresses().map(|placed| placed.address).chain(exemptions()))
+            };
+            self.lifetimes.renew(
+                end,
+                || self.scopes.apply(cluster.assigned_addresses().chain(exemptions())),
+                held,
+            );
         }
         before.filter(|_| before != self.instructor.lease_end())
     }
 
     fn cover(&mut self, Cover { addresses, link_scopes, interfaces }: Cover) {
         self.scopes = LinkScopes(link_scopes);
-        let all: Vec<IpAddr> = self.scopes.apply(addresses.into_iter());
+        // A reload may have configured one of them, before the next fact says so.
+        let others =
+            self.other_vrfs.iter().filter(|(name, _)| !addresses.is_empty() && !interfaces.contains(*name));
+        self.exemptions = others.map(|(_, index)| exemption(*index)).collect();
+        let all: Vec<IpAddr> =
+            self.scopes.apply(addresses.into_iter().chain(self.exemptions.iter().copied()));
         if let Some(packets) = &mut self.packets {
             let held = packets.hold(&all);
             self.completeness.send_if_modified(|known| std::mem::replace(known, held.clone()) != held);

@@ -319,7 +319,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             Job::SendBeacon(beacon) => self.beacons.send(&beacon),
             Job::FlushBeacons => self.spawn(job, self.beacons.flush().map(|()| Done::Finished)),
             Job::ProbeGateway { interface } => {
-                self.spawn(job, self.work.gateways.probe(kernel.net, interface).map(Done::Gateway));
+                let probe =
+                    self.work.gateways.probe(kernel.net, interface, Arc::clone(&self.active.addresses));
+                self.spawn(job, probe.map(Done::GatewayProbed));
             }
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),
@@ -393,6 +395,17 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         self.extension.giving(input);
         if let Input::Fact(fact) = input {
             self.beacons.follow(fact);
+            if let Fact::OtherVrfs(all) = fact {
+                self.fencing.set_other_vrfs(all);
+            } else if let Fact::InterfacesChosen(all) = fact {
+                self.active.interfaces_chosen(all);
+                self.extension.activated(&self.active.file.own_part(Some(self.address)), false);
+            } else if let Fact::Host(host::Fact::Appeared(place)) = fact
+                && place.address.is_ipv4()
+                && !self.active.addresses.floating.contains(&place.address)
+            {
+                self.work.upkeep.hasten();
+            }
         }
     }
 
@@ -442,7 +455,10 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             self.views.metrics.fence_repairs = self.fencing.repairs();
             self.views.follow(cluster, &self.active.edits, self.clock.now());
             self.extension.poll(cluster, self.clock.now());
-            self.work.upkeep.poll(cluster, &self.kernel.net, self.clock);
+            self.work.upkeep.poll(cluster, &self.active, &self.kernel.net, self.clock);
+            if cluster.node_list().is_some() {
+                self.active.look_for_interfaces(&self.facts);
+            }
             if std::mem::replace(&mut self.work.lacks_guard, self.fencing.lacks_guard())
                 != self.work.lacks_guard
             {

@@ -94,7 +94,12 @@ fn busy_port(cluster: &ClusterFile, host: &Host) -> Option<String> {
 
 fn missing_here(cluster: &ClusterFile) -> Option<String> {
     let host = Host::read().ok()?;
-    missing(cluster, &host)
+    // An interface for floating addresses may come later: only those depend on it.
+    cluster
+        .role_of(&host)
+        .node
+        .is_none()
+        .then(|| "this host to have the address of a node".into())
         .or_else(|| unusable(cluster, &host).map(|node| format!("{node} to be usable")))
         .or_else(|| busy_port(cluster, &host))
 }
@@ -104,35 +109,4 @@ fn unusable(cluster: &ClusterFile, host: &Host) -> Option<IpAddr> {
     let is_late =
         |own| UdpSocket::bind((own, 0)).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
     cluster.role_of(host).node.filter(|node| cluster.addresses_of_node(*node).all(is_late))
-}
-
-fn missing(cluster: &ClusterFile, host: &Host) -> Option<String> {
-    let mut cluster = cluster.clone();
-    if let Some(late) = cluster.choose_interfaces(host, []).iter().find(|it| !it.is_ambiguous) {
-        return Some(format!("an interface in the network of {}", late.address));
-    }
-    let role = cluster.role_of(host);
-    if role.node.is_none() {
-        return Some("this host to have the address of a node".into());
-    }
-    role.unplaced.first().map(|address| format!("interface {}", address.public.interfaces.join(" or ")))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::parse;
-    use super::*;
-
-    #[test]
-    fn a_start_waits_for_one_interface_of_each_list() {
-        let file = "nodes = ['10.0.0.1', '10.0.0.2', '10.0.0.3']\n\
-                    [[address]]\naddress = '192.0.2.10/24'\ninterface = ['eth0', 'eno1']\n";
-        let file = parse(file).unwrap();
-        let mut host = Host::default();
-        assert_eq!(missing(&file, &host).unwrap(), "this host to have the address of a node");
-        host.addresses.insert(file.nodes[1], "lan".into());
-        assert_eq!(missing(&file, &host).unwrap(), "interface eth0 or eno1");
-        host.interfaces.insert("eno1".into(), false);
-        assert_eq!(missing(&file, &host), None);
-    }
 }

@@ -215,6 +215,8 @@ async fn drive<E: Extension>(
     extension.activated(&loaded.file.own_part(loaded.node), is_witness);
     let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
     let active = Active::new(path, loaded, &kernel, read_only_sockets);
+    let interfaces = startup.config.addresses.iter().flat_map(|one| one.interfaces.iter().cloned()).collect();
+    kernel.report_other_vrfs(&interfaces).await;
     // Programs that find the daemon running also find its files.
     RUN_FILES.flush();
     let address = startup.address;

@@ -9,6 +9,7 @@ use standin_core::cluster::Cluster;
 use standin_core::host::Placed;
 use standin_core::time::{Duration, Instant};
 
+use super::active::Active;
 use crate::clock::Clock;
 use crate::net::Net;
 use crate::os::daemon::PidFile;
@@ -43,7 +44,12 @@ pub(super) struct AddressUpkeep {
 }
 
 impl AddressUpkeep {
-    pub(super) fn poll(&mut self, cluster: &Cluster, net: &Net, clock: Clock) {
+    /// The host has got an address of its own, which may have become a secondary one.
+    pub(super) const fn hasten(&mut self) {
+        self.due = None;
+    }
+
+    pub(super) fn poll(&mut self, cluster: &Cluster, active: &Active, net: &Net, clock: Clock) {
         let (now, revision) = (clock.now(), cluster.held_revision());
         let Some(end) = cluster.lease_end().filter(|_| self.due <= Some(now)) else { return };
         self.due = Some(now + INTERVAL);
@@ -55,7 +61,9 @@ impl AddressUpkeep {
                 cluster.held_places().filter(|at| wanted.contains(&(at.address, at.prefix))).collect();
         }
         if !self.held.is_empty() {
-            net.restore_options(Arc::clone(&self.held), move || clock.now() < end);
+            net.restore_options(Arc::clone(&self.held), Arc::clone(&active.addresses), move || {
+                clock.now() < end
+            });
         }
     }
 }

@@ -57,7 +57,8 @@ impl Extension for CtdbTools {
         let (new, base) = (in_run("base.new"), in_run("base"));
         let addresses: &[Address] = if is_witness { &[] } else { &file.addresses };
         let nodes: String = file.nodes.iter().map(|node| format!("{node}\n")).collect();
-        let addresses: String = addresses.iter().map(|address| format!("{}\n", address.public)).collect();
+        let placed = addresses.iter().filter(|address| !address.public.interfaces.is_empty());
+        let addresses: String = placed.map(|address| format!("{}\n", address.public)).collect();
         let mut has_warned = false;
         run_files::keep("base", vec![base.join("nodes"), base.join("public_addresses")], move || {
             if let Err(error) = write_base(&new, &nodes, &addresses).and_then(|()| replace(&new, &base))

@@ -77,7 +77,12 @@ pub(super) fn label(kernel: &mut Kernel, all: BTreeMap<IpAddr, String>) {
 }
 
 /// Undoes what other programs have changed about these addresses. A missing one is for the machine to add.
-pub(super) fn restore_options(kernel: &mut Kernel, all: &[Placed], still: &dyn Fn() -> bool) {
+pub(super) fn restore_options(
+    kernel: &mut Kernel,
+    all: &[Placed],
+    floating: &BTreeSet<IpAddr>,
+    still: &dyn Fn() -> bool,
+) {
     if kernel.refresh().is_err() {
         return;
     }
@@ -101,7 +106,14 @@ pub(super) fn restore_options(kernel: &mut Kernel, all: &[Placed], still: &dyn F
         let mut there = kernel.state.at(*index, placed.address).peekable();
         there.peek().is_some() && there.all(|(key, _)| key.2 != placed.prefix)
     };
-    let replaced: Vec<_> = all.iter().filter(has_wrong_prefix).collect();
+    let (mut replaced, mut what): (Vec<_>, _) = (
+        all.iter().filter(has_wrong_prefix).collect(),
+        "another program changed the prefix length of an address",
+    );
+    if replaced.is_empty() {
+        replaced = ahead_of_own_address(kernel, all, floating);
+        what = "the host's own address has become secondary to a floating one";
+    }
     let labelled: BTreeSet<_> = all
         .iter()
         .map(|placed| placed.address)
@@ -113,7 +125,7 @@ pub(super) fn restore_options(kernel: &mut Kernel, all: &[Placed], still: &dyn F
     }
     // One kind of repair at a time: each outdates the state that the others have read.
     if let Some(Placed { address, .. }) = replaced.first() {
-        tracing::warn!(%address, "another program changed the prefix length of an address; adding it anew");
+        tracing::warn!(%address, "{what}; adding it anew");
         drop(kernel, &replaced);
         if still() {
             add(kernel, &replaced);
@@ -123,6 +135,34 @@ pub(super) fn restore_options(kernel: &mut Kernel, all: &[Placed], still: &dyn F
     } else if !labelled.is_empty() {
         relabel(kernel, &labelled);
     }
+}
+
+/// The `held` addresses of a subnet whose primary address is one of them, although the host has its own there. The primary
+/// one is the source of outgoing connections. All have to be added anew, or the next of them would take its place.
+fn ahead_of_own_address<'a>(
+    kernel: &Kernel,
+    held: &'a [Placed],
+    floating: &BTreeSet<IpAddr>,
+) -> Vec<&'a Placed> {
+    let secondaries = kernel
+        .state
+        .addresses
+        .iter()
+        .filter(|(key, message)| !floating.contains(&key.1) && is_secondary(message));
+    for (&(index, own, bits, _), _) in secondaries {
+        let Some(link) = kernel.state.links.get(&index) else { continue };
+        let is_beside = |at: &&Placed| {
+            (&at.interface, at.prefix) == (&link.name, bits)
+                && share_network(at.address, own, bits)
+                && kernel.state.at(index, at.address).next().is_some()
+        };
+        let beside: Vec<_> = held.iter().filter(is_beside).collect();
+        // Without promotion the host's address would go too, and its routes with it.
+        if beside.iter().any(|at| is_primary(kernel, at)) && try_to_promote_secondaries(index) {
+            return beside;
+        }
+    }
+    Vec::new()
 }
 
 fn is_permanent_with(there: &AddressMessage, options: AddressOptions) -> bool {
@@ -289,6 +329,16 @@ fn drop_keys(kernel: &mut Kernel, going: &BTreeSet<Key>) -> BTreeMap<Key, Result
     results
 }
 
+/// Whether two addresses are in one network of so many bits.
+pub(crate) fn share_network(one: IpAddr, other: IpAddr, bits: u8) -> bool {
+    let bits = u32::from(bits);
+    match (one, other) {
+        (IpAddr::V4(one), IpAddr::V4(other)) => (one.to_bits() ^ other.to_bits()).leading_zeros() >= bits,
+        (IpAddr::V6(one), IpAddr::V6(other)) => (one.to_bits() ^ other.to_bits()).leading_zeros() >= bits,
+        _ => false,
+    }
+}
+
 /// All addresses of this host.
 ///
 /// # Errors
@@ -345,12 +395,18 @@ fn make_plain(message: &mut AddressMessage) {
 /// Has the kernel keep secondary addresses when their primary goes. That may be refused, in a
 /// container for one; then they are put back.
 fn promote_secondaries(index: u32) {
-    let Ok(interface) = if_indextoname(index) else { return };
+    try_to_promote_secondaries(index);
+}
+
+/// The same. Returns whether the kernel now does.
+fn try_to_promote_secondaries(index: u32) -> bool {
+    let Ok(interface) = if_indextoname(index) else { return false };
     let interface = OsStr::from_bytes(interface.as_bytes());
     let path = Path::new("/proc/sys/net/ipv4/conf").join(interface).join("promote_secondaries");
-    if fs::read(&path).is_ok_and(|value| value.trim_ascii() == b"0") {
-        let _ = fs::write(&path, b"1");
-    }
+    let is_set = |path: &Path| fs::read(path).is_ok_and(|value| value.trim_ascii() != b"0");
+    is_set(&path)
+        || fs::write(&path, b"1").is_ok()
+        || is_set(Path::new("/proc/sys/net/ipv4/conf/all/promote_secondaries"))
 }
 
 /// The kernel's word for it in ours.

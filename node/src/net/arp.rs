@@ -17,7 +17,17 @@ pub(super) fn frames(mac: [u8; 6], address: Ipv4Addr) -> [Vec<u8>; 2] {
 /// An ARP probe: asks who has an address without a sender's address, so that no neighbour's table changes
 /// (RFC 5227).
 pub(super) fn probe(mac: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
-    frame(REQUEST, mac, Ipv4Addr::UNSPECIFIED, [0; 6], address)
+    request(mac, Ipv4Addr::UNSPECIFIED, address)
+}
+
+/// An ordinary request.
+pub(super) fn request(mac: [u8; 6], from: Ipv4Addr, address: Ipv4Addr) -> Vec<u8> {
+    frame(REQUEST, mac, from, [0; 6], address)
+}
+
+/// Whether an ARP packet, without its Ethernet header, is a reply.
+pub(super) fn is_reply(packet: &[u8]) -> bool {
+    packet.get(6..8) == Some(&REPLY.to_be_bytes())
 }
 
 fn frame(operation: u16, mac: [u8; 6], from: Ipv4Addr, target: [u8; 6], address: Ipv4Addr) -> Vec<u8> {

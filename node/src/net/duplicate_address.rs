@@ -216,8 +216,8 @@ impl Listener {
 }
 
 pub(super) fn claim(packet: &[u8], from: &LinkAddr) -> Option<Claim> {
-    // What we send ourselves passes by too.
-    if from.pkttype() == libc::PACKET_OUTGOING {
+    // What this host sends passes by too, and so do frames with the tag of a VLAN that it has no interface for.
+    if matches!(from.pkttype(), libc::PACKET_OUTGOING | libc::PACKET_OTHERHOST) {
         return None;
     }
     let (mac, address) = match sender(packet) {

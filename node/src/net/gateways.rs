@@ -1,117 +1,171 @@
-//! Asks the gateways on a link by ARP or neighbour discovery, to learn whether this host still reaches them.
+//! Asks a link's gateway by ARP or neighbour discovery, to learn whether this host still reaches it.
+//!
+//! A probe is one packet. If a link has several gateways, in any table or family, it goes to the one that answered last, and
+//! to the next after a failure.
 
-use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
-use std::rc::Rc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use netlink_packet_core::{NLM_F_DUMP, Parseable as _};
-use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteVia};
+use netlink_packet_core::NLM_F_DUMP;
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::libc;
+use standin_core::address_options::is_link_local;
+use standin_core::cluster::GatewayProbe;
 use tokio::sync::oneshot;
 
-use super::Net;
+use super::addresses::share_network;
 use super::holder_search::Search;
 use super::kernel_state::KernelState;
-use super::netlink::{Link, Message, Netlink, bytes};
+use super::link_layers::{Kind, find};
+use super::netlink::{Link, Message, Netlink, is_usable};
+use super::next_hops::NextHops;
+use super::{Net, arp, ndp};
+use crate::os::mutex::lock;
 use crate::os::thread_pool::spawn_blocking;
 
-/// A link gets at most nine probes, and then the machine pauses for a second: ARP inspection disables a port at 15 a second.
 const GATEWAYS_MAX: usize = 3;
-const ROUNDS: usize = 3;
-const ROUND: Duration = Duration::from_millis(150);
-/// A router may have a million routes. After so many, only default routes are parsed.
-const ROUTES_MAX: usize = 10_000;
+const TIMEOUT: Duration = Duration::from_millis(180);
+/// The length of `struct ndmsg`.
+const NEIGHBOUR_HEADER: usize = 12;
 
-/// An interface, and who waits for its gateway. The sender is dropped if none answers.
-type Request<Interface> = (Interface, oneshot::Sender<()>);
-
-/// The requests of one turn share a thread and its sockets, since a dead trunk port cuts off all its VLANs at once.
+/// The addresses that are never a default gateway.
 #[derive(Debug, Default)]
-pub(crate) struct GatewayProbes(Rc<RefCell<Vec<Request<String>>>>);
+pub(crate) struct ClusterAddresses {
+    pub(crate) floating: BTreeSet<IpAddr>,
+    pub(crate) nodes: BTreeSet<IpAddr>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct GatewayProbes(Arc<Mutex<Memory>>);
+
+#[derive(Debug, Default)]
+struct Memory {
+    next_hops: NextHops,
+    /// How many probes have failed, by the interface's name.
+    failures: BTreeMap<String, usize>,
+}
+
+/// What a probe needs of the kernel's state.
+struct Probe {
+    link: Link,
+    search: Search,
+    /// The host's own addresses on the link, with their prefix lengths.
+    own: Vec<(IpAddr, u8)>,
+    /// The bridge ports that lead to guests of this host.
+    guest_ports: BTreeSet<u32>,
+    cluster: Arc<ClusterAddresses>,
+}
 
 impl GatewayProbes {
-    /// Whether a gateway of a route on this interface answers.
-    pub(crate) fn probe(&self, net: Net, interface: String) -> impl Future<Output = bool> + use<> {
-        let ((sender, answer), waiting) = (oneshot::channel(), Rc::clone(&self.0));
-        waiting.borrow_mut().push((interface, sender));
+    pub(crate) fn probe(
+        &self,
+        net: Net,
+        interface: String,
+        cluster: Arc<ClusterAddresses>,
+    ) -> impl Future<Output = GatewayProbe> + use<> {
+        let memory = Arc::clone(&self.0);
         async move {
-            let prepare = |state: &KernelState| {
-                let with_link = |(name, sender): Request<String>| Some((state.link(&name)?.clone(), sender));
-                let requests: Vec<_> = waiting.take().into_iter().filter_map(with_link).collect();
-                (!requests.is_empty()).then(|| (Search::new(state), requests))
+            let Ok(Some(probe)) = net.look_up(|state| Probe::new(state, &interface, cluster)).await else {
+                return GatewayProbe::Absent;
             };
-            match net.look_up(prepare).await {
-                Ok(Some((search, requests))) => drop(spawn_blocking(move || {
-                    run(search, requests)
-                        .inspect_err(|error| tracing::debug!(%error, "cannot probe gateways"))
-                })),
-                Ok(None) => {}
-                Err(_) => drop(waiting.take()),
-            }
-            answer.await.is_ok()
+            let (sender, result) = oneshot::channel();
+            drop(spawn_blocking(move || {
+                probe
+                    .run(&memory, |found| _ = sender.send(found))
+                    .inspect_err(|error| tracing::debug!(%error, "cannot probe a gateway"))
+            }));
+            result.await.unwrap_or(GatewayProbe::Absent)
         }
     }
 }
 
-fn run(mut search: Search, mut requests: Vec<Request<Link>>) -> io::Result<()> {
-    let all = gateways()?;
-    requests.retain(|(link, _)| {
-        let mut chosen = BTreeSet::new();
-        let here = all.iter().filter(|(_, index, gateway)| *index == link.index && chosen.insert(*gateway));
-        here.take(GATEWAYS_MAX).for_each(|(_, _, gateway)| search.add(*gateway, link));
-        !chosen.is_empty()
-    });
-    let sockets = search.open()?;
-    for _ in 0..ROUNDS {
-        if requests.is_empty() {
-            break;
-        }
-        // An interface that cannot send reaches no gateway.
-        let _ = search.round(&sockets, ROUND);
-        for (_, sender) in requests.extract_if(.., |(link, _)| search.was_answered_on(link.index)) {
-            let _ = sender.send(());
-        }
+impl Probe {
+    fn new(state: &KernelState, interface: &str, cluster: Arc<ClusterAddresses>) -> Option<Self> {
+        let link = state.link(interface)?.clone();
+        let own = state
+            .on(link.index)
+            .filter(|(key, message)| !cluster.floating.contains(&key.1) && is_usable(message));
+        let guests =
+            state.links.values().filter(|it| it.layers.kind == Kind::Guest && it.layers.master.is_some());
+        Some(Self {
+            own: own.map(|(key, _)| (key.1, key.2)).collect(),
+            guest_ports: guests.map(|port| port.index).collect(),
+            search: Search::new(state),
+            link,
+            cluster,
+        })
     }
-    // Before the sockets, which are slow to close.
-    drop(requests);
-    Ok(())
-}
 
-/// The prefix length, interface and gateway of the routes in all tables, default routes first.
-fn gateways() -> io::Result<BTreeSet<(u8, u32, IpAddr)>> {
-    let count = Cell::new(0);
-    let read = |message: &Message<'_>| {
-        let is_early = count.replace(count.get() + 1) < ROUTES_MAX;
-        let bits = *message.body.get(1).filter(|bits| is_early || **bits == 0)?;
-        let route = RouteMessage::parse(message.body).ok()?;
-        Some(next_hops(0, &route.attributes).into_iter().map(move |(index, gateway)| (bits, index, gateway)))
-    };
-    let request = bytes(&RouteMessage::default());
-    Ok(Netlink::open(NETLINK_ROUTE)?
-        .list(libc::RTM_GETROUTE, NLM_F_DUMP, &request, read)?
-        .into_iter()
-        .flatten()
-        .collect())
-}
-
-fn next_hops(mut index: u32, attributes: &[RouteAttribute]) -> Vec<(u32, IpAddr)> {
-    let mut gateway = None;
-    for attribute in attributes {
-        if let RouteAttribute::MultiPath(hops) = attribute {
-            return hops.iter().flat_map(|hop| next_hops(hop.interface_index, &hop.attributes)).collect();
-        } else if let RouteAttribute::Oif(interface) = attribute {
-            index = *interface;
-        } else if let RouteAttribute::Gateway(RouteAddress::Inet(address)) = attribute {
-            gateway = Some(IpAddr::V4(*address));
-        } else if let RouteAttribute::Gateway(RouteAddress::Inet6(address))
-        | RouteAttribute::Via(RouteVia::Inet6(address)) = attribute
-        {
-            gateway = Some(IpAddr::V6(*address));
+    /// Reports the result before it closes its sockets, which is slow.
+    fn run(mut self, memory: &Mutex<Memory>, report: impl FnOnce(GatewayProbe)) -> io::Result<()> {
+        let mac = self.link.mac.ok_or(io::ErrorKind::Unsupported)?;
+        let (target, has_default_route) = self.target(&mut lock(memory))?;
+        let Some((target, is_default)) = target else {
+            report(if has_default_route { GatewayProbe::Absent } else { GatewayProbe::NoDefaultRoute });
+            return Ok(());
+        };
+        let source = self.source(target);
+        let frame = match (source, target) {
+            (Some(IpAddr::V4(source)), IpAddr::V4(target)) => arp::request(mac, source, target),
+            (Some(IpAddr::V6(source)), IpAddr::V6(target)) => ndp::solicitation(mac, source, target),
+            (_, IpAddr::V4(target)) => arp::probe(mac, target),
+            (_, IpAddr::V6(target)) => ndp::probe(mac, target),
+        };
+        self.search.add(target, &self.link);
+        let sockets = self.search.open()?;
+        let answer = self.search.ask(&sockets, self.link.index, frame, TIMEOUT);
+        let is_guest = answer.map_or(Ok(false), |mac| self.is_guest(mac))?;
+        // A router among this host's guests answers behind a dead port too.
+        let answer = answer.filter(|_| is_default || !is_guest);
+        if answer.is_none() {
+            *lock(memory).failures.entry(self.link.name.clone()).or_default() += 1;
         }
+        let is_numbered = source.is_some() && self.own.iter().any(|(own, _)| !is_link_local(*own));
+        report(match answer {
+            Some(_) if is_default && is_numbered && !is_guest => GatewayProbe::Reached,
+            Some(_) => GatewayProbe::OtherReached,
+            None if is_default => GatewayProbe::Silent,
+            None => GatewayProbe::OtherSilent,
+        });
+        Ok(())
     }
-    gateway.map(|gateway| (index, gateway)).into_iter().collect()
+
+    /// The next hop to ask, with whether it is a default gateway; and whether the host has any default route.
+    fn target(&self, memory: &mut Memory) -> io::Result<(Option<(IpAddr, bool)>, bool)> {
+        memory.next_hops.refresh()?;
+        let is_foreign = |hop| !self.cluster.floating.contains(&hop) && !self.cluster.nodes.contains(&hop);
+        let hops = memory.next_hops.on(self.link.index);
+        let mut hops: Vec<_> = hops.map(|(hop, is_default)| (hop, is_default && is_foreign(hop))).collect();
+        if hops.iter().any(|(_, is_default)| *is_default) {
+            hops.retain(|(_, is_default)| *is_default);
+        }
+        hops.truncate(GATEWAYS_MAX);
+        let failures = memory.failures.get(&self.link.name).copied().unwrap_or(0);
+        Ok((failures.checked_rem(hops.len()).map(|at| hops[at]), memory.next_hops.has_default_route()))
+    }
+
+    /// The host's own address that is nearest to a gateway.
+    fn source(&self, target: IpAddr) -> Option<IpAddr> {
+        let of_family = self.own.iter().filter(|(own, _)| own.is_ipv4() == target.is_ipv4());
+        of_family.max_by_key(|(own, bits)| share_network(*own, target, *bits)).map(|(own, _)| *own)
+    }
+
+    /// Whether a bridge of this host has learnt a hardware address on a guest's port.
+    fn is_guest(&self, mac: [u8; 6]) -> io::Result<bool> {
+        if self.guest_ports.is_empty() {
+            return Ok(false);
+        }
+        let mut request = [0; NEIGHBOUR_HEADER];
+        request[0] = libc::AF_BRIDGE as u8;
+        let port = |message: &Message<'_>| {
+            let (header, attributes) = message.body.split_first_chunk::<NEIGHBOUR_HEADER>()?;
+            let index = u32::from_ne_bytes(*header[4..].first_chunk()?);
+            (find(attributes, libc::NDA_LLADDR)? == mac).then_some(index)
+        };
+        let ports = Netlink::open(NETLINK_ROUTE)?.list(libc::RTM_GETNEIGH, NLM_F_DUMP, &request, port)?;
+        Ok(ports.iter().any(|port| self.guest_ports.contains(port)))
+    }
 }

@@ -32,8 +32,8 @@ pub(super) struct Search {
     probes: BTreeMap<(IpAddr, u32), [u8; 6]>,
     own_macs: BTreeSet<[u8; 6]>,
     holders: BTreeMap<IpAddr, [u8; 6]>,
-    /// The interfaces on which an address that was asked for there has answered.
-    answered_on: BTreeSet<u32>,
+    /// Who has replied, by the interface on which it was asked.
+    replies: BTreeMap<u32, [u8; 6]>,
     sender: RawSockets,
 }
 
@@ -89,10 +89,9 @@ impl Search {
         families.into_iter().map(|is_ipv6| if is_ipv6 { ndp_socket() } else { arp_socket() }).collect()
     }
 
-    /// Asks once on each interface that has had no answer, and waits. A probe that cannot be sent does not stop the others.
-    pub(super) fn round(&mut self, sockets: &[Socket], timeout: Duration) -> io::Result<()> {
-        let probes: Vec<_> =
-            self.probes.clone().into_iter().filter(|((_, index), _)| !self.was_answered_on(*index)).collect();
+    /// Asks each question once, and waits. A probe that cannot be sent does not stop the others.
+    fn round(&mut self, sockets: &[Socket], timeout: Duration) -> io::Result<()> {
+        let probes: Vec<_> = self.probes.clone().into_iter().collect();
         let mut result = Ok(());
         for batch in probes.chunks(BATCH) {
             for &((address, index), mac) in batch {
@@ -108,8 +107,22 @@ impl Search {
         result
     }
 
-    pub(super) fn was_answered_on(&self, index: u32) -> bool {
-        self.answered_on.contains(&index)
+    /// Sends a frame with the question for an interface, and returns who replies.
+    pub(super) fn ask(
+        &mut self,
+        sockets: &[Socket],
+        index: u32,
+        frame: Vec<u8>,
+        timeout: Duration,
+    ) -> Option<[u8; 6]> {
+        self.sender.frames(index, &[frame]).ok()?;
+        let start = Instant::now();
+        loop {
+            self.listen(sockets, PAUSE);
+            if !self.replies.is_empty() || start.elapsed() >= timeout {
+                return self.replies.get(&index).copied();
+            }
+        }
     }
 
     /// Notes the answers that arrive within `span`.
@@ -130,8 +143,11 @@ impl Search {
                     {
                         self.holders.insert(claim.address, claim.mac);
                         let index = claim.index as u32;
-                        self.answered_on
-                            .extend(self.probes.contains_key(&(claim.address, index)).then_some(index));
+                        // A host that cannot send still receives the requests of others.
+                        let is_request = claim.address.is_ipv4() && !arp::is_reply(&packet);
+                        if !is_request && self.probes.contains_key(&(claim.address, index)) {
+                            self.replies.insert(index, claim.mac);
+                        }
                     }
                 }
             }

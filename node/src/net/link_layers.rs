@@ -34,6 +34,7 @@ pub(super) struct Layers {
     pub(super) vrf: Option<u32>,
     /// It is a VRF itself.
     pub(super) is_vrf: bool,
+    pub(super) is_dummy: bool,
 }
 
 impl Layers {
@@ -62,6 +63,7 @@ impl Layers {
             is_blocked: port.and_then(is_blocked) == Some(true),
             vrf: index(libc::IFLA_MASTER).filter(|_| master == b"vrf\0"),
             is_vrf: find(info, libc::IFLA_INFO_KIND).is_some_and(|kind| kind == b"vrf\0"),
+            is_dummy: find(info, libc::IFLA_INFO_KIND).is_some_and(|kind| kind == b"dummy\0"),
         }
     }
 }

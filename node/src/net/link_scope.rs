@@ -20,9 +20,15 @@ pub(super) fn scoped(address: IpAddr, index: u32) -> IpAddr {
     bytes.into()
 }
 
+/// In a set of addresses, this name exempts the interface with this index, which is in another VRF.
+pub(crate) fn exemption(index: u32) -> IpAddr {
+    scoped([0; 16].into(), index)
+}
+
 /// Whether `all` names an address on this interface, or on every interface.
 pub(super) fn is_among(all: &BTreeSet<IpAddr>, index: u32, address: IpAddr) -> bool {
-    all.contains(&address) || is_link_local(address) && all.contains(&scoped(address, index))
+    all.contains(&address) && !all.contains(&exemption(index))
+        || is_link_local(address) && all.contains(&scoped(address, index))
 }
 
 /// The interfaces that each link-local floating address belongs to, by index.

@@ -7,7 +7,7 @@
 //! `duplicate_address` (who else has an address of
 //! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
 //! `address_filter` (which ARP packets and advertisements wake the daemon),
-//! `beacon_socket` (beacons sent and received), `gateways` (whether they answer),
+//! `beacon_socket` (beacons sent and received), `next_hops` and `gateways` (whether they answer), `vrfs`,
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies), `guard_instructions` and `orphaned_guards`,
 //! `unix_sockets` (who is behind one), `fence` (which of the two a host uses).
@@ -20,7 +20,6 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use socket2::{Domain, Socket, Type};
-use standin_core::address_options::is_link_local;
 use standin_core::defence::{Lease, Packet};
 use standin_core::host::{AddressError, Fact, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -54,6 +53,7 @@ pub(crate) mod link_scope;
 mod ndp;
 mod netlink;
 mod netlink_monitor;
+mod next_hops;
 mod orphaned_guards;
 pub(crate) mod packet_fence;
 pub(crate) mod port_probe;
@@ -67,8 +67,9 @@ mod tickle;
 pub(crate) mod tickle_thread;
 mod unix_sockets;
 pub(crate) mod uplinks;
+pub(crate) mod vrfs;
 
-pub(crate) use addresses::{drop_everywhere, has_tentative, local_addresses};
+pub(crate) use addresses::{drop_everywhere, has_tentative, local_addresses, share_network};
 pub use duplicate_address::{OtherHolder, sender as arp_sender};
 pub(crate) use kernel_state::Kernel;
 use kernel_state::KernelState;
@@ -199,8 +200,14 @@ impl Net {
     }
 
     /// Restores the prefixes, lifetimes, flags and labels of these addresses where they differ, if that is `still` wanted then.
-    pub(crate) fn restore_options(&self, all: Arc<[Placed]>, still: impl Fn() -> bool + Send + 'static) {
-        self.shared.requests.send(Request::RestoreOptions(all, Box::new(still)));
+    /// Also puts them behind the host's own addresses, which are all but the `cluster`'s floating ones.
+    pub(crate) fn restore_options(
+        &self,
+        all: Arc<[Placed]>,
+        cluster: Arc<gateways::ClusterAddresses>,
+        still: impl Fn() -> bool + Send + 'static,
+    ) {
+        self.shared.requests.send(Request::RestoreOptions(all, cluster, Box::new(still)));
     }
 
     /// From now on tools call these addresses so, those that are here too. An address that is put on an interface with whose
@@ -284,11 +291,13 @@ impl Net {
             let net = shared.upgrade().map(|shared| Self { shared });
             let find = move |state: &KernelState| {
                 let is_own = state.links.values().any(|link| link.mac == Some(claim.mac));
-                let heard_on =
-                    |name: &str| state.link(name).is_some_and(|it| it.index as usize == claim.index);
-                interfaces
-                    .into_iter()
-                    .find(|name| !is_own && (!is_link_local(claim.address) || heard_on(name)))
+                // An address on the loopback or a dummy interface has no link of its own.
+                let heard_on = |name: &str| {
+                    state.link(name).is_some_and(|it| {
+                        it.index as usize == claim.index || it.loopback || it.layers.is_dummy
+                    })
+                };
+                interfaces.into_iter().find(|name| !is_own && heard_on(name))
             };
             async move { net?.look_up(find).await.ok()? }
         };
@@ -311,6 +320,15 @@ impl Net {
         names: &BTreeSet<String>,
     ) -> Result<BTreeMap<String, String>, Errno> {
         self.look_up(|state| uplinks.problems(&state.links, names)).await
+    }
+
+    /// The interfaces in other VRFs than these, with their indices.
+    pub(crate) async fn in_other_vrfs(
+        &self,
+        vrfs: &mut vrfs::Vrfs,
+        names: &BTreeSet<String>,
+    ) -> Result<BTreeMap<String, u32>, Errno> {
+        self.look_up(|state| vrfs.others(&state.links, names)).await
     }
 
     /// The MAC addresses of those of these interfaces that have one.

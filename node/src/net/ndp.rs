@@ -39,6 +39,11 @@ pub(super) fn advertisement(mac: [u8; 6], address: Ipv6Addr, is_router: bool) ->
 pub(super) fn probe(mac: [u8; 6], address: Ipv6Addr) -> Vec<u8> {
     let [a, b, c, d, e, f] = mac;
     let from = Ipv6Addr::from([0xfe, 0x80, 0, 0, 0, 0, 0, 0, a ^ 2, b, c, 0xff, 0xfe, d, e, f]);
+    solicitation(mac, from, address)
+}
+
+/// An ordinary neighbour solicitation.
+pub(super) fn solicitation(mac: [u8; 6], from: Ipv6Addr, address: Ipv6Addr) -> Vec<u8> {
     let solicited = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 1, 0xff00, 0).to_bits() | address.to_bits() & 0xff_ffff;
     frame(mac, (from, solicited.into()), [SOLICITATION, 0, SOURCE_MAC], address)
 }

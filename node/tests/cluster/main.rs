@@ -29,6 +29,7 @@ mod maintenance;
 mod manual;
 mod membership;
 mod names;
+mod network_managers;
 mod operator;
 mod options;
 mod preflight;

@@ -4,7 +4,8 @@ pub(crate) mod capture;
 
 use standin_base::machine::JobId;
 use standin_base::time::Duration;
-use standin_cluster::{Beacon, Cluster, Done, Fact, Job};
+use standin_cluster::{Beacon, Cluster, Done, Fact, GatewayProbe, Job};
+use standin_sim_engine::kit_helpers::{second_address, usual_address};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::{CutScope, Fault, interface_name};
 use standin_sim_engine::world::ids::{HostId, Net};
@@ -18,7 +19,7 @@ use crate::settings::Layout;
 const FLUSH: Duration = Duration(50);
 /// How long the gateway takes to answer, and how long a daemon waits for that.
 const GATEWAY_ANSWERS: Duration = Duration::from_millis(1);
-const GATEWAY_TIMEOUT: Duration = Duration::from_millis(600);
+const GATEWAY_TIMEOUT: Duration = Duration::from_millis(180);
 
 /// Which of a host's beacons the network drops.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,10 +71,10 @@ pub(crate) fn start_job(
         }
         // The result queues behind the frames that have arrived.
         Job::FlushBeacons => world.finish_after(host, job, FLUSH, Done::Finished),
-        Job::ProbeGateway { .. } => {
-            let answers = reaches_gateway(layout, world, host);
-            let takes = if answers || layout.lacks_gateway { GATEWAY_ANSWERS } else { GATEWAY_TIMEOUT };
-            world.finish_after(host, job, takes, Done::Gateway(answers));
+        Job::ProbeGateway { interface } => {
+            let result = probe_gateway(layout, world, host, &interface);
+            let takes = if result == GatewayProbe::Silent { GATEWAY_TIMEOUT } else { GATEWAY_ANSWERS };
+            world.finish_after(host, job, takes, Done::GatewayProbed(result));
         }
         other => return Some(other),
     }
@@ -137,7 +138,40 @@ pub(crate) fn reaches_client(world: &World<impl Simulated>, host: HostId) -> boo
 }
 
 pub(crate) fn reaches_gateway(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
-    !layout.lacks_gateway && !host::faults(world, host).lacks_uplink && reaches_client(world, host)
+    let faults = host::faults(world, host);
+    !layout.lacks_gateway
+        && !faults.lacks_uplink
+        && !faults.is_ignored_by_gateway
+        && reaches_client(world, host)
+}
+
+/// Whether an interface has the host's own address, and with that its default route.
+pub(crate) fn has_own_address(world: &World<impl Simulated>, host: HostId, interface: &str) -> bool {
+    let is_own = |address, HostId(of)| {
+        address == usual_address(Net::Public, false, of) || address == second_address(of)
+    };
+    let mut there = world.host(host).kernel.interface(interface).into_iter().flat_map(|it| &it.addresses);
+    there.any(|it| {
+        is_own(it.address, host) || world.original_of(host).is_some_and(|of| is_own(it.address, of))
+    })
+}
+
+fn probe_gateway(
+    layout: &Layout,
+    world: &mut World<impl Simulated>,
+    host: HostId,
+    interface: &str,
+) -> GatewayProbe {
+    if layout.lacks_gateway || !layout.interfaces.iter().any(|name| has_own_address(world, host, name)) {
+        return GatewayProbe::NoDefaultRoute;
+    } else if !has_own_address(world, host, interface) {
+        return GatewayProbe::Absent;
+    }
+    let now = world.host(host).machine_time(world.now());
+    let probes = &mut host::activity_mut(world, host).gateway_probes;
+    probes[0] = now;
+    probes.rotate_left(1);
+    if reaches_gateway(layout, world, host) { GatewayProbe::Reached } else { GatewayProbe::Silent }
 }
 
 /// The switch port behind which these hosts are stops forwarding, or works again. They keep their carrier.

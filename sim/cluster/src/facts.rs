@@ -98,8 +98,9 @@ const RISKS: [Named<Risk>; 5] = [
     (|it| matches!(it, Risk::SlowLink { .. }), "slow-link"),
 ];
 
-const WARNINGS: [Named<Warning>; 30] = [
+const WARNINGS: [Named<Warning>; 31] = [
     (|it| matches!(it, Warning::PermitRefused { .. }), "permit-refused"),
+    (|it| matches!(it, Warning::AddressReadded { .. }), "address-readded"),
     (|it| matches!(it, Warning::SplitBrain { .. }), "split-brain"),
     (|it| matches!(it, Warning::FormerPartner { .. }), "former-partner"),
     (|it| matches!(it, Warning::OtherHolder { .. }), "other-holder"),

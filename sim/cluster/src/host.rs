@@ -27,6 +27,7 @@ use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::input_text::Payload;
 use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::scripts::ScriptFault;
+use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, Translator, World};
 
 use self::commands::{run_check, run_hook};
@@ -106,6 +107,8 @@ pub(super) struct Faults {
     /// Its interfaces on the clients' network are bridges whose uplink is down.
     pub(super) lacks_uplink: bool,
     pub(super) dropped_beacons: Dropped,
+    /// The gateway does not answer its probes, but still forwards the client's packets.
+    pub(super) is_ignored_by_gateway: bool,
     pub(super) provider: Option<ProviderFault>,
 }
 
@@ -126,6 +129,10 @@ pub(super) struct Activity {
     pub(super) watched: BTreeSet<IpAddr>,
     /// How often it has asked who answers for its addresses, and no host did.
     pub(super) unanswered_probes: u32,
+    /// When it sent its last probes to a gateway, by its own clock, the latest last.
+    pub(super) gateway_probes: [Option<Instant>; 6],
+    /// When it last announced an address.
+    pub(super) announced: Moment,
     log_lines_dropped: u64,
     pub(super) beacon_interfaces: Vec<String>,
     pub(super) beacons: beacons::capture::Capture,
@@ -408,6 +415,10 @@ impl<M: Simulated> HostModel<M> for Layout {
             }
             Job::Announce { address, .. } if faults(world, host).drops_announcements => {
                 Some((world.draw_effort(QUICK), Done::AnnouncementDropped(address)))
+            }
+            Job::Announce { .. } => {
+                activity_mut(world, host).announced = world.now();
+                return Some(what);
             }
             Job::LoadConfig => {
                 let (takes, done) = (world.draw_effort(QUICK), load_config(world, host));

@@ -55,6 +55,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "firewall n0 stateful and firewall n1 in udp and firewall all out tcp and firewall n2 off",
         "unit n0 web.service start",
         "uplink-down n0 and uplink-up all",
+        "gateway-ignore n0 and gateway-answer all",
         "port-dead n0 n1 and port-fine n2",
         "beacons-drop n0 in and beacons-drop n1 out and beacons-drop all and beacons-pass n0",
         "beacons-drop n0 eth1",

@@ -83,7 +83,7 @@ fn done(done: &Done) -> String {
             format!("other hosts answer for {}", addresses(all.iter().map(|it| it.address)))
         }
         Done::Holders(end) => result(end),
-        Done::Gateway(answers) => format!("{} gateway answers", if *answers { "a" } else { "no" }),
+        Done::GatewayProbed(result) => format!("gateway: {}", variant(result)),
         Done::Units(units) => list(
             "no unit is known",
             units.iter().map(|(name, state)| format!("{name} is {}", variant(state))),

@@ -80,6 +80,8 @@ pub(super) const VERBS: &[&str] = &[
     "announcements-pass",
     "uplink-down",
     "uplink-up",
+    "gateway-ignore",
+    "gateway-answer",
     "port-dead",
     "port-fine",
     "beacons-drop",
@@ -184,6 +186,8 @@ pub(crate) enum Verb {
     Announcements(Target, bool),
     /// Whether the uplink of the host's bridges works.
     Uplink(Target, bool),
+    /// Whether the gateway answers the host's probes.
+    Gateway(Target, bool),
     /// Whether the switch port works behind which these hosts are.
     Port(Vec<HostId>, bool),
     Beacons(Target, Dropped),
@@ -331,6 +335,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
             Verb::Announcements(words.who()?, first.text == "announcements-pass")
         }
         "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
+        "gateway-ignore" | "gateway-answer" => Verb::Gateway(words.who()?, first.text == "gateway-answer"),
         "port-dead" | "port-fine" => Verb::Port(host_list(words)?, first.text == "port-fine"),
         "beacons-drop" => {
             let (who, ways) = (
@@ -484,6 +489,7 @@ impl Verb {
             Self::Fence(who, false) => Self::Fence(who, true),
             Self::Announcements(who, false) => Self::Announcements(who, true),
             Self::Uplink(who, false) => Self::Uplink(who, true),
+            Self::Gateway(who, false) => Self::Gateway(who, true),
             Self::Port(hosts, false) => Self::Port(hosts, true),
             Self::Beacons(who, dropped) if dropped != Dropped::None => Self::Beacons(who, Dropped::None),
             Self::Udp(who, false) => Self::Udp(who, true),

@@ -49,7 +49,8 @@ fn downtimes_follow_the_cabling_and_the_kind_of_check() {
         ("set checks web", HANG, millis(6_990..7_030)),
         ("set checks web tcp", HANG, lasting()),
         ("set cables 1", DEAD_PORT, millis(320..520)),
-        ("set cables 2", DEAD_PORT, lasting()),
+        ("set cables 2", DEAD_PORT, millis(1_000..3_500)),
+        ("set cables 2\nset gateway false", DEAD_PORT, lasting()),
         ("", SERVICE, lasting()),
         ("set holder-checks app every=5s down-after=4", SERVICE, millis(19_950..20_100)),
         ("set holder-checks app", HANG, millis(6_950..7_100)),
@@ -72,7 +73,7 @@ fn a_pair_has_split_brain_only_without_beacons() {
 
 #[test]
 fn a_heartbeat_cable_is_not_advised_where_it_hides_a_dead_port() {
-    let rehearsal = pair("set cables 1");
+    let rehearsal = pair("set cables 1\nset gateway false");
     let (_, change) =
         rehearsal.changes(None).into_iter().find(|(what, _)| what.contains("separate cable")).unwrap();
     let changed = Rehearsal::of(change.cluster).unwrap();
@@ -105,7 +106,7 @@ fn a_claimed_address_waits_for_its_provider() {
 fn changes_to_checks_are_advised_with_their_gain() {
     for (checks, change, gain) in [
         ("none", "a `[[check]]` of the service", "s instead of until repaired"),
-        ("none", "a `[[check]]` named `gateway`", "s instead of until repaired"),
+        ("none\nset gateway false", "a `[[check]]` named `gateway`", "s instead of until repaired"),
         ("web process", "a `[[check]]` that sends a request", "s instead of until repaired"),
         ("web process", "`down-after = 1` in check web", "0.01 s instead of 1.0"),
         ("web", "`every = \"250ms\"` in check web", "s instead of 2.0"),

@@ -1,6 +1,8 @@
 //! The floating addresses on this host: which interface each goes on, adding and removing them, and announcing them.
 
 mod links;
+mod own_addresses;
+mod problems;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -16,6 +18,8 @@ use standin_leases::addresses::kernel::{Change, Kernel};
 use standin_leases::addresses::reconcile::{Reconciler, Step, Then};
 use standin_leases::message::Lists;
 
+use self::own_addresses::OwnAddresses;
+use self::problems::Stray;
 use crate::api::config::AddressConfig;
 use crate::api::host::{Fact, Job};
 use crate::api::notice::Notice;
@@ -87,11 +91,21 @@ pub(crate) struct LocalAddresses {
     unnamed: BTreeMap<IpAddr, BTreeMap<String, u32>>,
     /// The interfaces that clients cannot reach, and why.
     problems: BTreeMap<String, String>,
-    /// The sources of that: the host, and the beacons.
+    /// The sources of that: the host, the beacons, and the host's own addresses.
     #[cfg_attr(feature = "serde", serde(default))]
     reported_problems: BTreeMap<String, String>,
     #[cfg_attr(feature = "serde", serde(default))]
     cut_off: BTreeSet<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    own: OwnAddresses,
+    /// The configured interfaces that the host has had since the daemon started.
+    #[cfg_attr(feature = "serde", serde(default))]
+    has_existed: BTreeSet<String>,
+    /// The interfaces on which the same bits are not the floating address.
+    #[cfg_attr(feature = "serde", serde(default))]
+    in_other_vrfs: BTreeSet<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    strays: BTreeMap<IpAddr, Stray>,
     announcements: BTreeSet<(Instant, IpAddr)>,
     config_revision: u64,
     link_revision: u64,
@@ -127,6 +141,11 @@ impl LocalAddresses {
             }
         }
         self.widen_scopes();
+        let places =
+            self.configured.values().flat_map(|one| one.interfaces.iter().map(move |name| (name, one)));
+        self.own =
+            OwnAddresses::new(places.map(|(name, one)| (name.clone(), one.address.is_ipv6())).collect());
+        self.follow_own_addresses(cx);
         self.config_revision += 1;
         self.link_revision += 1;
         (added as u32, removed.len() as u32)
@@ -137,10 +156,14 @@ impl LocalAddresses {
         if let Fact::InterfaceProblems(all) = fact {
             self.reported_problems = all;
             self.update_problems(cx);
+        } else if let Fact::OtherVrfs(all) = fact {
+            self.in_other_vrfs = all.into_keys().collect();
+            self.configured.keys().for_each(|address| self.reconciler.mark(*address));
         } else if let Fact::Host(fact) = &fact
             && !matches!(fact, host::Fact::TimeOfDay { .. } | host::Fact::Woke { .. })
         {
             self.kernel_changed(cx, fact);
+            self.look_for_problems(cx, fact);
         } else {
             return Some(fact);
         }
@@ -191,39 +214,6 @@ impl LocalAddresses {
     /// Schedules a check of every address that is here, or on its way.
     pub(crate) fn mark_all(&mut self) {
         self.chosen.keys().for_each(|address| self.reconciler.mark(*address));
-    }
-
-    /// Beacons show that these interfaces are cut off from their links. Returns whether that is news.
-    pub(super) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeSet<String>) -> bool {
-        let is_news = core::mem::replace(&mut self.cut_off, names) != self.cut_off;
-        if is_news {
-            self.update_problems(cx);
-        }
-        is_news
-    }
-
-    fn update_problems(&mut self, cx: &mut Context<'_>) {
-        let cut_off = self.cut_off.iter().map(|name| (name.clone(), CUT_OFF.into()));
-        let problems = cut_off.chain(self.reported_problems.clone()).collect();
-        let before = core::mem::replace(&mut self.problems, problems);
-        if before == self.problems {
-            return;
-        }
-        for (name, problem) in self.problems.iter().filter(|(name, now)| before.get(*name) != Some(now)) {
-            cx.notice(Notice::InterfaceUnreachable { interface: name.clone(), problem: problem.clone() });
-        }
-        for interface in before.into_keys() {
-            if self.problems.contains_key(&interface) {
-                continue;
-            }
-            let is_there = |address: &IpAddr| self.held_places(*address).any(|at| at.interface == interface);
-            let there: Vec<IpAddr> = self.held.keys().copied().filter(is_there).collect();
-            // Reconciling announces them again.
-            there.into_iter().for_each(|address| self.stop_announcing(address));
-            cx.notice(Notice::InterfaceReachable { interface });
-        }
-        self.link_revision += 1;
-        self.mark_all();
     }
 
     /// The next address that needs [`reconcile`](Self::reconcile).
@@ -474,17 +464,17 @@ impl LocalAddresses {
 
     /// Sends the announcements that are due. To be called after reconciling, so that a lost address is not announced.
     #[inline(never)]
-    pub(crate) fn poll_announcements(&mut self, cx: &mut Context<'_>, is_assigned: impl Fn(IpAddr) -> bool) {
+    pub(crate) fn poll_announcements(&mut self, cx: &mut Context<'_>, is_wanted: impl Fn(&Placed) -> bool) {
         while let Some(&(_, address)) = self.announcements.first().filter(|(at, _)| cx.now >= *at) {
             let round =
                 self.held.get(&address).and_then(|held| held.announcement).map_or(0, |(round, _)| round);
             self.stop_announcing(address);
-            if is_assigned(address) {
+            if self.place(address).is_some_and(&is_wanted) {
                 self.announce_round(cx, address, round);
             }
         }
         for address in self.reconciler.dropped.poll(cx.now) {
-            if is_assigned(address) {
+            if self.place(address).is_some_and(&is_wanted) {
                 self.announce_once(cx, address);
             }
         }

@@ -13,6 +13,7 @@ mod services;
 mod serving;
 
 use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -57,6 +58,12 @@ pub(crate) struct Addresses {
     /// Until when the partner of a pair counts as serving, because it has answered for a provisional address.
     partner_serves_until: Instant,
     had_stored_list: bool,
+    /// The interfaces on which this node of a pair seems to be isolated, so that announcements wait.
+    #[cfg_attr(feature = "serde", serde(default))]
+    muted: BTreeSet<String>,
+    /// The addresses whose first announcement is due. It does not wait, since the gateway may merely be dead.
+    #[cfg_attr(feature = "serde", serde(default))]
+    just_acquired: BTreeSet<IpAddr>,
 }
 
 impl Addresses {
@@ -81,6 +88,8 @@ impl Addresses {
             contested: cx.now,
             partner_serves_until: cx.now,
             had_stored_list,
+            muted: BTreeSet::new(),
+            just_acquired: BTreeSet::new(),
         }
     }
 

@@ -3,10 +3,16 @@
 //! A node cannot tell a dead partner from one that is cut off, so what it takes over without the partner is
 //! *provisional*. If another host answers for such an address, this node neither announces nor defends it: the clients
 //! stay with the host that has their connections.
+//!
+//! A node whose gateway is silent too is probably the one that is cut off. All its addresses on that link are provisional,
+//! and it repeats no announcement there.
 
+use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::host::Placed;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Mode;
 use standin_leases::lists::Lists;
@@ -43,9 +49,12 @@ impl Addresses {
         quorum: &Quorum,
         pace: &Pace,
     ) {
-        if matches!(outcome, Outcome::Acquired(_))
-            && pace.is_apart(cx, quorum)
-            && self.has_had_partner(cx, quorum)
+        let is_muted = matches!(outcome, Outcome::Acquired(_)) && self.is_muted(address);
+        self.just_acquired.extend(is_muted.then_some(address));
+        if is_muted
+            || matches!(outcome, Outcome::Acquired(_))
+                && pace.is_apart(cx, quorum)
+                && self.has_had_partner(cx, quorum)
         {
             self.provisional.insert(address);
             self.contested = cx.now;
@@ -54,20 +63,44 @@ impl Addresses {
         }
     }
 
+    /// Postpones announcements on these interfaces, and catches up on all others.
+    pub(crate) fn set_muted(&mut self, cx: &Context<'_>, interfaces: BTreeSet<String>) {
+        let before = core::mem::replace(&mut self.muted, interfaces);
+        if before == self.muted {
+            return;
+        }
+        for place in self.local.held().cloned().collect::<Vec<_>>() {
+            if self.muted.contains(&place.interface) {
+                self.provisional.insert(place.address);
+            } else if before.contains(&place.interface) {
+                self.local.announce(cx, place.address);
+            }
+        }
+    }
+
+    fn is_muted(&self, address: IpAddr) -> bool {
+        !self.muted.is_empty()
+            && self.local.place(address).is_some_and(|at| self.muted.contains(&at.interface))
+    }
+
     /// Sends the announcements that are due.
     pub(crate) fn poll_announcements(&mut self, cx: &mut Context<'_>, host: &HostFacts, quorum: &Quorum) {
         if host.other_holders.iter().any(|other| self.provisional.contains(&other.address)) {
             self.contested = cx.now;
         }
         if !self.provisional.is_empty()
+            && self.muted.is_empty()
             && (quorum.mode() != Mode::Pair || cx.now.since(self.contested) >= PROVISIONAL_FOR)
         {
             self.provisional.clear();
         }
-        let yields =
-            |address| self.provisional.contains(&address) && is_answered(&host.other_holders, address);
         if self.local.next_deadline().is_some_and(|due| cx.now >= due) {
-            self.local.poll_announcements(cx, |address| quorum.leases().serves(address) && !yields(address));
+            let first = core::mem::take(&mut self.just_acquired);
+            self.local.poll_announcements(cx, |Placed { address, interface, .. }| {
+                let yields = self.provisional.contains(address) && is_answered(&host.other_holders, *address);
+                let waits = self.muted.contains(interface) && !first.contains(address);
+                quorum.leases().serves(*address) && !yields && !waits
+            });
         }
     }
 
@@ -125,6 +158,7 @@ impl Addresses {
     ) -> bool {
         let is_contested = now < self.partner_serves_until.max(self.contested + PARTNER_ANSWERS_WITHIN);
         is_contested && self.provisional.contains(&address)
+            || self.is_muted(address)
             || quorum.mode() == Mode::Pair && peers.iter().any(|(_, peer)| peer.serves(address))
     }
 }

@@ -13,6 +13,7 @@ use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
 
 use super::Addresses;
+use super::local::CUT_OFF;
 use crate::api::config::AddressConfig;
 use crate::api::host::RouteFailure;
 use crate::changes::Changed;
@@ -26,8 +27,14 @@ const NO_LINK: &str = "has no link";
 impl Addresses {
     /// Makes this node the last resort for the addresses that clients could not reach here.
     pub(crate) fn withhold_unreachable(&self, lists: &mut Lists, settings: &Settings) {
-        let is_withheld =
-            |address: &IpAddr| self.routes.withholds(*address) || !self.local.is_reachable(*address);
+        // Otherwise two nodes that are cut off from different links would split a group.
+        let groups = self.local.cut_off_groups();
+        let group_of = |address| self.local.configured(address)?.group.as_ref();
+        let is_withheld = |address: &IpAddr| {
+            self.routes.withholds(*address)
+                || !self.local.is_reachable(*address)
+                || !groups.is_empty() && group_of(*address).is_some_and(|group| groups.contains(group))
+        };
         let withheld: Vec<IpAddr> =
             lists.offers.iter().chain(&lists.failed).copied().filter(is_withheld).collect();
         if withheld.is_empty() || settings.plants.has(Plant::UnreachableAddressIsKept) {
@@ -41,6 +48,10 @@ impl Addresses {
     /// Beacons show that these interfaces are cut off from their links.
     pub(crate) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeSet<String>) -> Changed {
         Changed::OFFERS.when(self.local.set_cut_off(cx, names))
+    }
+
+    pub(crate) fn poll_problems(&mut self, cx: &mut Context<'_>) {
+        self.local.poll_problems(cx);
     }
 
     pub(crate) fn routes_finished(&mut self, cx: &mut Context<'_>, failures: &[RouteFailure]) -> Changed {
@@ -77,12 +88,18 @@ pub(crate) fn with_interfaces_of<'a>(
     Cow::Owned(there)
 }
 
-/// Why clients could not reach an address on the node with these details.
-pub(crate) fn unreachable(config: &AddressConfig, details: &Details) -> Option<Obstacle> {
+/// Why clients could not reach an address on the node with these details and lists.
+pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lists) -> Option<Obstacle> {
+    let is_unrouted = details.unrouted.contains(&config.address);
+    let may_follow_group = config.group.is_some() && !is_unrouted && lists.refused.contains(&config.address);
     let mut links = config.links.iter().map(|link| &link.interfaces).chain([&config.interfaces]);
-    match links.find_map(|names| link_problem(names, details)) {
+    let of_group = || {
+        let mut all = details.interfaces.iter().filter(|_| may_follow_group);
+        all.find(|one| one.problem.as_deref() == Some(CUT_OFF)).map(|one| (one.name.clone(), CUT_OFF.into()))
+    };
+    match links.find_map(|names| link_problem(names, details)).or_else(of_group) {
         Some((interface, problem)) => Some(Obstacle::Unreachable { interface, problem }),
-        None => details.unrouted.contains(&config.address).then_some(Obstacle::RoutesFailed),
+        None => is_unrouted.then_some(Obstacle::RoutesFailed),
     }
 }
 

@@ -31,6 +31,25 @@ impl Beacon {
     }
 }
 
+/// What one probe of a link's gateway has found. A floating address or a node never counts as the default gateway.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum GatewayProbe {
+    /// The default gateway has answered a request from the host's own address, and is no guest of this host.
+    Reached,
+    /// The default gateway has not answered.
+    Silent,
+    /// Some next hop has answered, but that says nothing about other hosts.
+    OtherReached,
+    /// The link has no default gateway, and another next hop has not answered.
+    OtherSilent,
+    /// Nothing was sent: the link has no next hop, and the host no default route.
+    NoDefaultRoute,
+    /// Nothing was sent, for any other reason.
+    Absent,
+}
+
 /// Whether beacons pass on one interface of this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -11,7 +11,7 @@ use standin_base::host;
 use standin_base::host::{AddressError, FileError, Placed};
 use standin_base::time::Duration;
 
-use super::beacon_types::Beacon;
+use super::beacon_types::{Beacon, GatewayProbe};
 use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
@@ -139,7 +139,7 @@ pub enum Job {
     SendBeacon(Beacon),
     /// Report all beacons that have arrived by now, and then [`Done::Finished`].
     FlushBeacons,
-    /// Ask the gateways on a link by ARP or neighbour discovery: [`Done::Gateway`], within 0.6 s.
+    /// Ask a gateway on a link once, by ARP or neighbour discovery: [`Done::GatewayProbed`], within 0.2 s.
     ProbeGateway {
         /// The interface on that link.
         interface: String,
@@ -197,10 +197,12 @@ pub enum Done {
     Holders(Result<Vec<OtherHolder>, String>),
     /// A job without a result has ended.
     Finished,
-    /// Whether a gateway has answered; false if there is none.
+    /// Whether a gateway has answered; false if there is none. Unlike [`Done::GatewayProbed`], this decides nothing between two nodes.
     Gateway(bool),
     /// The units whose state is known, in the order of the query.
     Units(Vec<(String, UnitState)>),
+    /// What the probe of a gateway has found.
+    GatewayProbed(GatewayProbe),
 }
 
 /// How a check or hook ended.
@@ -309,6 +311,10 @@ pub enum Fact {
     AddressCleanedUp(IpAddr),
     /// Whether the guard process has ended and could not be replaced.
     GuardMissing(bool),
+    /// All interfaces, with their indices, in whose VRF no floating address has been configured since the start.
+    OtherVrfs(BTreeMap<String, u32>),
+    /// The host has found the interfaces of addresses that have none in the configuration.
+    InterfacesChosen(BTreeMap<IpAddr, Vec<String>>),
 }
 
 /// What the operator asks for.

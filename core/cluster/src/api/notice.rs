@@ -185,14 +185,16 @@ notices! {
     /// what `route-failed` names, then run `standin reload`.
     "routes-missing" Warn RoutesMissing { address: IpAddr } [address] =>
         "{address} lacks routes or rules on this host: leaving the address to other nodes";
-    /// An interface is a bridge or bond without a working uplink, is a port of one, or is cut off from the other nodes, so this
-    /// node leaves its addresses to others. Check the uplink or the switch port. For a port, name the bridge or bond in `interface`.
+    /// An interface is a bridge or bond without a working uplink, is a port of one, has lost the host's own address, or is
+    /// cut off from its network, so this node leaves its addresses to others. Check the uplink or the switch port.
+    /// For a port, name the bridge or bond in `interface`.
     "interface-unreachable" Warn InterfaceUnreachable { interface: String, problem: String } [interface] =>
         "{interface} {problem}: leaving its addresses to other nodes";
     /// Clients can reach an interface again.
     "interface-reachable" Info InterfaceReachable { interface: String } [interface] => "{interface}";
-    /// Another program has added a floating address to an interface that the file does not name for it. The daemon
-    /// removes it. Stop that program from adding it. kube-proxy in IPVS mode does so for a Service's external IPs.
+    /// Another program has added a floating address to an interface that the file does not name for it, or keeps
+    /// adding one that this node does not hold. The daemon removes it. Stop that program from adding it.
+    /// kube-proxy in IPVS mode does so for a Service's external IPs.
     "stray-address" Warn StrayAddress { address: IpAddr, interface: String } [address, interface] =>
         "removing {address} from {interface}, where another program has added it: this host would answer for it \
          without a lease";

@@ -46,10 +46,15 @@ impl Status {
     }
 
     /// Whether an address without a known holder is certainly not served. Without a quorum that is unknown: the nodes that
-    /// do not answer may serve it.
+    /// do not answer may serve it. So may the partner of a pair's node that has no link.
     #[must_use]
     pub fn knows_holders(&self) -> bool {
-        self.majority != Some(false) || self.nodes.iter().all(|node| node.witness || node.answers())
+        let has_no_link = |node: &NodeStatus| node.interfaces.iter().map(|one| one.up).max() == Some(false);
+        let is_unplugged = self.pair == Some(true)
+            && self.node(self.this_node).is_some_and(has_no_link)
+            && self.nodes.iter().all(|node| node.shut_down_unix_micros.is_none());
+        self.majority != Some(false) && !is_unplugged
+            || self.nodes.iter().all(|node| node.witness || node.answers())
     }
 
     /// Whether a node seems to be down because its cluster key differs from this node's.

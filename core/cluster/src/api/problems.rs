@@ -297,7 +297,7 @@ problems! {
             /// This node's interface on the link.
             interface: String,
         } => "node {node} no longer answers on {interface}, so clients may not reach one of the two hosts: check both \
-              switch ports. A health check of the gateway lets addresses fail over";
+              switch ports";
         /// Heartbeats pass, but TCP connections to a node do not.
         "tcp_blocked" TcpBlocked {
             /// The nodes that cannot connect.
@@ -359,5 +359,21 @@ problems! {
             voters: Vec<IpAddr>,
         } => "this node may not serve {}, which {} reserved for another host: look for a node that still has it, or for a clone",
             summarise(addresses.iter().copied()).unwrap_or_default(), summarise(voters.iter().copied()).unwrap_or_default();
+        /// Another program keeps adding addresses on a node that does not hold them.
+        "address_readded" AddressReadded {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+        } => "another program on node {node}, such as a leftover keepalived, keeps adding {}: stop and disable it there",
+            summarise(addresses.iter().copied()).unwrap_or_default();
+        /// A node cannot serve addresses, because their interface is missing or cannot be chosen.
+        "no_interface" NoInterface {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+        } => "node {node} has no interface for {}: `standin check` there shows why",
+            summarise(addresses.iter().copied()).unwrap_or_default();
     }
 }

@@ -66,7 +66,7 @@ impl Conflicts {
         now: Instant,
         address: IpAddr,
         (own, own_age): (&Sender, Duration),
-        (from, age): (&Header, Duration),
+        (from, age): (&Header<'_>, Duration),
     ) -> bool {
         let other = &from.sender;
         let order = rank(own, other);
@@ -179,7 +179,7 @@ mod tests {
     /// The millisecond at which each of two holders yields. A delay of `None` loses all of that node's beacons.
     fn run(senders: [Sender; 2], ages: [u64; 2], delays: [Option<u64>; 2]) -> [Option<u64>; 2] {
         let mut conflicts = [Conflicts::default(), Conflicts::default()];
-        let mut under_way: [VecDeque<(u64, Header, Duration)>; 2] = Default::default();
+        let mut under_way: [VecDeque<(u64, Header<'_>, Duration)>; 2] = Default::default();
         let (mut sent, mut yielded) = ([0; 2], [None; 2]);
         for (millis, at) in (0..150).flat_map(|tick| [(tick * TICK, 0), (tick * TICK, 1)]) {
             let (now, age) = (Instant((9_000 + millis) * 1_000), Duration::from_millis(ages[at] + millis));
@@ -193,8 +193,14 @@ mod tests {
                 || millis - sent[at] >= conflicts[at].urgency(now).map_or(1_000, |it| it.0 / 1_000);
             if let Some(delay) = delays[at].filter(|_| is_due && yielded[at].is_none()) {
                 let (sender, echoes) = (senders[at], conflicts[at].echoes());
-                let header =
-                    Header { sender, grant: AGE_MARGIN, flags: Flags::empty(), sent: Stamp::of(now), echoes };
+                let header = Header {
+                    sender,
+                    grant: AGE_MARGIN,
+                    flags: Flags::empty(),
+                    sent: Stamp::of(now),
+                    echoes,
+                    gateways: &[],
+                };
                 under_way[at].push_back((millis + delay, header, age));
                 sent[at] = millis;
             }

@@ -4,7 +4,6 @@
 //! unanswered. Its heartbeats then say so, and how many nodes its own side has. A node that is on the smaller side, and does
 //! not reach the link's gateway either, makes itself the last resort. No node demotes another.
 
-use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -14,11 +13,10 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::{Member, Plant};
 
 use super::frame::{Flags, Header};
-use super::link::{Contact, Gateway, Link};
+use super::link::{Contact, Link};
 use super::{Beacons, Parts};
 use crate::api::config::{AddressConfig, Config};
-use crate::api::host::Job;
-use crate::context::{Context, Purpose};
+use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::transport::datagram;
 use crate::transport::peers::Peer;
@@ -39,8 +37,6 @@ const PATH_CHECKS: u8 = 12;
 const LOSS_IS_OLD: Duration = Duration::from_secs(3);
 /// A reply to the previous regular ping is younger than this.
 const PREVIOUS_REPLY: Duration = Duration::from_millis(1_500);
-/// The pause between two probes of a gateway.
-const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
 /// What a peer's heartbeats say.
 #[derive(Clone, Copy, Debug)]
@@ -99,6 +95,12 @@ impl DeadPorts {
         self.verdicts.insert(from, Verdict { side, is_inherited });
     }
 
+    /// Whether a peer should reply to beacons on an interface's link.
+    pub(super) fn expects(&self, peer: IpAddr, interface: &str) -> bool {
+        self.verdicts.contains_key(&peer)
+            && self.absent.get(interface).is_none_or(|nodes| !nodes.contains(&peer))
+    }
+
     pub(super) fn next_deadline(&self) -> Instant {
         if self.is_bursting { self.checked + BURST_EVERY } else { Instant::NEVER }
     }
@@ -108,7 +110,7 @@ impl DeadPorts {
         &mut self,
         cx: &mut Context<'_>,
         link: &mut Link,
-        ping: &Header,
+        ping: &Header<'_>,
         parts: &Parts<'_>,
     ) -> u16 {
         let (now, pinged, mut side) = (cx.now, link.pinged.unwrap_or(cx.now), 1);
@@ -189,20 +191,6 @@ impl Link {
             old.filter(|it| it.rechecks == 0).for_each(|it| it.rechecks = BURST);
         }
     }
-
-    /// Whether the gateway is known not to answer. It is asked for as long as the link `is_suspect`.
-    fn lacks_gateway(&mut self, cx: &mut Context<'_>, is_suspect: bool) -> bool {
-        if !is_suspect {
-            self.gateway.answers = None;
-        } else if cx.now >= self.gateway.probe_at {
-            self.gateway.probe_at = Instant::NEVER;
-            cx.start(
-                Purpose::ProbeGateway(self.name.clone()),
-                Job::ProbeGateway { interface: self.name.clone() },
-            );
-        }
-        self.gateway.answers == Some(false)
-    }
 }
 
 /// A node that has just returned on one interface gets another burst on the others, which may only be slower to notice.
@@ -221,19 +209,14 @@ fn doubt_old_losses(links: &mut [&mut Link]) {
 }
 
 impl Beacons {
-    /// Returns the interfaces that are cut off, after each check.
-    pub(crate) fn poll_ports(
-        &mut self,
-        cx: &mut Context<'_>,
-        parts: &Parts<'_>,
-        quorum: &Quorum,
-    ) -> Option<BTreeSet<String>> {
+    /// Returns whether [`cut_off`](Self::cut_off) may have changed.
+    pub(crate) fn poll_ports(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> bool {
         let every = if self.ports.is_bursting { BURST_EVERY } else { CHECK_EVERY };
-        (cx.now.since(self.ports.checked) >= every).then(|| self.check_ports(cx, parts, quorum))
+        (cx.now.since(self.ports.checked) >= every).then(|| self.check_ports(cx, parts, quorum)).is_some()
     }
 
     #[inline(never)]
-    fn check_ports(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> BTreeSet<String> {
+    fn check_ports(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) {
         let ping = Header { flags: Flags::PING, ..self.header(cx.now, parts, quorum) };
         let (ports, serves) = (&mut self.ports, parts.local.configured_count() > 0);
         ports.checked = cx.now;
@@ -265,24 +248,17 @@ impl Beacons {
             let is_isolated = is_alone && (link.is_cut_off || has_better_port());
             let is_suspect = is_outnumbered || is_isolated;
             let (link, plants) = (&mut *links[at], parts.settings.plants);
-            let lacks_gateway = link.lacks_gateway(cx, is_suspect) || plants.has(Plant::GatewayIsIgnored);
+            link.is_suspect = is_suspect;
+            let lacks_gateway = link.gateway.is_missing() || plants.has(Plant::GatewayIsIgnored);
             link.recheck_old_losses(cx.now, is_outnumbered);
             let is_confirmed = link.is_cut_off
                 || link.contacts.iter().any(|(at, it)| {
                     it.is_lost() && it.rechecks == 0 && (is_isolated || is_up(at) && outnumbers(*at))
                 });
-            link.is_cut_off =
-                is_suspect && is_confirmed && lacks_gateway && !plants.has(Plant::DeadPortIsKept);
+            link.is_cut_off = is_suspect && is_confirmed && lacks_gateway;
         }
         let entries = losses.iter().filter(|(_, side)| **side > 1).take(LOSSES_MAX);
         ports.losses =
             entries.flat_map(|(member, side)| (member | u32::from(*side) << 16).to_le_bytes()).collect();
-        links.iter().filter(|link| link.is_cut_off).map(|link| link.name.clone()).collect()
-    }
-
-    pub(crate) fn gateway_probed(&mut self, now: Instant, interface: &str, answers: bool) {
-        if let Some(link) = self.links.get_mut(interface) {
-            link.gateway = Gateway { answers: Some(answers), probe_at: now + PROBE_PAUSE };
-        }
     }
 }

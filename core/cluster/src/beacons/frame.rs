@@ -7,6 +7,7 @@ use standin_base::bytes::{Reader, Writer};
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Addresses, fitting_addresses, put_addresses, take_addresses};
 
+use super::gateway_reports;
 use crate::api::beacon_types::{BEACON_BYTES_MAX, BEACON_MAGIC};
 
 /// The most addresses in one frame, which bounds the work that it causes.
@@ -16,6 +17,8 @@ const HEADER_BYTES: usize = 54 + 17;
 /// The most echoes in one frame.
 pub(super) const ECHOES_MAX: usize = 3;
 const ECHO_BYTES: usize = 12;
+/// The room that each frame leaves for echoes and for the reports on gateways.
+const RESERVED_BYTES: usize = ECHOES_MAX * ECHO_BYTES + 1 + gateway_reports::BYTES_MAX;
 /// A section's mark, age and number of blocks.
 const SECTION_BYTES: usize = 9;
 
@@ -51,6 +54,8 @@ pub enum Mark<Time> {
     Asked,
     /// The sender leaves it to its partner, but could serve its whole group.
     Standby,
+    /// The same, and none of the group's `serve-last` checks is down.
+    Ready,
 }
 
 impl Mark<Instant> {
@@ -62,6 +67,7 @@ impl Mark<Instant> {
             Self::Wanted => Mark::Wanted,
             Self::Asked => Mark::Asked,
             Self::Standby => Mark::Standby,
+            Self::Ready => Mark::Ready,
         }
     }
 }
@@ -119,12 +125,14 @@ impl Stamp {
 pub(super) type Echoes = [Option<(u64, Stamp)>; ECHOES_MAX];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Header {
+pub(crate) struct Header<'a> {
     pub(super) sender: Sender,
     pub(super) grant: Duration,
     pub(crate) flags: Flags,
     pub(super) sent: Stamp,
     pub(super) echoes: Echoes,
+    /// The [reports on gateways](gateway_reports) of a pair's node that is apart.
+    pub(super) gateways: &'a [u8],
 }
 
 /// The addresses of one frame.
@@ -148,15 +156,14 @@ pub(super) fn pack(mut all: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Instan
                     (&left[count..], bytes_left - SECTION_BYTES - bytes, count_left - count);
             } else {
                 frames.push(Vec::new());
-                (bytes_left, count_left) =
-                    (BEACON_BYTES_MAX - HEADER_BYTES - ECHOES_MAX * ECHO_BYTES, ADDRESSES_MAX);
+                (bytes_left, count_left) = (BEACON_BYTES_MAX - HEADER_BYTES - RESERVED_BYTES, ADDRESSES_MAX);
             }
         }
     }
     frames
 }
 
-pub(super) fn encode(now: Instant, header: &Header, sections: &[(Mark<Instant>, Addresses)]) -> Vec<u8> {
+pub(super) fn encode(now: Instant, header: &Header<'_>, sections: &[(Mark<Instant>, Addresses)]) -> Vec<u8> {
     let Sender { address, list_name, founded, version, is_paired, needs_majority, has_partner, daemon, pair } =
         header.sender;
     let mut flags = header.flags;
@@ -180,6 +187,8 @@ pub(super) fn encode(now: Instant, header: &Header, sections: &[(Mark<Instant>, 
             Mark::Wanted => (2, 0),
             Mark::Asked => (3, 0),
             Mark::Standby => (4, 0),
+            // Release 0.4.0 reads this as a standby.
+            Mark::Ready => (4, 1),
         };
         out.u8(kind);
         out.u32_le(millis);
@@ -192,11 +201,15 @@ pub(super) fn encode(now: Instant, header: &Header, sections: &[(Mark<Instant>, 
         out.u64_le(daemon);
         out.u32_le(stamp.0);
     }
+    if !header.gateways.is_empty() {
+        out.u8(header.gateways.len() as u8);
+        out.bytes(header.gateways);
+    }
     bytes
 }
 
 /// None for anything but a beacon. Unknown flags, unknown marks and trailing bytes are left to later releases.
-pub(crate) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
+pub(crate) fn decode(bytes: &[u8]) -> Option<(Header<'_>, Sections<Duration>)> {
     let mut from = Reader::new(bytes[..bytes.len().min(BEACON_BYTES_MAX)].strip_prefix(&BEACON_MAGIC)?);
     let [flags, count] = *from.array().ok()?;
     let address = Ipv6Addr::from(*from.array::<16>().ok()?).to_canonical();
@@ -212,17 +225,22 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<(Header, Sections<Duration>)> {
             1 => Mark::Held(Duration::from_millis(millis.into())),
             2 => Mark::Wanted,
             3 => Mark::Asked,
-            4 => Mark::Standby,
+            4 if millis == 0 => Mark::Standby,
+            4 => Mark::Ready,
             _ => continue,
         };
         sections.push((mark, addresses));
     }
     let (daemon, pair, sent, echoes) = decode_trailer(&mut from).unwrap_or_default();
+    let gateways = from.u8().and_then(|length| from.bytes(length.into())).unwrap_or_default();
     let of_sender = [Flags::PAIRED, Flags::MAJORITY, Flags::HAS_PARTNER];
     let [is_paired, needs_majority, has_partner] = of_sender.map(|flag| flags.contains(flag));
     let sender =
         Sender { address, list_name, founded, version, is_paired, needs_majority, has_partner, daemon, pair };
-    Some((Header { sender, grant, flags: flags - Flags::from_iter(of_sender), sent, echoes }, sections))
+    Some((
+        Header { sender, grant, flags: flags - Flags::from_iter(of_sender), sent, echoes, gateways },
+        sections,
+    ))
 }
 
 /// None for a frame of release 0.4.0.
@@ -246,7 +264,7 @@ mod tests {
     use super::*;
 
     const NOW: Instant = Instant(9_000_000);
-    const HEADER: Header = Header {
+    const HEADER: Header<'_> = Header {
         sender: Sender {
             address: four(0x0a00_0001),
             list_name: 0x11,
@@ -262,6 +280,7 @@ mod tests {
         flags: Flags::PING,
         sent: Stamp(0x55),
         echoes: [Some((0x66, Stamp(0x77))), None, None],
+        gateways: &[],
     };
     const TRAILER: &[u8] = b"\x33\0\0\0\0\0\0\0\x44\0\0\0\x55\0\0\0\x01\x66\0\0\0\0\0\0\0\x77\0\0\0";
     const FROZEN: &[u8] = b"SBCN\x01\x02\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\0\0\x01\x68\x9b\x06\0\
@@ -311,7 +330,7 @@ mod tests {
             pack((0..5_000).map(|at| (Mark::Held(Instant((at % ages).into())), four(at * step))).collect())
                 .len()
         };
-        assert_eq!([frames(1, 1), frames(256, 1), frames(256, 5_000)], [5, 28, 70]);
+        assert_eq!([frames(1, 1), frames(256, 1), frames(256, 5_000)], [5, 30, 74]);
     }
 
     proptest! {
@@ -321,17 +340,19 @@ mod tests {
 
         #[test]
         fn every_address_arrives_with_its_mark(
-            drawn in vec((0_usize..4, any::<bool>(), any::<u32>()), 0..2_500), range in 8_u32..24,
+            drawn in vec((0_usize..5, any::<bool>(), any::<u32>()), 0..2_500), range in 8_u32..24,
         ) {
-            let marks = [Mark::Held(Instant::START), Mark::Wanted, Mark::Asked, Mark::Standby];
+            let marks = [Mark::Held(Instant::START), Mark::Wanted, Mark::Asked, Mark::Standby, Mark::Ready];
+            let full = Header { gateways: &[7; gateway_reports::BYTES_MAX], ..HEADER };
             let one = |(mark, is_six, bits): (usize, bool, u32)| {
                 (marks[mark], if is_six { six(bits >> range) } else { four(bits >> range) })
             };
             let sent: alloc::collections::BTreeSet<_> = drawn.into_iter().map(one).collect();
             let mut received = Vec::new();
             for frame in pack(sent.iter().copied().collect()) {
-                let (header, sections) = decode(&encode(NOW, &HEADER, &frame)).unwrap();
-                prop_assert_eq!(header, HEADER);
+                let bytes = encode(NOW, &full, &frame);
+                let (header, sections) = decode(&bytes).unwrap();
+                prop_assert_eq!(header, full);
                 for (mark, addresses) in sections {
                     received.extend(addresses.into_iter().map(|address| (mark, address)));
                 }

@@ -11,6 +11,8 @@ use standin_leases::{Plant, Plants};
 
 use super::conflicts::Conflicts;
 use super::frame::{Flags, Header, Mark, Sections, encode};
+use super::gateway::Gateway;
+use super::probation::Probation;
 use crate::api::beacon_types::Beacon;
 use crate::api::host::Job;
 use crate::context::Context;
@@ -47,6 +49,9 @@ pub(super) struct Contact {
     confirmed: Option<Instant>,
     /// Within how long of its last beacon the next is due.
     grant: Duration,
+    /// Until when a partner's beacon counts which says that it hears this node.
+    #[cfg_attr(feature = "serde", serde(default))]
+    mutual_until: Instant,
     replies: u8,
     /// How often a heartbeat path to it was found working on this link.
     pub(super) path_checks: u8,
@@ -86,14 +91,6 @@ impl Contact {
     }
 }
 
-/// What is known of a link's gateway, while that matters.
-#[derive(Clone, Copy, Debug, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Gateway {
-    pub(super) answers: Option<bool>,
-    pub(super) probe_at: Instant,
-}
-
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Link {
@@ -113,8 +110,13 @@ pub(super) struct Link {
     pub(super) is_urgent: bool,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_outnumbered: bool,
+    /// It is outnumbered or isolated, and is cut off if no next hop answers either.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) is_suspect: bool,
     pub(super) is_cut_off: bool,
     pub(super) gateway: Gateway,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) probation: Probation,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) conflicts: Conflicts,
     /// The hardware addresses of other clusters' nodes that list this node's addresses, and when each was last heard.
@@ -124,7 +126,9 @@ pub(super) struct Link {
 
 /// Why a round may be due.
 #[derive(Clone, Copy)]
-pub(super) struct Occasion {
+pub(super) struct Occasion<'a> {
+    /// What the round has to say of this node's gateways.
+    pub(super) gateways: &'a [u8],
     /// The round must leave now: it goes with a heartbeat of a pair, or begins a notice.
     pub(super) is_required: bool,
     /// The interval between broadcasts while this node waits for objections.
@@ -144,9 +148,16 @@ impl Link {
 
     pub(super) fn set_up(&mut self, is_up: bool) {
         if core::mem::replace(&mut self.is_up, is_up) != is_up {
-            (self.pinged, self.is_cut_off) = (None, false);
+            (self.pinged, self.is_suspect, self.is_cut_off) = (None, false, false);
+            self.gateway = Gateway::default();
+            self.probation = if is_up { Probation::Pending } else { Probation::Over };
             self.contacts.values_mut().for_each(|it| (it.misses, it.has_returned) = (0, is_up));
         }
+    }
+
+    /// Whether this node and its partner count as hearing each other's beacons at that time.
+    pub(super) fn is_mutual(&self, at: Instant, partner: IpAddr) -> bool {
+        self.contacts.get(&partner).is_some_and(|it| at < it.mutual_until)
     }
 
     pub(super) fn record_stall(&mut self, now: Instant, late: Duration) {
@@ -163,8 +174,8 @@ impl Link {
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
-        header: impl FnOnce() -> Header,
-        why: Occasion,
+        header: impl FnOnce() -> Header<'static>,
+        why: Occasion<'_>,
     ) -> Instant {
         let now = cx.now;
         let why = Occasion { every: why.every.or(self.conflicts.urgency(now)), ..why };
@@ -173,7 +184,7 @@ impl Link {
             || why.is_required && !(self.frames.is_empty() && why.is_together)
             || now >= self.due(why)
         {
-            let mut header = Header { echoes: self.conflicts.echoes(), ..header() };
+            let mut header = Header { echoes: self.conflicts.echoes(), gateways: why.gateways, ..header() };
             let partner = why.partner.and_then(|partner| self.contacts.get(&partner));
             let hears = partner.and_then(|it| it.heard).is_some_and(|at| now.since(at) < header.grant);
             header.flags.set(Flags::HEARS_PARTNER, hears);
@@ -205,7 +216,7 @@ impl Link {
         self.due(why)
     }
 
-    fn send_round(&self, cx: &mut Context<'_>, to: Option<[u8; 6]>, mut header: Header, pings: bool) {
+    fn send_round(&self, cx: &mut Context<'_>, to: Option<[u8; 6]>, mut header: Header<'_>, pings: bool) {
         for at in 0..self.frames.len().max(1) {
             header.flags.set(Flags::PING, pings && at == 0);
             self.send(cx, to, &header, self.frames.get(at).map_or(&[], Vec::as_slice));
@@ -224,7 +235,7 @@ impl Link {
         }
     }
 
-    fn due(&self, why: Occasion) -> Instant {
+    fn due(&self, why: Occasion<'_>) -> Instant {
         let pause = if self.is_urgent { Some(why.spacing) } else { why.every };
         pause.filter(|_| !self.frames.is_empty()).map_or(Instant::NEVER, |pause| {
             self.sent + pause.max(FRAME_SPACING.times(self.frames.len() as u64))
@@ -244,8 +255,8 @@ impl Link {
         &mut self,
         cx: &mut Context<'_>,
         mac: Option<[u8; 6]>,
-        from: &Header,
-        mut own: Header,
+        from: &Header<'_>,
+        mut own: Header<'_>,
     ) {
         self.rivals.retain(|(known, _)| Some(*known) != mac);
         let is_late = cx.now < self.backlog_ends;
@@ -258,6 +269,9 @@ impl Link {
             contact.other_mac = contact.mac.zip(contact.heard);
         }
         (contact.mac, contact.heard, contact.grant) = (mac, Some(cx.now), grant);
+        if from.flags.contains(Flags::HEARS_PARTNER) {
+            contact.mutual_until = cx.now + grant;
+        }
         if from.flags.contains(Flags::REPLY) {
             contact.has_returned |= contact.misses > 0 || contact.replied.is_none();
             (contact.replied, contact.misses) = (Some(cx.now), 0);
@@ -281,7 +295,7 @@ impl Link {
         &self,
         cx: &mut Context<'_>,
         to: Option<[u8; 6]>,
-        header: &Header,
+        header: &Header<'_>,
         sections: &[(Mark<Instant>, Addresses)],
     ) {
         cx.run(Job::SendBeacon(Beacon::new(self.name.clone(), to, encode(cx.now, header, sections))));

@@ -36,8 +36,7 @@ impl Beacons {
             let contacts =
                 link.filter(|_| in_network == Some(false)).into_iter().flat_map(|link| &link.contacts);
             LinkReport {
-                has_existed: local.has_interface(&name)
-                    || before.iter().any(|one| one.interface == name && one.has_existed),
+                has_existed: local.has_existed(&name),
                 in_network,
                 reached: contacts
                     .filter(|(_, contact)| contact.replied.is_some())

@@ -1,10 +1,10 @@
 //! Beacons: Ethernet frames on the clients' link, in which nodes say what they hold or want.
 //!
 //! They keep a pair from split brain (`pair_rule`, `partner`) and a second cluster from served addresses (`rivals`), end
-//! `conflicts` between two holders, and show that a node is cut off from the link (`dead_ports`).
+//! `conflicts` between two holders, and show that a node is cut off from the link (`dead_ports`, `reachability`).
 //! They are unauthenticated, and missing ones block nothing.
 //!
-//! 5,000 adjacent addresses take 5 frames; if each is in another /24 they take 28, or 70 if their ages differ too. With
+//! 5,000 adjacent addresses take 5 frames; if each is in another /24 they take 30, or 74 if their ages differ too. With
 //! 5,000 adjacent addresses a holder sends 5 frames a second, and 60 in a pair. Changes and answers add at most 500 a
 //! second on each link.
 
@@ -12,10 +12,14 @@ mod conflicts;
 mod dead_ports;
 mod former_partners;
 pub(crate) mod frame;
+mod gateway;
+mod gateway_reports;
 mod link;
 mod link_reports;
 pub(crate) mod pair_rule;
 mod partner;
+mod probation;
+mod reachability;
 mod receiving;
 mod rivals;
 mod senders;
@@ -40,6 +44,7 @@ use self::link::{Link, Occasion};
 use self::link_reports::LinkReports;
 use self::pair_rule::{PairRule, Steps, Times};
 use self::partner::Partner;
+use self::reachability::Reachability;
 use self::rivals::Rivals;
 use self::senders::{Senders, is_same_cluster};
 use crate::addresses::local::LocalAddresses;
@@ -50,8 +55,8 @@ use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
 use crate::settings::Settings;
-use crate::transport::Transport;
 use crate::transport::peers::Peers;
+use crate::transport::{Transport, datagram};
 
 /// The parts that beacons read.
 pub(crate) struct Parts<'a> {
@@ -60,6 +65,7 @@ pub(crate) struct Parts<'a> {
     pub(crate) transport: &'a Transport,
     pub(crate) pace: &'a Pace,
     pub(crate) local: &'a LocalAddresses,
+    pub(crate) is_paused: bool,
 }
 
 /// The state of other parts when it was last followed.
@@ -94,6 +100,8 @@ pub(crate) struct Beacons {
     partner: Option<Partner>,
     rivals: Rivals,
     ports: DeadPorts,
+    #[cfg_attr(feature = "serde", serde(default))]
+    reachability: Reachability,
     #[cfg_attr(feature = "serde", serde(default))]
     reports: LinkReports,
     followed: Followed,
@@ -236,6 +244,7 @@ impl Beacons {
         }
         self.rivals.configure(cx.now, &served);
         self.ports.configure(config, &served);
+        self.reachability.configure(&served);
         if let Some(partner) = &mut self.partner {
             let mut groups: BTreeMap<Result<&String, IpAddr>, Vec<IpAddr>> = BTreeMap::new();
             for address in local.guarded() {
@@ -321,6 +330,9 @@ impl Beacons {
         quorum: &mut Quorum,
     ) {
         self.ports.heartbeat(from, said.2, quorum.me());
+        if let Some(reports) = datagram::field(said.2, gateway_reports::TAG) {
+            self.gateway_reports_received(now, from, reports, parts.local);
+        }
         self.holders_outdated |= self.former.caught_up(from);
         let times = self.times(parts);
         if let Some((partner, peer)) =
@@ -331,7 +343,11 @@ impl Beacons {
     }
 
     /// Appends the tagged fields of a heartbeat.
-    pub(crate) fn put_fields(&self, fields: &mut Vec<u8>) {
+    pub(crate) fn put_fields(&self, now: Instant, fields: &mut Vec<u8>) {
+        let reports = self.gateway_reports(now);
+        if !reports.is_empty() {
+            datagram::put_field(fields, gateway_reports::TAG, &reports);
+        }
         if self.failures.len() < self.requested.len() {
             self.ports.put_field(fields);
         }
@@ -365,7 +381,7 @@ impl Beacons {
         parts: &Parts<'_>,
         quorum: &mut Quorum,
     ) -> Option<Steps> {
-        self.partner.as_ref()?;
+        self.partner.as_mut()?.rule.follow_pause(parts.is_paused);
         let times = self.times(parts);
         let steps = self.partner.as_mut()?.poll(cx, times, quorum);
         self.frames_outdated |= steps.changed;
@@ -379,12 +395,15 @@ impl Beacons {
         let rule = self.partner.as_ref().map(|partner| &partner.rule);
         let gives_notice = rule.is_some_and(PairRule::gives_notice);
         let renews = differs(&mut self.followed.heartbeat, leases.heartbeat_number());
+        let is_together = rule.is_some_and(|rule| rule.is_echoed(now, &times));
+        let gateways = if rule.is_some() && !is_together { self.gateway_reports(now) } else { Vec::new() };
         let why = Occasion {
+            gateways: &gateways,
             is_required: rule.is_some() && (renews || has_changed && gives_notice),
             every: if gives_notice { Some(times.repeat) } else { self.rivals.urgency(now) },
             spacing: times.repeat,
             partner: self.partner_address(),
-            is_together: rule.is_some_and(|rule| rule.is_echoed(now, &times)),
+            is_together,
             plants: parts.settings.plants,
         };
         let header = || header(now, self.daemon, self.partner.as_ref(), parts, quorum);
@@ -475,10 +494,13 @@ impl Beacons {
     }
 
     pub(crate) fn next_deadline(&self) -> Instant {
-        self.due.min(self.rivals.next_deadline()).min(self.ports.next_deadline())
+        self.due
+            .min(self.rivals.next_deadline())
+            .min(self.ports.next_deadline())
+            .min(self.reachability.next_deadline())
     }
 
-    fn header(&self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) -> Header {
+    fn header(&self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) -> Header<'static> {
         header(now, self.daemon, self.partner.as_ref(), parts, quorum)
     }
 
@@ -498,7 +520,7 @@ fn header(
     partner: Option<&Partner>,
     parts: &Parts<'_>,
     quorum: &Quorum,
-) -> Header {
+) -> Header<'static> {
     let list = quorum.membership().list();
     let sender = Sender {
         address: parts.settings.endpoint.ip(),
@@ -512,7 +534,14 @@ fn header(
         pair: partner.map_or(0, Partner::pair_digest),
     };
     let grant = parts.pace.timing().grant();
-    Header { sender, grant, flags: Flags::empty(), sent: Stamp::of(now), echoes: Echoes::default() }
+    Header {
+        sender,
+        grant,
+        flags: Flags::empty(),
+        sent: Stamp::of(now),
+        echoes: Echoes::default(),
+        gateways: &[],
+    }
 }
 
 /// Stores a value, and returns whether it is another than before.

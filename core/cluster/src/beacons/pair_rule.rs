@@ -90,13 +90,24 @@ pub struct Heard {
     pub is_mutual: bool,
 }
 
+/// What the [gateway](super::gateway) of an address's link has decided.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct LinkState {
+    pub(super) is_demoted: bool,
+    /// Whether the partner keeps what both hold.
+    pub(super) partner_keeps: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 enum Offer {
     #[default]
     None,
     /// Clients may not reach it here.
     Impaired,
+    /// A `serve-last` check is down.
+    ServesLast,
     Working,
 }
 
@@ -140,6 +151,10 @@ struct Slot {
     partner_held: (Instant, Instant),
     partner_serves: bool,
     partner_stands_by_until: Instant,
+    #[cfg_attr(feature = "serde", serde(default))]
+    partner_is_ready: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    link: LinkState,
     conflict: Option<Conflict>,
 }
 
@@ -179,6 +194,16 @@ impl Slot {
 
 type Group = Vec<(IpAddr, Slot)>;
 
+/// Until when the partner counts as a better holder of a group. It need not be heard where this node is cut off.
+fn partner_is_better_until(group: &Group, offer: Offer) -> Instant {
+    let until = |(_, slot): &(IpAddr, Slot)| {
+        let theirs = if slot.partner_is_ready { Offer::Working } else { Offer::ServesLast };
+        if theirs > offer { slot.partner_stands_by_until } else { Instant::START }
+    };
+    let on_each_link = group.iter().filter(|(_, slot)| !slot.link.is_demoted).map(until).min();
+    on_each_link.or_else(|| group.iter().map(until).max()).unwrap_or(Instant::START)
+}
+
 /// One node's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -196,6 +221,9 @@ pub struct PairRule {
     /// The number of this node's heartbeat that it has echoed, and when that was sent.
     echo: Option<(u64, Instant)>,
     partner_is_dead: bool,
+    /// Checks move no address.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_paused: bool,
     /// All beacons that had arrived by then have been heard.
     flushed_at: Instant,
     flushing: Option<Instant>,
@@ -255,13 +283,35 @@ impl PairRule {
         }
     }
 
+    /// Follows what the gateways have decided. If those of a group disagree about its keeper, none counts.
+    pub(super) fn follow_links(&mut self, state_of: impl Fn(IpAddr) -> LinkState) {
+        for group in &mut self.groups {
+            group.iter_mut().for_each(|(address, slot)| slot.link = state_of(*address));
+            let verdicts = || group.iter().filter_map(|(_, slot)| slot.link.partner_keeps);
+            let agreed = verdicts().min().filter(|it| verdicts().max() == Some(*it));
+            group.iter_mut().for_each(|(_, slot)| slot.link.partner_keeps = agreed);
+        }
+        self.due = Instant::START;
+    }
+
+    pub(super) fn partner_keeps(&self, address: IpAddr) -> Option<bool> {
+        self.slot(address)?.link.partner_keeps
+    }
+
+    pub(super) const fn follow_pause(&mut self, is_paused: bool) {
+        if core::mem::replace(&mut self.is_paused, is_paused) != is_paused {
+            self.due = Instant::START;
+        }
+    }
+
     /// Follows the lists that this node's heartbeats report. [`marks`](Self::marks) may change.
     pub fn follow(&mut self, now: Instant, lists: &Lists, serves: impl Fn(IpAddr) -> bool) {
         for (address, slot) in self.groups.iter_mut().flatten() {
             (slot.is_assigned, slot.is_leaving) =
                 (lists.holds.contains(address), lists.leaving.contains(address));
             slot.offer = match () {
-                () if lists.offers.contains(address) || lists.failed.contains(address) => Offer::Working,
+                () if lists.offers.contains(address) => Offer::Working,
+                () if lists.failed.contains(address) => Offer::ServesLast,
                 () if lists.refused.contains(address) => Offer::Impaired,
                 () => Offer::None,
             };
@@ -311,18 +361,25 @@ impl PairRule {
         // What only extends a time can wait for the timer: a poll visits every address.
         let is_routine = match mark {
             Mark::Held(_) => {
-                slot.partner_serves && matches!(slot.mark, None | Some(Mark::Standby)) && !slot.is_free
+                slot.partner_serves
+                    && matches!(slot.mark, None | Some(Mark::Standby | Mark::Ready))
+                    && !slot.is_free
             }
             Mark::Wanted => {
                 is_alone && !slot.partner_serves && slot.conflict.is_none() && slot.held_since().is_some()
             }
-            Mark::Standby => now < slot.partner_stands_by_until || !heard.is_mutual,
+            Mark::Standby | Mark::Ready => {
+                now < slot.partner_stands_by_until && slot.partner_is_ready == (mark == Mark::Ready)
+                    || !heard.is_mutual
+            }
             Mark::Asked => true,
         };
         self.due = if is_routine { self.due } else { Instant::START };
         match mark {
-            Mark::Standby if heard.is_mutual => slot.partner_stands_by_until = now + grant,
-            Mark::Standby | Mark::Asked => {}
+            Mark::Standby | Mark::Ready if heard.is_mutual => {
+                (slot.partner_stands_by_until, slot.partner_is_ready) = (now + grant, mark == Mark::Ready);
+            }
+            Mark::Standby | Mark::Ready | Mark::Asked => {}
             Mark::Wanted if self.plants.has(Plant::WantsBlockNothing) => {}
             Mark::Wanted => {
                 slot.block(now + heard.grant, if self.is_lower { Instant::START } else { now + grant });
@@ -340,6 +397,7 @@ impl PairRule {
                 let Some(since) = slot.held_since().filter(|_| now >= it.apart_at) else { return false };
                 let own = now.since(since);
                 let is_junior = if age.0.abs_diff(own.0) > grant.0 { own < age } else { !self.is_lower };
+                let is_junior = slot.link.partner_keeps.unwrap_or(is_junior);
                 let announce_at = if is_junior { Instant::NEVER } else { now + it.times.repeat };
                 let is_new = slot.conflict.is_none();
                 let conflict =
@@ -419,14 +477,15 @@ impl PairRule {
         let claimed_until = if is_blocked { self.claimed_until } else { Instant::START };
         let blocked_until = slots().map(|slot| slot.blocked_until).fold(claimed_until, Instant::max);
         let defers_until = slots().map(|slot| slot.defers_until).fold(claimed_until, Instant::max);
-        let stands_by_until =
-            slots().map(|slot| slot.partner_stands_by_until).fold(Instant::NEVER, Instant::min);
+        let offer = slots().map(|slot| slot.offer).min().unwrap_or_default();
+        let is_kept = self.is_paused && offer == Offer::ServesLast;
+        let stands_by_until = if is_kept { Instant::START } else { partner_is_better_until(group, offer) };
         let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
-        let (is_apart, works) = (now >= it.apart_at, slots().all(|slot| slot.offer == Offer::Working));
+        let is_apart = now >= it.apart_at;
         let is_lost = slots().any(|slot| slot.conflict.is_some_and(|conflict| conflict.is_lost));
         let is_overtaken =
             now < claimed_until && slots().any(|slot| slot.is_retried && slot.held_since().is_some());
-        let gives_way = is_apart && (is_lost || is_overtaken || !works && now < stands_by_until);
+        let gives_way = is_apart && (is_lost || is_overtaken || now < stands_by_until);
         let wants_from = notice_begins(it.apart_at.max(defers_until), &it.times);
         let echo = self.echo.filter(|_| self.is_echoed(now, &it.times));
         let has_consent = echo.is_some_and(|(number, _)| number > it.assigned_after);
@@ -451,7 +510,8 @@ impl PairRule {
             slot.mark = match () {
                 () if holds => Some(Mark::Held(since)),
                 () if wants || slot.is_leaving => Some(Mark::Wanted),
-                () => (is_apart && works).then_some(Mark::Standby),
+                () if is_apart && offer == Offer::Working => Some(Mark::Ready),
+                () => (is_apart && offer == Offer::ServesLast).then_some(Mark::Standby),
             };
             slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
             if holds != was_held {

@@ -123,7 +123,7 @@ impl Partner {
     }
 
     /// Takes in the header of its beacon, and whether that `holds` any address.
-    pub(super) fn beacon(&mut self, now: Instant, own: &Sender, from: &Header, holds: bool) {
+    pub(super) fn beacon(&mut self, now: Instant, own: &Sender, from: &Header<'_>, holds: bool) {
         let (Sender { founded, daemon, .. }, it) = (from.sender, &mut self.identity);
         self.stated_grant = from.grant;
         it.is_twin = founded != own.founded && founded != 0 && own.founded != 0;

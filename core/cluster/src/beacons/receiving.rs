@@ -22,7 +22,7 @@ use crate::quorum::Quorum;
 /// A beacon, with only those addresses that this node may serve on its link.
 struct Received<'a> {
     interface: &'a String,
-    from: Header,
+    from: Header<'a>,
     marks: Vec<(IpAddr, Mark<Duration>)>,
 }
 
@@ -37,8 +37,16 @@ impl Beacons {
     ) {
         let (now, leases, interface) = (cx.now, quorum.leases(), &beacon.interface);
         let (own, times) = (self.header(now, parts, quorum), self.times(parts));
-        let Some(link) = self.links.get_mut(interface) else { return };
         let Some((mut from, sections)) = frame::decode(&beacon.payload) else { return };
+        if !from.gateways.is_empty()
+            && self
+                .partner
+                .as_ref()
+                .is_some_and(|it| it.is(&own.sender, &from.sender) && !it.rule.is_echoed(now, &times))
+        {
+            self.gateway_reports_received(now, from.sender.address, from.gateways, parts.local);
+        }
+        let Some(link) = self.links.get_mut(interface) else { return };
         let is_cut = parts.settings.plants.has(Plant::BeaconGrantIsCut);
         from.grant = from.grant.min(if is_cut { with_drift(leases.longest_grant()) } else { GRANT_MAX });
         let is_here =

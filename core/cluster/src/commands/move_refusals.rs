@@ -53,7 +53,7 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
     let no_link =
         || view.without_link(Some(&config.interfaces)).map(|down| format!("no link on {}", down.join(", ")));
     let cut_off = || {
-        let Obstacle::Unreachable { interface, problem } = unreachable(config, details)? else {
+        let Obstacle::Unreachable { interface, problem } = unreachable(config, details, &view.lists)? else {
             return Some(format!("its routes or rules have failed: {}", details.route_problem));
         };
         Some(format!("{interface} {problem}"))
@@ -62,7 +62,9 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
         return Some(format!("{failure}; repair that, then run `standin reload` there"));
     }
     let otherwise = match () {
+        () if details.unplaced.contains(&address) => "it has no interface for it",
         () if details.unannounced.contains(&address) => "its kernel drops the announcements",
+        () if overview.beacons.is_on_probation() => "nothing has answered on its link yet",
         () if view.lists.refused.contains(&address) => "it has recently failed to acquire it, see its log",
         () => "a check of the address has not run yet",
     };

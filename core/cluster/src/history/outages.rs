@@ -188,6 +188,10 @@ impl Moves {
         date_dead_port(&mut entry, reason, earliest, overview);
         let sight = self.sight(&entry, earliest, is_found, overview.peers);
         apply_sight(&mut entry, reason, sight, overview.settings, overview.peers, overview.quorum);
+        let config = overview.addresses.local().configured(address);
+        if config.is_some_and(|config| overview.beacons.was_isolated(config, entry.down_since)) {
+            entry.downtime = Downtime::Unknown;
+        }
         if from.is_some() {
             entry.began = entry.down_since;
         }
@@ -204,6 +208,9 @@ impl Moves {
         let (up, all) = peers.counts();
         let why = match quorum.leases().lease_end() {
             None => format!("this node lost the quorum, and reaches {up} of {all} nodes"),
+            Some(_) if quorum.mode() == Mode::Pair => {
+                "this node has no link, and cannot reach its partner".into()
+            }
             Some(_) => "this node cannot reach a node that others can".into(),
         };
         let gap = self.outages.gap.as_ref().filter(|gap| gap.until == Instant::NEVER);

@@ -11,6 +11,7 @@ use super::{Clock, Node};
 use crate::Cluster;
 use crate::addresses::Addresses;
 use crate::addresses::local::LocalAddresses;
+use crate::api::beacon_types::GatewayProbe;
 use crate::api::config::{Fence, Startup};
 use crate::api::host::{Done, Fact, Order};
 use crate::api::notice::Notice;
@@ -185,7 +186,8 @@ impl Node {
             }
             Input::Fact(Fact::ProvisionalClaimed) => self.addresses.partner_answered(cx),
             Input::Fact(Fact::AddressCleanedUp(address)) => self.hooks.cleaned_up(address),
-            Input::Fact(fact @ Fact::GuardMissing(_)) => self.note_fact(cx, fact),
+            Input::Fact(fact @ (Fact::GuardMissing(_) | Fact::OtherVrfs(_))) => self.note_fact(cx, fact),
+            Input::Fact(Fact::InterfacesChosen(all)) => self.interfaces_chosen(cx, all),
             Input::Fact(Fact::RoutesChanged) => self.addresses.mark_routes(),
             Input::Fact(fact @ (Fact::Host(_) | Fact::InterfaceProblems(_) | Fact::LogLinesDropped(_))) => {
                 self.note_fact(cx, fact);
@@ -288,7 +290,11 @@ impl Node {
             }
             (Purpose::FlushBeacons, Done::Finished) => self.beacons.flushed(),
             (Purpose::ProbeGateway(interface), Done::Gateway(answers)) => {
-                self.beacons.gateway_probed(cx.now, &interface, answers);
+                let result = if answers { GatewayProbe::OtherReached } else { GatewayProbe::Absent };
+                self.beacons.gateway_probed(cx.now, &interface, result);
+            }
+            (Purpose::ProbeGateway(interface), Done::GatewayProbed(result)) => {
+                self.beacons.gateway_probed(cx.now, &interface, result);
             }
             (purpose, done) => panic!("the driver has answered a job for {purpose:?} with {done:?}"),
         }

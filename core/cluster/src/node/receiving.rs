@@ -197,6 +197,11 @@ impl Node {
             self.addresses.heartbeat_answered(said.from, number, counter, self.quorum.leases());
         }
         self.peers.stop_field_received(&said.message, fields);
+        if matches!(said.message, Message::Heartbeat { .. })
+            && self.beacons.was_partner_cut_off(Trailer::tagged(fields), self.addresses.local())
+        {
+            self.quorum.leases_mut().ignore_start_order();
+        }
 
         self.quorum.receive(cx.now, from, said, Trailer::tagged(fields));
         if let Message::Gone { of, life: incarnation, .. } = said.message {

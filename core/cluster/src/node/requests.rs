@@ -1,6 +1,7 @@
 //! Routes operators' requests, and passes a reloaded configuration to the parts.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -246,6 +247,21 @@ impl Node {
         let held = held.map(|place| (place, serials.current(place.address)));
         self.hooks.reloaded(cx, [&before.hooks, &self.settings.config.hooks], held);
         self.changes.record(self.host.set_failed_hook(None));
+    }
+
+    /// Completes the active configuration.
+    pub(super) fn interfaces_chosen(
+        &mut self,
+        cx: &mut Context<'_>,
+        mut chosen: BTreeMap<IpAddr, Vec<String>>,
+    ) {
+        let mut config = self.settings.config.clone();
+        for one in config.addresses.iter_mut().filter(|one| one.interfaces.is_empty()) {
+            one.interfaces = chosen.remove(&one.address).unwrap_or_default();
+        }
+        if config != self.settings.config {
+            self.reconfigure(cx, config, &FirstRuns::new());
+        }
     }
 
     /// Passes each part its share of the configuration. Returns how many addresses were added and removed.

@@ -130,7 +130,7 @@ impl Node {
             self.maintenance.advertise_pause(now, &mut bytes);
             self.pace.advertised_limit().put(&mut bytes);
             self.quorum.put_field(&mut bytes);
-            self.beacons.put_fields(&mut bytes);
+            self.beacons.put_fields(now, &mut bytes);
             datagram::finish_from(&mut bytes, start);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {
             datagram::finish(&mut bytes, &self.quorum.served_field(&self.settings.config));

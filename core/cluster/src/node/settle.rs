@@ -40,13 +40,19 @@ impl Node {
         {
             self.housekeeping(cx);
         }
-        if let Some(cut_off) = self.beacons.poll_ports(cx, &beacon_parts!(self), &self.quorum) {
+        let parts = beacon_parts!(self);
+        if self.beacons.poll_ports(cx, &parts, &self.quorum)
+            | self.beacons.poll_gateways(cx, &parts, &self.quorum)
+        {
+            let cut_off = self.beacons.cut_off(&parts);
             self.changes.record(self.addresses.set_cut_off(cx, cut_off));
+            self.addresses.set_muted(cx, self.beacons.muted());
         }
         self.changes.record(self.beacons.poll_link_reports(cx.now, self.addresses.local()));
         // The second pass sends what the first has changed: an assignment, an offer, a finished move.
         for _ in 0..2 {
             self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
+            self.changes.record(self.beacons.poll_probation(cx.now, &beacon_parts!(self)));
             self.report_self(cx);
             let before = self.progress();
             // The lease is checked against the clock before any address is added or announced.
@@ -116,6 +122,7 @@ impl Node {
     fn housekeeping(&mut self, cx: &mut Context<'_>) {
         self.clock.last_housekeeping = cx.now;
         self.poll_peers(cx);
+        self.addresses.poll_problems(cx);
         self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);
         regained.into_iter().for_each(|address| self.addresses.announce(cx, address));

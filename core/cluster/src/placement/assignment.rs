@@ -139,7 +139,9 @@ impl Assignment {
             withdraw_superseded_moves(report);
         }
         if leases.mode() == Mode::Pair {
-            resolve_claims(&mut reports, |address| leases.partner_keeps(address));
+            resolve_claims(&mut reports, |address| {
+                beacons.partner_keeps(address).unwrap_or_else(|| leases.partner_keeps(address))
+            });
         }
         let (offered, manual) = (reports.clone(), manual_moves(&reports));
         self.failback.hold_back(now, config.return_home_after, &mut reports);

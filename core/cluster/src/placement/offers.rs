@@ -249,6 +249,7 @@ impl OwnReport {
             .keep_despite_checks(&mut lists, settings, quorum, addresses, shutdown)
             .then(|| quorum.leases().changes());
         beacons.withhold(&mut lists);
+        beacons.withhold_on_probation(&mut lists, addresses.local(), peers);
         addresses.withhold_unreachable(&mut lists, settings);
         addresses.withhold_refused_claims(&mut lists, settings);
         addresses.withhold_failed_services(&mut lists, maintenance.is_paused());

@@ -46,7 +46,8 @@ impl Overview<'_> {
             .or_else(|| self.settings.address_of(view.name.address, address))
             .map(|one| with_interfaces_of(one, view.details()));
         let interfaces = interfaces.as_deref();
-        let unreachable = interfaces.zip(view.details()).and_then(|(one, details)| unreachable(one, details));
+        let unreachable =
+            interfaces.zip(view.details()).and_then(|(one, details)| unreachable(one, details, &view.lists));
         let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
         let failing = self.failing_check(&view, address);
         let claim = self.claim_obstacle(&view, address);

@@ -55,6 +55,8 @@ impl Overview<'_> {
             blocked_streams: transport.blocked_streams().into(),
             shared_checks: self.health.roles().shared().cloned().collect(),
             redials: true,
+            unplaced: self.addresses.local().unplaced().collect(),
+            readded: self.addresses.local().readded().collect(),
             links: self.beacons.link_reports().into(),
             unrouted: self.addresses.routes().withheld().map(|(address, _)| address).collect(),
             route_problem: self

@@ -123,7 +123,7 @@ impl Overview<'_> {
         {
             problems.extend(one.links.iter().filter_map(|link| link_problem(&link.interfaces, details)));
         }
-        // A node without any link is unhealthy. One that has never had an interface is not meant to serve there.
+        // A node without any link is unhealthy. An interface that it has never had is reported below.
         if details.interfaces.iter().any(|one| one.up) && details.interfaces.iter().any(|one| !one.up) {
             let has_existed =
                 |name: &String| details.links.iter().any(|one| one.interface == *name && one.has_existed);
@@ -133,6 +133,12 @@ impl Overview<'_> {
         }
         let warning = |(interface, problem)| Warning::InterfaceUnreachable { node, interface, problem };
         let mut warnings: Vec<Warning> = problems.into_iter().map(warning).collect();
+        if !details.unplaced.is_empty() {
+            warnings.push(Warning::NoInterface { node, addresses: details.unplaced.clone() });
+        }
+        if !details.readded.is_empty() {
+            warnings.push(Warning::AddressReadded { node, addresses: details.readded.clone() });
+        }
         if !details.unrouted.is_empty() {
             let (addresses, problem) = (details.unrouted.clone(), details.route_problem.clone());
             warnings.push(Warning::RoutesFailed { node, addresses, problem });

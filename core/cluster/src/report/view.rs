@@ -148,7 +148,13 @@ impl Overview<'_> {
             up.filter_map(|(_, peer)| leases.report_of(peer.member))
                 .any(|report| report.reaches.contains(member))
         };
-        let is_hidden = |peer: &Peer| !peer.up && !peer.state.witness && is_heard_by_others(peer.member);
+        // In a pair the quorum proves nothing.
+        let is_unplugged = leases.partner().is_some() && self.addresses.local().has_no_link();
+        let is_hidden = |peer: &Peer| {
+            !peer.up
+                && !peer.state.witness
+                && (is_unplugged && !peer.has_stopped() || is_heard_by_others(peer.member))
+        };
         leases.lease_end().is_some() && !self.peers.iter().any(|(_, peer)| is_hidden(peer))
     }
 

@@ -84,6 +84,12 @@ pub(crate) struct Details {
     pub(crate) failed_hook: Option<FailedHook>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) lacks_guard: bool,
+    /// The addresses for which it has no interface.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) unplaced: Vec<IpAddr>,
+    /// Those that another program keeps adding there.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) readded: Vec<IpAddr>,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.
@@ -267,7 +273,8 @@ layouts! {
     counted in OnStream;
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
-        + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard }
+        + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
+        + unplaced + readded }
     FailedHook { hook, address, problem, others }
     BlockedStream { from, to }
     ServiceStatus { name, is_check, state, problem; node }

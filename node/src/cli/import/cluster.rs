@@ -40,6 +40,9 @@ pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -
         problem.inspect(|why| notes.add(Kind::Missing, one.first.place, format!("omitted: {why}"))).is_none()
     });
     report_instances_without_addresses(hosts, &owners, &shared, notes);
+    if nodes.len() == 2 {
+        report_further_links(&shared, notes);
+    }
     let units = units(hosts, &owners, &nodes, &mut shared, notes);
     let scores: Vec<_> = units.iter().map(|unit| scores(unit, &owners, &nodes, notes)).collect();
     let unranked =
@@ -92,6 +95,19 @@ pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -
     sections.extend(checks);
     sections.push(commands(hosts, &owners, &firsts, notes));
     Ok(Draft { nodes, timing: timing(hosts, notes), sections })
+}
+
+/// VRRP notices a dead port on every link that has an instance. A pair needs the default gateway there.
+fn report_further_links(shared: &[Shared<'_>], notes: &mut Notes) {
+    let Some(first) = shared.first() else { return };
+    let is_elsewhere = |one: &&Shared<'_>| {
+        one.instance().name != first.instance().name && one.first.interface != first.first.interface
+    };
+    if let Some(other) = shared.iter().find(is_elsewhere) {
+        let what = "VRRP runs on several links. If a switch port dies but keeps its carrier, two nodes fail over only on a \
+                    link with their heartbeats or default gateway: elsewhere, add a witness, or a check that pings a device";
+        notes.add(Kind::Different, other.instance().place, what);
+    }
 }
 
 /// In clouds an instance often has no address, and its `notify_master` claims one through the provider's API.

@@ -291,6 +291,14 @@ fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &m
 
 /// Two programs must not manage the same addresses on one host. Returns those that others serve here now.
 fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -> BTreeSet<IpAddr> {
+    let enabled = other_programs::of_enabled_keepalived();
+    if let Some(common) =
+        summarise(file.addresses.iter().map(|one| one.public.address).filter(|one| enabled.contains(one)))
+    {
+        findings.warnings.push(format!(
+            "keepalived is enabled here, and would serve {common} too after a reboot: run `systemctl disable keepalived`"
+        ));
+    }
     let mut all = BTreeSet::new();
     for OtherProgram { name, addresses } in other_programs::running() {
         let mut in_file = file.addresses.iter().map(|address| address.public.address);

@@ -12,6 +12,7 @@ use standin_core::address_syntax::PublicAddress;
 
 use super::{Address, ClusterFile};
 use crate::config::words::joined;
+pub(in crate::cluster) use crate::net::share_network;
 use crate::os::instance;
 
 /// The network of a host.
@@ -108,16 +109,6 @@ fn gateways() -> Vec<(IpAddr, String)> {
     let (route, ipv6_route) = (read("route"), read("ipv6_route"));
     let all = route.lines().filter_map(v4).chain(ipv6_route.lines().filter_map(v6));
     all.filter(|(gateway, _)| !gateway.is_unspecified()).collect()
-}
-
-/// Whether two addresses are in one network of so many bits.
-pub(in crate::cluster) fn share_network(one: IpAddr, other: IpAddr, bits: u8) -> bool {
-    let bits = u32::from(bits);
-    match (one, other) {
-        (IpAddr::V4(one), IpAddr::V4(other)) => (one.to_bits() ^ other.to_bits()).leading_zeros() >= bits,
-        (IpAddr::V6(one), IpAddr::V6(other)) => (one.to_bits() ^ other.to_bits()).leading_zeros() >= bits,
-        _ => false,
-    }
 }
 
 impl ClusterFile {

@@ -15,7 +15,6 @@ use crate::config::words::joined;
 #[derive(Debug)]
 pub(crate) struct NoChoice {
     pub(in crate::cluster) address: IpAddr,
-    pub(in crate::cluster) is_ambiguous: bool,
     /// `4: …`, with the line of the file.
     pub(crate) finding: String,
 }
@@ -88,7 +87,21 @@ impl ClusterFile {
         failures.into_values().collect()
     }
 
-    /// A host that this file removes hands its addresses over from the interfaces that it has used so far.
+    /// Whether the `active` file lets a node serve an address too, and on the same interfaces.
+    pub(in crate::cluster) fn places_alike(
+        &self,
+        active: &Self,
+        node: Option<IpAddr>,
+        address: IpAddr,
+    ) -> bool {
+        let places = |file: &Self| -> Vec<_> {
+            let sections = file.addresses.iter().enumerate().filter(|(_, one)| one.public.address == address);
+            sections.map(|(at, one)| (one.public.clone(), file.node_interfaces.contains_key(&at))).collect()
+        };
+        active.permits(node, address) && places(self) == places(active)
+    }
+
+    /// Where no interface was chosen, uses the one so far: its network may be down, or this host is being removed.
     pub(in crate::cluster) fn keep_interfaces(&mut self, active: &Self) {
         let mut known = BTreeMap::<_, Vec<_>>::new();
         for Address { public, .. } in active.addresses.iter().rev() {
@@ -130,7 +143,7 @@ fn choose(of: &Address, networks: &BTreeSet<Network<'_>>) -> Result<Vec<String>,
             joined(found.iter().copied().map(describe), ", ")
         ),
     };
-    Err(NoChoice { address, is_ambiguous: !found.is_empty(), finding })
+    Err(NoChoice { address, finding })
 }
 
 #[cfg(test)]

@@ -20,8 +20,8 @@ pub(crate) const MAJORITY: u8 = 32;
 pub(crate) const KEPT: Duration = Duration::from_secs(6);
 const BYTES_MAX: usize = 1_200;
 const ADDRESSES_MAX: usize = 1_024;
-/// A section with one block of addresses takes no more, together with the room for echoes.
-const SECTION_BYTES_MAX: usize = 100;
+/// A section with one block of addresses takes no more, together with the room for echoes and gateways.
+const SECTION_BYTES_MAX: usize = 161;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mark {
@@ -78,7 +78,7 @@ impl Round {
                 (1, age) if age == 0 || !it.has(MAJORITY) => (Mark::Held, age),
                 (2, 0) if it.has(PAIRED) => (Mark::Wanted, 0),
                 (3, 0) => (Mark::Asked, 0),
-                (4, 0) if it.has(PAIRED) => (Mark::Standby, 0),
+                (4, 0 | 1) if it.has(PAIRED) => (Mark::Standby, 0),
                 _ => return None,
             };
             it.sections.push((mark, Duration::from_millis(age.into()), take_addresses(&mut from).ok()?));
@@ -87,6 +87,10 @@ impl Round {
         from.skip(16).ok()?;
         let echoes = from.u8().ok().filter(|count| *count <= 3)?;
         from.skip(12 * usize::from(echoes)).ok()?;
+        if it.has(PAIRED) && !from.is_empty() {
+            let gateways = from.u8().ok().filter(|length| (8..=60).contains(length))?;
+            from.skip(gateways.into()).ok()?;
+        }
         let (bytes, addresses) =
             (beacon.payload.len(), it.sections.iter().map(|one| one.2.len()).sum::<usize>());
         it.is_full = bytes + SECTION_BYTES_MAX > BYTES_MAX || addresses == ADDRESSES_MAX;

@@ -13,6 +13,7 @@ mod families;
 mod first;
 mod force;
 mod green_light;
+mod lasting;
 mod leaders;
 mod lost_lists;
 mod maintenance;
@@ -70,7 +71,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 73] = [
+const SEQUENCES: [Sequence; 74] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -192,6 +193,7 @@ const SEQUENCES: [Sequence; 73] = [
     sequence(old_lists::NAME, |_| 0, old_lists::upgrade),
     sequence(leaders::SLOW_EXPIRY, |_| 0, leaders::slow_expiry),
     sequence(pair_changes::NAME, |_| 0, pair_changes::change_pair),
+    sequence(lasting::NAME, |_| 0, lasting::lasting_faults),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -237,6 +239,7 @@ pub(super) fn draw_sequences(
     tolerances::draw(&mut script, rng.clone().bits(), &allowed);
     old_lists::draw(&mut script, rng.clone().bits(), &allowed);
     leaders::draw(&mut script, rng.clone().bits(), &allowed);
+    lasting::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

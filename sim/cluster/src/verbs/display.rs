@@ -114,6 +114,9 @@ impl fmt::Display for Verb {
                 write!(f, "announcements-{} {who}", if *pass { "pass" } else { "drop" })
             }
             Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
+            Self::Gateway(who, answers) => {
+                write!(f, "gateway-{} {who}", if *answers { "answer" } else { "ignore" })
+            }
             Self::Port(hosts, works) => {
                 write!(f, "port-{}", if *works { "fine" } else { "dead" })?;
                 hosts.iter().try_for_each(|host| write!(f, " {host}"))

@@ -1,13 +1,15 @@
 //! `cargo xtask chaos`: random, overlapping faults against real daemons.
 //!
 //! `schedule` draws the faults of a round, and `faults` injects and undoes them on the `hosts`. The `journal` judges what
-//! the client's network shows meanwhile, and `audit` what is left after each round. `green_light` tests a healthy status.
+//! the client's network shows meanwhile, and `audit` what is left after each round. `green_light` tests a healthy status,
+//! and `lasting` a fault that stays.
 
 mod audit;
 mod faults;
 mod green_light;
 mod hosts;
 mod journal;
+mod lasting;
 mod schedule;
 
 use std::io::{self, Write as _};
@@ -137,6 +139,8 @@ fn play(cluster: &Cluster) -> Result<()> {
         journal.begin_round(round);
         if round % 5 == 1 && schedule::kinds(args).contains(&Kind::Loss) {
             green_light::trial(cluster, round)?;
+        } else if round % 5 == 3 {
+            lasting::trial(cluster, round)?;
         }
         cluster.nodes().try_for_each(|node| cluster.change(node, "rm -f /var/log/ctdb/*.ring"))?;
         thread::scope(|scope| {

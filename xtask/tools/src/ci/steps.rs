@@ -182,7 +182,12 @@ pub(super) const STEPS: &[Step] = &[
     Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), ..SLOW },
     Step { name: "slow-tests", work: Work::Tests(Suite::Slow), slow: true, ..LIVE },
     Step { name: "slowreplay", work: Work::Replay, slow: true, ..COMPUTES },
-    Step { name: "slowkernel", work: Work::Kernel(&["netem", "conntrack", "ipvs"]), slow: true, ..COMPUTES },
+    Step {
+        name: "slowkernel",
+        work: Work::Kernel(&["netem", "conntrack", "ipvs", "isolation"]),
+        slow: true,
+        ..COMPUTES
+    },
     Step { name: "arm64", work: Work::Tool(".ci/arm64"), ..SLOW },
     Step { name: "workflows", work: Work::Tool("actionlint"), slow: true, ..COMPUTES },
     Step { name: "site", work: Work::Tool(".ci/site"), tool: Some("mdbook"), slow: true, ..COMPUTES },

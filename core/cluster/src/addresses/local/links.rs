@@ -58,7 +58,8 @@ impl LocalAddresses {
         if let Fact::Appeared(place) | Fact::Vanished(place) = fact {
             let (address, has_several) = (place.address, self.has_several_links(place.address));
             self.held_revision += u64::from(has_several);
-            if has_several || self.scopes.contains_key(&address) {
+            let may_have_twin = !self.in_other_vrfs.is_empty() && self.configured.contains_key(&address);
+            if has_several || may_have_twin || self.scopes.contains_key(&address) {
                 self.reconciler.mark(address);
             }
         } else if let Fact::Interface { name, .. } | Fact::InterfaceGone { name } = fact {
@@ -96,11 +97,15 @@ impl LocalAddresses {
             let scope = self.scopes.get(&address);
             places.retain(|place| scope.is_some_and(|names| names.contains(&place.interface)));
         }
+        places.retain(|at| {
+            !self.in_other_vrfs.contains(&at.interface) || self.has_existed.contains(&at.interface)
+        });
         places
     }
 
     pub(super) fn is_here(&self, address: IpAddr) -> bool {
-        self.kernel.holds(address) && (!is_link_local(address) || !self.places(address).is_empty())
+        let counts_anywhere = !is_link_local(address) && self.in_other_vrfs.is_empty();
+        self.kernel.holds(address) && (counts_anywhere || !self.places(address).is_empty())
     }
 
     /// The places of an address that no job is changing. Logs stray ones, and narrows its scope.
@@ -220,20 +225,20 @@ impl LocalAddresses {
         self.kernel.interfaces_of(address).last().map(|(name, _)| name.as_str())
     }
 
-    pub(crate) fn has_interface(&self, name: &str) -> bool {
-        self.kernel.has_interface(name)
+    /// The host's own addresses on the interfaces of floating ones, with interface and prefix length. None is link-local.
+    pub(super) fn own_places(&self) -> impl Iterator<Item = (IpAddr, &String, u8)> {
+        difference(self.kernel.addresses(), self.configured.keys().copied())
+            .filter(|address| !self.retired.contains(address) && !is_link_local(*address))
+            .flat_map(|address| {
+                self.kernel.interfaces_of(address).map(move |(name, bits)| (address, name, bits))
+            })
+            .filter(|(_, name, _)| self.interfaces.contains_key(*name))
     }
 
     /// For each interface with addresses to compare: whether one of the host's own there shares a network with a floating one.
     pub(crate) fn shares_networks(&self) -> BTreeMap<&String, bool> {
-        let own = difference(self.kernel.addresses(), self.configured.keys().copied())
-            .filter(|address| !self.retired.contains(address) && !is_link_local(*address));
         let mut shares = BTreeMap::new();
-        let places =
-            own.flat_map(|address| self.kernel.interfaces_of(address).map(move |place| (address, place)));
-        for (address, (interface, prefix)) in
-            places.filter(|(_, (name, _))| self.interfaces.contains_key(*name))
-        {
+        for (address, interface, prefix) in self.own_places() {
             // A provider routes a claimed address to any network.
             let floating = self.configured.values().filter(|one| {
                 one.claim.is_none() && !is_link_local(one.address) && one.interfaces.contains(interface)

@@ -38,12 +38,16 @@ struct Port {
     /// It has a daemon and a carrier.
     is_present: bool,
     reaches_gateway: bool,
+    /// An interface with a carrier lacks the host's own address.
+    lacks_own_address: bool,
     dropped: Dropped,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct ClientLink {
     ports: Vec<Since<Port>>,
+    /// Whether the gateway would answer each host, and whether its switch port forwards the client's packets.
+    gateways: Vec<(Since<bool>, bool)>,
     /// A row for each host, with the hosts before it. Daemons and carriers do not count here.
     passages: Vec<Vec<Since<Passage>>>,
     /// The heartbeat paths on this link, with a full row for each host. Those of a host without beacons count as severed.
@@ -65,6 +69,7 @@ impl ClientLink {
         Self {
             ports: vec![Since::default(); hosts],
             passages,
+            gateways: vec![Default::default(); hosts],
             paths: vec![vec![Link::Severed; hosts]; hosts],
             faults: vec![Since::default(); hosts],
             carriers: vec![Default::default(); hosts],
@@ -93,7 +98,15 @@ impl ClientLink {
                 has_beacons: is_on && layout.interfaces.iter().any(passes),
                 is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
                 reaches_gateway: beacons::reaches_gateway(layout, world, host),
+                lacks_own_address: layout
+                    .interfaces
+                    .iter()
+                    .zip(&self.carriers[host.index()])
+                    .any(|(name, carrier)| carrier.value && !beacons::has_own_address(world, host, name)),
             };
+            let (answers, forwards) = &mut self.gateways[host.index()];
+            answers.set(now, port.reaches_gateway);
+            *forwards = port.reaches_gateway || beacons::reaches_client(world, host);
             differs |= known.set(now, port);
             for (other, known) in world.members().zip(&mut self.paths[host.index()]) {
                 let path = if is_on { hosts.second_path(host, other) } else { Link::Severed };
@@ -164,6 +177,40 @@ impl ClientLink {
             && ports.iter().all(|port| port.value.is_present && port.since <= from)
     }
 
+    /// Whether all probes of a host have reached the gateway since `from`, or none.
+    pub(crate) fn reaches_gateway(&self, host: HostId, from: Moment) -> Option<bool> {
+        let Since { value, since } = self.ports[host.index()];
+        let can_probe = value.is_present && !value.lacks_own_address;
+        (can_probe && since.max(self.port_since(host)) <= from).then_some(value.reaches_gateway)
+    }
+
+    pub(crate) fn gateway_since(&self, host: HostId) -> Moment {
+        self.gateways[host.index()].0.since
+    }
+
+    pub(crate) fn is_behind_dead_port(&self, host: HostId) -> bool {
+        !self.gateways[host.index()].1
+    }
+
+    pub(crate) fn lacks_own_address(&self, host: HostId) -> bool {
+        self.ports[host.index()].value.lacks_own_address
+    }
+
+    /// Whether a host's gateway is silent, while another that it misses reaches that. Once it `has_been`, that lasts until
+    /// it reaches the other again.
+    pub(crate) fn may_be_outranked(&self, host: HostId, has_paths: bool, has_been: bool) -> bool {
+        let own = self.ports[host.index()].value;
+        let mut others = (0..).map(HostId).zip(&self.ports).filter(|(other, _)| *other != host);
+        (!own.reaches_gateway || own.lacks_own_address)
+            && others.any(|(other, Since { value: port, .. })| {
+                let is_missed = own.lacks_own_address
+                    || !port.is_present
+                    || self.passage(host, other).value > Passage::Lossy
+                    || has_paths && self.paths[host.index()][other.index()] != Link::Clear;
+                is_missed && (has_been || port.is_present && port.reaches_gateway)
+            })
+    }
+
     /// Whether a host may count itself as cut off: it reaches no gateway, and has lost a host that may still reach a third.
     /// With `may_judge_alone` it is enough that it reaches nobody.
     pub(crate) fn may_be_cut_off(&self, host: HostId, may_judge_alone: impl FnOnce() -> bool) -> bool {
@@ -179,7 +226,7 @@ impl ClientLink {
                     || path(third) < Link::Severed && path(host) != Link::Clear
             })
         };
-        !port(host).reaches_gateway
+        (!port(host).reaches_gateway || port(host).lacks_own_address)
             && (others().any(|other| is_lost(other) && has_company(other))
                 || port(host).dropped == Dropped::FirstInterface
                 || others().all(is_lost) && may_judge_alone())

@@ -358,8 +358,14 @@ impl Observer {
                         || self.layout.interfaces.len() > 1 && !it.file.additional_addresses.is_empty()
                         || !known.was(false, Moment::default()) && is_still_cut_off(world, host)
                 };
-                let may_be_cut_off = self.client_link.may_be_cut_off(host, may_judge_alone);
+                let has_paths = !it.file.additional_addresses.is_empty();
+                let may_be_cut_off = self.client_link.may_be_cut_off(host, may_judge_alone)
+                    || self.client_link.may_be_outranked(host, has_paths, !known.was(false, from));
                 known.set(world.now(), may_be_cut_off);
+                it.eligibility
+                    .reach
+                    .lacks_own_address
+                    .set(world.now(), self.client_link.lacks_own_address(host));
             }
         }
         let mut assumptions = std::mem::take(&mut self.assumptions);

@@ -22,6 +22,8 @@ const WITHHELD_MAX: Duration = Duration::from_secs(601);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Reach {
     lacks_uplink: Since<bool>,
+    /// An interface with a link lacks the host's own address.
+    pub(crate) lacks_own_address: Since<bool>,
     /// Beacons may show that its switch port is dead.
     pub(crate) may_be_cut_off: Since<bool>,
     /// The first address that is on several links, of which one is down.
@@ -47,6 +49,7 @@ impl Reach {
     /// Whether it has surely withheld no address since `from`.
     pub(crate) fn is_flawless(&self, from: Moment) -> bool {
         self.lacks_uplink.was(false, from)
+            && self.lacks_own_address.was(false, from)
             && self.may_be_cut_off.was(false, from)
             && self.lacks_link.was(None, from)
             && !self.withholds.applies(from)

@@ -29,6 +29,7 @@ mod protocol;
 mod reachable;
 mod recovery;
 mod reloads;
+mod routed_clients;
 mod serials;
 mod served;
 mod stability;
@@ -91,5 +92,6 @@ pub(crate) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<tolerances::Tolerances>::boxed(&observer, false),
         RuleChecker::<lease_log::LeaseLog>::boxed(&observer, false),
         RuleChecker::<permits::Permits>::boxed(&observer, false),
+        RuleChecker::<routed_clients::RoutedClients>::boxed(&observer, false),
     ]
 }

@@ -1,0 +1,147 @@
+//! What is wrong with this host's interfaces, and which addresses other programs keep adding to them.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::host::{Fact, Placed};
+use standin_base::time::{Duration, Instant};
+
+use super::{CUT_OFF, LocalAddresses};
+use crate::api::notice::Notice;
+use crate::context::Context;
+
+const OWN_ADDRESS_LOST: &str = "has lost the host's own address";
+/// Another program manages an address that it adds so many times, each within [`READDED_WITHIN`] of the last.
+const READDED_TIMES: u8 = 3;
+const READDED_WITHIN: Duration = Duration::from_secs(10);
+
+/// How often another program has added an address lately.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Stray {
+    times: u8,
+    last: Instant,
+}
+
+impl LocalAddresses {
+    /// These interfaces are cut off from their links. Returns whether that is news.
+    pub(in crate::addresses) fn set_cut_off(
+        &mut self,
+        cx: &mut Context<'_>,
+        names: BTreeSet<String>,
+    ) -> bool {
+        let is_news = core::mem::replace(&mut self.cut_off, names) != self.cut_off;
+        if is_news {
+            self.update_problems(cx);
+        }
+        is_news
+    }
+
+    /// The groups of which an address cannot be reached here because its interface is cut off.
+    pub(in crate::addresses) fn cut_off_groups(&self) -> BTreeSet<&String> {
+        let all = self.configured.values().take_while(|_| !self.cut_off.is_empty());
+        let there = all.filter(|one| one.interfaces.iter().any(|name| self.cut_off.contains(name)));
+        there.filter(|one| !self.is_reachable(one.address)).filter_map(|one| one.group.as_ref()).collect()
+    }
+
+    pub(super) fn update_problems(&mut self, cx: &mut Context<'_>) {
+        let cut_off = self.cut_off.iter().map(|name| (name.clone(), CUT_OFF.into()));
+        let unnumbered = self.own.lost(cx.now).map(|name| (name.clone(), OWN_ADDRESS_LOST.into()));
+        let problems = cut_off.chain(unnumbered).chain(self.reported_problems.clone()).collect();
+        let before = core::mem::replace(&mut self.problems, problems);
+        if before == self.problems {
+            return;
+        }
+        for (name, problem) in self.problems.iter().filter(|(name, now)| before.get(*name) != Some(now)) {
+            cx.notice(Notice::InterfaceUnreachable { interface: name.clone(), problem: problem.clone() });
+        }
+        for interface in before.into_keys() {
+            if self.problems.contains_key(&interface) {
+                continue;
+            }
+            let is_there = |address: &IpAddr| self.held_places(*address).any(|at| at.interface == interface);
+            let there: Vec<IpAddr> = self.held.keys().copied().filter(is_there).collect();
+            // Reconciling announces them again.
+            there.into_iter().for_each(|address| self.stop_announcing(address));
+            cx.notice(Notice::InterfaceReachable { interface });
+        }
+        self.link_revision += 1;
+        self.chosen.keys().for_each(|address| self.reconciler.mark(*address));
+    }
+
+    /// Follows a report of the kernel that has been applied.
+    pub(super) fn look_for_problems(&mut self, cx: &mut Context<'_>, fact: &Fact) {
+        let is_floating =
+            |at: &Placed| self.configured.contains_key(&at.address) || self.retired.contains(&at.address);
+        let name = match fact {
+            Fact::Appeared(place) if is_floating(place) => return self.count_stray(cx, place),
+            Fact::Vanished(place) if is_floating(place) => return,
+            Fact::Appeared(place) | Fact::Vanished(place) => &place.interface,
+            Fact::Interface { name, .. } | Fact::InterfaceGone { name } => name,
+            Fact::TimeOfDay { .. } | Fact::Woke { .. } | Fact::Spent(_) => return,
+        };
+        if self.interfaces.contains_key(name) {
+            self.follow_own_addresses(cx);
+        }
+    }
+
+    pub(super) fn follow_own_addresses(&mut self, cx: &mut Context<'_>) {
+        let present = self.own_places().map(|(address, name, _)| (name.clone(), address.is_ipv6())).collect();
+        self.own.follow(cx.now, &present, |name| self.kernel.is_up(name));
+        let known = self.has_existed.len();
+        self.has_existed
+            .extend(self.interfaces.keys().filter(|name| self.kernel.has_interface(name)).cloned());
+        self.link_revision += u64::from(known != self.has_existed.len());
+        self.update_problems(cx);
+    }
+
+    fn count_stray(&mut self, cx: &mut Context<'_>, Placed { address, interface, .. }: &Placed) {
+        if self.chosen.contains_key(address) || !self.is_here(*address) {
+            return;
+        }
+        let stray = self.strays.entry(*address).or_default();
+        *stray = Stray { times: stray.times.saturating_add(1), last: cx.now };
+        if stray.times == READDED_TIMES {
+            cx.notice(Notice::StrayAddress { address: *address, interface: interface.clone() });
+            self.link_revision += 1;
+        }
+    }
+
+    /// Follows the passing of time. Ten calls a second suffice.
+    pub(in crate::addresses) fn poll_problems(&mut self, cx: &mut Context<'_>) {
+        if self.own.next_deadline().is_some_and(|due| cx.now >= due) {
+            self.follow_own_addresses(cx);
+        }
+        if !self.strays.is_empty() {
+            let ended = self.strays.extract_if(.., |_, it| cx.now.since(it.last) >= READDED_WITHIN);
+            self.link_revision += ended.filter(|(_, it)| it.times >= READDED_TIMES).count() as u64;
+        }
+    }
+
+    /// The addresses that another program keeps adding, although this node does not hold them.
+    pub(crate) fn readded(&self) -> impl Iterator<Item = IpAddr> {
+        self.strays.iter().filter(|(_, it)| it.times >= READDED_TIMES).map(|(address, _)| *address)
+    }
+
+    /// The addresses for which this host has had no interface since the daemon started.
+    pub(crate) fn unplaced(&self) -> impl Iterator<Item = IpAddr> {
+        let all = self.configured.values();
+        all.filter(|one| !one.interfaces.iter().any(|name| self.has_existed.contains(name)))
+            .map(|one| one.address)
+    }
+
+    /// Whether the host has had an interface since the daemon started.
+    pub(crate) fn has_existed(&self, interface: &str) -> bool {
+        self.has_existed.contains(interface)
+    }
+
+    pub(crate) fn has_reported_problem(&self, interface: &str) -> bool {
+        self.reported_problems.contains_key(interface)
+    }
+
+    pub(crate) fn has_own_address(&self, interface: &str) -> bool {
+        self.own.is_numbered(interface)
+    }
+}

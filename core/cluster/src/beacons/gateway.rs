@@ -1,0 +1,236 @@
+//! What this node and its peers know of one link's gateway, and what follows from that.
+//!
+//! A node is the last resort if its gateway is silent, while a peer that it misses on the link vouches for the gateway.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::sorted::SortedMap;
+use standin_base::time::{Duration, Instant};
+
+use super::gateway_reports::{Finding, LinkId, Report};
+use crate::api::beacon_types::GatewayProbe;
+
+/// So many probes in a row must fail before a peer's answer counts against this node.
+const FAILURES: u8 = 5;
+/// So many suffice if a majority has lost this node too.
+const FAILURES_IF_OUTNUMBERED: u8 = 3;
+/// For so long after a finding has changed, here or on a peer, probes follow each other closely.
+const URGENT_FOR: Duration = Duration::from_secs(2);
+const URGENT_EVERY: Duration = Duration::from_millis(200);
+/// The interval between probes after that, and while the gateway is silent.
+const EVERY: Duration = Duration::from_secs(1);
+const SILENT_EVERY: Duration = Duration::from_millis(500);
+/// The interval between probes that only look for a default route.
+const ROUTES_EVERY: Duration = Duration::from_secs(10);
+const REPORT_VALIDITY: Duration = Duration::from_secs(1);
+/// A host whose port works again hears its partner within this time of its gateway.
+const MEETS_WITHIN: Duration = Duration::from_millis(450);
+/// Within this time of meeting, the nodes of a pair know whether both hold an address.
+const COMPARES_WITHIN: Duration = Duration::from_millis(300);
+/// After this time a silent node announces again: the gateway may be dead, and clients on the link waiting.
+const MUTED_MAX: Duration = Duration::from_secs(60);
+
+/// Why a gateway is probed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) enum Need {
+    #[default]
+    None,
+    /// The host has no address of its own on the link, so it matters whether it has a default route.
+    Routes,
+    Answer,
+}
+
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct PeerFinding {
+    latest: Finding,
+    asked: Instant,
+    while_apart: Finding,
+    until: Instant,
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+pub(super) struct Gateway {
+    need: Need,
+    /// The peers that this node misses on the link.
+    missed: Vec<IpAddr>,
+    peers: SortedMap<IpAddr, PeerFinding>,
+    /// The last result, and when its probe was sent.
+    last: Option<GatewayProbe>,
+    asked: Instant,
+    /// The running probe: when it was sent, and who had vouched by then.
+    running: Option<(Instant, Option<IpAddr>)>,
+    /// How many probes in a row have failed, and when the first of them had.
+    failures: u8,
+    failing_since: Instant,
+    urgent_until: Instant,
+    /// The peer whose answer has made this node the last resort, and when.
+    demotion: Option<(IpAddr, Instant)>,
+    /// Until when a silence still counts for `while_apart`.
+    silent_until: Instant,
+    while_apart: Finding,
+    /// When the partner was last out of reach.
+    apart_at: Instant,
+    is_muted: bool,
+}
+
+impl Gateway {
+    /// Sets whom this node misses, and why it would probe of its own accord.
+    pub(super) fn follow(&mut self, now: Instant, missed: Vec<IpAddr>, need: Need) {
+        self.peers.retain(|_, peer| now < peer.until);
+        let is_asked = self.peers.values().any(|peer| peer.latest == Finding::Silent);
+        self.need = if is_asked || self.demotion.is_some() { Need::Answer } else { need };
+        self.missed = missed;
+        if self.need == Need::None {
+            (self.last, self.failures, self.running) = (None, 0, None);
+            self.silent_until = self.silent_until.min(now + MEETS_WITHIN);
+        }
+    }
+
+    pub(super) fn hear(&mut self, now: Instant, from: IpAddr, report: &Report) {
+        let Report { latest, age, while_apart, .. } = *report;
+        let asked = Instant(now.0.saturating_sub(age.0));
+        let finding = PeerFinding { latest, asked, while_apart, until: now + REPORT_VALIDITY };
+        if self.peers.insert(from, finding).is_none_or(|known| known.latest != latest)
+            && latest != self.finding()
+        {
+            self.urgent_until = now + URGENT_FOR;
+        }
+    }
+
+    /// When the next probe is due, unless the host's limit delays it.
+    pub(super) fn probe_at(&self) -> Instant {
+        let interval = match (self.need, self.last) {
+            (Need::None, _) => return Instant::NEVER,
+            (_, None) => return Instant::START,
+            _ if self.demotion.is_none() && self.voucher().is_some() => URGENT_EVERY,
+            _ if self.demotion.is_some() => SILENT_EVERY,
+            (Need::Routes, _) | (_, Some(GatewayProbe::Absent | GatewayProbe::NoDefaultRoute)) => {
+                ROUTES_EVERY
+            }
+            _ if self.asked < self.urgent_until => URGENT_EVERY,
+            _ if self.failures > 0 => SILENT_EVERY,
+            _ => EVERY,
+        };
+        self.asked + interval
+    }
+
+    pub(super) fn probing(&mut self, now: Instant) {
+        self.running = Some((now, self.voucher()));
+    }
+
+    pub(super) fn probed(&mut self, now: Instant, result: GatewayProbe) {
+        let Some((asked, voucher)) = self.running.take() else { return };
+        self.asked = asked;
+        self.last = Some(result);
+        if matches!(result, GatewayProbe::Reached | GatewayProbe::OtherReached | GatewayProbe::Absent) {
+            self.failures = 0;
+        } else {
+            if self.failures == 0 {
+                (self.failing_since, self.urgent_until) = (now, now + URGENT_FOR);
+            }
+            self.failures = self.failures.saturating_add(1);
+        }
+        self.silent_until = match result == GatewayProbe::Silent {
+            true => Instant::NEVER,
+            false => self.silent_until.min(now + MEETS_WITHIN),
+        };
+        if self.finding() != Finding::Silent {
+            self.demotion = None;
+        } else if self.demotion.is_none() && self.failures >= FAILURES && self.voucher().is_some() {
+            // Its answer has come between two failed probes, so the gateway has neither just died nor just returned.
+            self.demotion = voucher.map(|peer| (peer, now));
+        }
+    }
+
+    /// A missed peer whose probe was answered after this node's had begun to fail.
+    fn voucher(&self) -> Option<IpAddr> {
+        let vouches = |peer: &PeerFinding| peer.latest == Finding::Vouches && peer.asked > self.failing_since;
+        let mut missed = self.missed.iter().copied().filter(|_| self.finding() == Finding::Silent);
+        missed.find(|at| self.peers.get(at).is_some_and(vouches))
+    }
+
+    /// Ends the demotion if the peer that caused it is not missed, and `has_replied` since that time.
+    pub(super) fn end_demotion_if(&mut self, has_replied: impl FnOnce(IpAddr, Instant) -> bool) {
+        self.demotion.take_if(|(peer, since)| !self.missed.contains(peer) && has_replied(*peer, *since));
+    }
+
+    /// Follows whether a pair's nodes hear each other. After they have met, the finding stays until one has released.
+    pub(super) fn follow_partner(&mut self, now: Instant, is_apart: bool, both_hold: impl FnOnce() -> bool) {
+        if is_apart {
+            let is_silent = now < self.silent_until;
+            self.apart_at = now;
+            self.while_apart = if is_silent { Finding::Silent } else { self.finding() };
+            self.is_muted = is_silent && now.since(self.failing_since) < MUTED_MAX;
+        } else if self.while_apart != Finding::Unknown
+            && now.since(self.apart_at) >= COMPARES_WITHIN
+            && !both_hold()
+        {
+            (self.while_apart, self.is_muted) = (Finding::Unknown, false);
+        }
+    }
+
+    /// Whether the partner keeps what both hold, if only one of them has reached the gateway.
+    pub(super) fn partner_keeps(&self, partner: IpAddr) -> Option<bool> {
+        match (self.while_apart, self.peers.get(&partner)?.while_apart) {
+            (Finding::Silent, Finding::Vouches) => Some(true),
+            (Finding::Vouches, Finding::Silent) => Some(false),
+            _ => None,
+        }
+    }
+
+    pub(super) fn report(&self, now: Instant, link: impl FnOnce() -> Option<LinkId>) -> Option<Report> {
+        let (latest, while_apart) = (self.finding(), self.while_apart);
+        (latest != Finding::Unknown || while_apart != Finding::Unknown).then_some(())?;
+        Some(Report { link: link()?, latest, age: now.since(self.asked), while_apart })
+    }
+
+    const fn finding(&self) -> Finding {
+        match self.last {
+            Some(GatewayProbe::Reached) => Finding::Vouches,
+            Some(GatewayProbe::Silent | GatewayProbe::NoDefaultRoute) => Finding::Silent,
+            _ => Finding::Unknown,
+        }
+    }
+
+    /// Whether no next hop on the link answers, or there is none.
+    pub(super) const fn is_missing(&self) -> bool {
+        matches!(self.last, Some(GatewayProbe::Absent | GatewayProbe::NoDefaultRoute))
+            || self.failures >= FAILURES_IF_OUTNUMBERED
+    }
+
+    /// Whether more than a single probe of the default gateway was lost.
+    pub(super) fn is_silent(&self) -> bool {
+        self.last == Some(GatewayProbe::Silent) && self.failures > 1
+    }
+
+    /// Whether the default gateway has not been probed, or has not answered.
+    pub(super) const fn may_be_silent(&self) -> bool {
+        matches!(self.last, None | Some(GatewayProbe::Silent))
+    }
+
+    /// Whether the default gateway is silent, but has not had all its probes. Links take turns.
+    pub(super) fn is_undecided(&self) -> bool {
+        self.last == Some(GatewayProbe::Silent) && self.failures <= FAILURES
+    }
+
+    pub(super) fn lacks_default_route(&self) -> bool {
+        self.last == Some(GatewayProbe::NoDefaultRoute)
+    }
+
+    pub(super) const fn demotes(&self) -> bool {
+        self.demotion.is_some()
+    }
+
+    pub(super) const fn while_apart(&self) -> Finding {
+        self.while_apart
+    }
+
+    /// Whether announcements could draw clients away from the partner, should the port begin to work.
+    pub(super) const fn is_muted(&self) -> bool {
+        self.is_muted
+    }
+}

@@ -1,0 +1,84 @@
+//! After a start, an isolation or a carrier's return, a node takes no address from a peer until the link has shown that it works.
+//!
+//! Mostly the first reply shows that. Otherwise failback could be quicker than the rule of the [gateway](super::gateway).
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::Lists;
+
+use super::{Beacons, Parts};
+use crate::addresses::local::LocalAddresses;
+use crate::changes::Changed;
+use crate::transport::peers::Peers;
+
+/// By then a node that is cut off knows it, unless nobody vouches for the gateway.
+const LASTS: Duration = Duration::from_millis(2_500);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) enum Probation {
+    /// No peer has held an address since the link came up.
+    Pending,
+    Until(Instant),
+    #[default]
+    Over,
+}
+
+impl Probation {
+    pub(super) const fn is_running(self) -> bool {
+        matches!(self, Self::Until(_))
+    }
+}
+
+impl Beacons {
+    pub(crate) fn poll_probation(&mut self, now: Instant, parts: &Parts<'_>) -> Changed {
+        let mut has_changed = false;
+        for link in self.links.values_mut().filter(|link| link.probation != Probation::Over) {
+            let has_holder = parts.peers.iter().any(|(at, peer)| {
+                peer.up && !peer.lists.holds.is_empty() && self.ports.expects(at, &link.name)
+            });
+            let own = parts.settings.endpoint.ip();
+            let carries_all_heartbeats = !parts.settings.config.additional_addresses.contains_key(&own)
+                && parts.local.interface_of(own).is_some_and(|name| name == link.name);
+            let has_reply =
+                link.pinged.is_some() && link.contacts.values().any(|it| it.replied >= link.pinged);
+            let may_be_cut_off = link.gateway.may_be_silent()
+                || link.gateway.lacks_default_route() && !parts.local.has_own_address(&link.name);
+            let next = match link.probation {
+                _ if has_reply || carries_all_heartbeats || !may_be_cut_off => Probation::Over,
+                Probation::Until(end) if now >= end && !link.gateway.is_undecided() => Probation::Over,
+                Probation::Pending if has_holder => Probation::Until(now + LASTS),
+                same => same,
+            };
+            has_changed |= core::mem::replace(&mut link.probation, next).is_running() != next.is_running();
+        }
+        Changed::OFFERS.when(has_changed)
+    }
+
+    pub(crate) fn is_on_probation(&self) -> bool {
+        self.links.values().any(|link| link.probation.is_running())
+    }
+
+    /// Makes this node the last resort for what peers hold on the links that are on probation.
+    pub(crate) fn withhold_on_probation(&self, lists: &mut Lists, local: &LocalAddresses, peers: &Peers) {
+        if !self.is_on_probation() {
+            return;
+        }
+        let works = |name: &String| {
+            self.links.get(name).is_none_or(|link| link.is_up && !link.probation.is_running())
+        };
+        let is_withheld = |address: &IpAddr| {
+            (!local.holds(*address) || self.partner_keeps(*address) == Some(true))
+                && local.configured(*address).is_some_and(|one| !one.interfaces.iter().any(works))
+                && peers.iter().any(|(_, peer)| peer.up && peer.lists.holds.contains(address))
+        };
+        let withheld: Vec<IpAddr> =
+            lists.offers.iter().chain(&lists.failed).copied().filter(is_withheld).collect();
+        lists.offers.retain(|address| !is_withheld(address));
+        lists.failed.retain(|address| !is_withheld(address));
+        lists.refused.extend(withheld);
+    }
+}

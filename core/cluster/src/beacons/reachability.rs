@@ -1,0 +1,300 @@
+//! Applies the rule of the [gateway](super::gateway) to all links: whom this node misses, and when it probes.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::Plant;
+
+use super::dead_ports::DeadPorts;
+use super::gateway::Need;
+use super::gateway_reports::{self, Finding, LinkId};
+use super::link::{Contact, Link};
+use super::pair_rule::LinkState;
+use super::probation::Probation;
+use super::{Beacons, Parts};
+use crate::addresses::local::LocalAddresses;
+use crate::api::beacon_types::GatewayProbe;
+use crate::api::config::AddressConfig;
+use crate::api::host::Job;
+use crate::context::{Context, Purpose};
+use crate::quorum::Quorum;
+use crate::transport::datagram;
+use crate::transport::peers::Peer;
+
+/// A host sends at most five probes a second on all its links: ARP inspection may disable a trunk port at 15.
+const SPACING: Duration = Duration::from_millis(210);
+const CHECK_EVERY: Duration = Duration::from_millis(150);
+const CHECK_EVERY_WHILE_APART: Duration = Duration::from_millis(20);
+/// Probes begin after so many unanswered pings, so that their results are known when the peer counts as lost.
+const PINGS_BEFORE_PROBES: u8 = 8;
+/// A peer is missed if it has never replied within this time of coming up.
+const FIRST_REPLY_WITHIN: Duration = Duration::from_millis(500);
+/// The same after its last reply. It gets no burst of pings while a heartbeat path on the link works.
+const NEXT_REPLY_WITHIN: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Reachability {
+    ids: BTreeMap<String, LinkId>,
+    checked: Instant,
+    /// When the last probe began, and whether its result is awaited.
+    probed: Instant,
+    is_probing: bool,
+    /// When the next is due.
+    due: Option<Instant>,
+    /// What the rule of a pair was last told.
+    told: Option<BTreeMap<String, LinkState>>,
+    /// When each interface last reached nothing, while the partner of a pair may have been serving.
+    isolated: BTreeMap<String, Instant>,
+}
+
+impl Reachability {
+    pub(super) fn configure(&mut self, served: &[&AddressConfig]) {
+        self.ids.clear();
+        self.told = None;
+        // A peer knows its interface only for the addresses that it may serve.
+        let unlimited = served.iter().filter(|one| one.nodes.is_empty());
+        for one in unlimited.chain(served) {
+            for name in &one.interfaces {
+                if !self.ids.contains_key(name) {
+                    let position = one.links.iter().position(|link| link.interfaces.contains(name));
+                    let id = LinkId { address: one.address, position: position.unwrap_or(0) as u8 };
+                    self.ids.insert(name.clone(), id);
+                }
+            }
+        }
+    }
+
+    pub(super) fn next_deadline(&self) -> Instant {
+        self.due.unwrap_or(Instant::NEVER)
+    }
+}
+
+/// This host's interfaces on a link.
+fn interfaces_on(link: LinkId, local: &LocalAddresses) -> &[String] {
+    let Some(config) = local.configured(link.address) else { return &[] };
+    config.links.get(usize::from(link.position)).map_or(&config.interfaces, |it| &it.interfaces)
+}
+
+/// What decides whom this node misses.
+struct Neighbours<'a> {
+    now: Instant,
+    parts: &'a Parts<'a>,
+    ports: &'a DeadPorts,
+    /// The partner of a pair, if its heartbeats are overdue.
+    overdue: Option<IpAddr>,
+}
+
+impl Neighbours<'_> {
+    /// Whether beacons or a heartbeat path to a peer fail on a link, even if they have never worked.
+    fn misses(&self, link: &Link, at: IpAddr, peer: &Peer) -> bool {
+        let Self { now, parts, .. } = *self;
+        let is_on_link = |local| parts.local.interface_of(local).is_some_and(|name| name == link.name);
+        let path = || parts.transport.path_works((at, peer), is_on_link, parts.settings);
+        if self.overdue == Some(at) {
+            return path().is_some()
+                || !link.is_mutual(now + Duration(parts.pace.timing().grant().0 / 2), at);
+        }
+        if !peer.up || peer.state.witness || !self.ports.expects(at, &link.name) {
+            return false;
+        }
+        let contact = link.contacts.get(&at);
+        let is_late = match contact.and_then(|it| it.replied) {
+            Some(replied) if replied < peer.up_since && link.gateway.is_silent() => true,
+            Some(replied) => now.since(replied.max(peer.up_since)) > NEXT_REPLY_WITHIN,
+            None => now.since(peer.up_since) > FIRST_REPLY_WITHIN,
+        };
+        is_late || contact.is_some_and(Contact::is_lost) || path() == Some(false)
+    }
+
+    fn follow(&self, link: &mut Link) {
+        let peers = self.parts.peers;
+        let is_unnumbered = !self.parts.local.has_own_address(&link.name);
+        let misses_all = is_unnumbered && link.gateway.lacks_default_route();
+        let missed = peers.iter().filter(|(at, peer)| misses_all || self.misses(link, *at, peer));
+        let mut missed: Vec<IpAddr> = missed.map(|(at, _)| at).collect();
+        let is_losing = link.contacts.iter().any(|(at, it)| {
+            it.misses >= PINGS_BEFORE_PROBES && !it.is_lost() && peers.get(*at).is_some_and(|peer| peer.up)
+        });
+        let need = match () {
+            () if link.is_suspect || link.probation.is_running() || is_losing || !missed.is_empty() => {
+                Need::Answer
+            }
+            () if is_unnumbered && peers.iter().next().is_some() => Need::Routes,
+            () => Need::None,
+        };
+        if self.parts.local.has_reported_problem(&link.name) {
+            // This node is the last resort already, and the kernel knows of the repair before a probe does.
+            missed.clear();
+        }
+        link.gateway.follow(self.now, missed, need);
+        link.gateway.end_demotion_if(|at, since| {
+            peers.get(at).is_none() || link.contacts.get(&at).is_some_and(|it| it.replied > Some(since))
+        });
+    }
+}
+
+impl Beacons {
+    /// Returns whether [`cut_off`](Self::cut_off) or [`muted`](Self::muted) may have changed.
+    pub(crate) fn poll_gateways(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> bool {
+        let (now, it) = (cx.now, &self.reachability);
+        // The first result is to be known when this node takes over.
+        let is_overdue =
+            |_: &IpAddr| now + Duration(parts.pace.timing().grant().0 / 2) >= quorum.leases().apart_at();
+        let overdue = self.partner.as_ref().map(|partner| partner.address).filter(is_overdue);
+        let every = if overdue.is_some() { CHECK_EVERY_WHILE_APART } else { CHECK_EVERY };
+        let is_due = now.since(it.checked) >= every || now >= it.next_deadline();
+        if is_due {
+            self.check_gateways(cx, overdue, parts, quorum);
+        }
+        is_due
+    }
+
+    #[inline(never)]
+    fn check_gateways(
+        &mut self,
+        cx: &mut Context<'_>,
+        overdue: Option<IpAddr>,
+        parts: &Parts<'_>,
+        quorum: &Quorum,
+    ) {
+        let (now, leases) = (cx.now, quorum.leases());
+        self.reachability.checked = now;
+        let partner = self.partner.as_ref().and_then(|it| Some((it, parts.peers.get(it.address)?)));
+        let both_hold = || {
+            partner.is_some_and(|(it, peer)| {
+                it.rule.conflicts().next().is_some()
+                    || peer.lists.holds.iter().any(|address| parts.local.holds(*address))
+            })
+        };
+        let neighbours = Neighbours { now, parts, ports: &self.ports, overdue };
+        for link in self.links.values_mut().filter(|link| link.is_up) {
+            neighbours.follow(link);
+            let is_apart = overdue.is_some_and(|at| now >= leases.apart_at() && !link.is_mutual(now, at));
+            link.gateway.follow_partner(now, is_apart, both_hold);
+            let is_isolated = link.gateway.is_silent() && partner.is_some_and(|(_, peer)| !peer.up);
+            if is_apart && is_isolated && !link.probation.is_running() {
+                link.probation = Probation::Pending;
+            }
+        }
+        if overdue.is_some() && partner.is_some_and(|(_, peer)| !peer.has_stopped()) {
+            for one in parts.local.interfaces() {
+                if !one.up || self.links.get(&one.name).is_some_and(|link| link.gateway.is_silent()) {
+                    self.reachability.isolated.insert(one.name, now);
+                }
+            }
+        }
+        self.probe_next_gateway(cx);
+        self.inform_pair_rule(parts.local);
+    }
+
+    fn probe_next_gateway(&mut self, cx: &mut Context<'_>) {
+        let it = &mut self.reachability;
+        it.due = None;
+        let next = self.links.values_mut().min_by_key(|link| link.gateway.probe_at());
+        let Some(link) = next.filter(|_| !it.is_probing) else { return };
+        let due = link.gateway.probe_at().max(it.probed + SPACING);
+        if cx.now < due {
+            return it.due = Some(due);
+        }
+        (it.probed, it.is_probing) = (cx.now, true);
+        link.gateway.probing(cx.now);
+        cx.start(
+            Purpose::ProbeGateway(link.name.clone()),
+            Job::ProbeGateway { interface: link.name.clone() },
+        );
+    }
+
+    pub(crate) fn gateway_probed(&mut self, now: Instant, interface: &str, result: GatewayProbe) {
+        let it = &mut self.reachability;
+        (it.is_probing, it.due) = (false, Some(now));
+        if matches!(result, GatewayProbe::Absent | GatewayProbe::NoDefaultRoute) {
+            // No packet was sent.
+            it.probed = Instant::START;
+        }
+        if let Some(link) = self.links.get_mut(interface) {
+            link.gateway.probed(now, result);
+        }
+    }
+
+    fn inform_pair_rule(&mut self, local: &LocalAddresses) {
+        let Some(partner) = &mut self.partner else { return };
+        let state = |link: &Link| LinkState {
+            is_demoted: link.gateway.demotes(),
+            partner_keeps: link.gateway.partner_keeps(partner.address),
+        };
+        let notable = self.links.values().filter(|link| state(link) != LinkState::default());
+        let states: BTreeMap<_, _> = notable.map(|link| (link.name.clone(), state(link))).collect();
+        if self.reachability.told.as_ref() != Some(&states) {
+            partner.rule.follow_links(|address| {
+                let mut names = local.configured(address).into_iter().flat_map(|one| &one.interfaces);
+                names.find_map(|name| states.get(name).copied()).unwrap_or_default()
+            });
+            self.reachability.told = Some(states);
+        }
+    }
+
+    /// What this node has to say of its gateways; mostly nothing.
+    pub(super) fn gateway_reports(&self, now: Instant) -> Vec<u8> {
+        let report =
+            |link: &Link| link.gateway.report(now, || self.reachability.ids.get(&link.name).copied());
+        gateway_reports::encode(self.links.values().filter_map(report).collect())
+    }
+
+    #[inline(never)]
+    pub(super) fn gateway_reports_received(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        bytes: &[u8],
+        local: &LocalAddresses,
+    ) {
+        for report in gateway_reports::decode(bytes) {
+            for name in interfaces_on(report.link, local) {
+                if let Some(link) = self.links.get_mut(name).filter(|link| link.is_up) {
+                    link.gateway.hear(now, from, &report);
+                }
+            }
+        }
+        self.inform_pair_rule(local);
+    }
+
+    /// Whether a heartbeat with these tagged fields is that of a partner that was cut off from a link where this node was not.
+    pub(crate) fn was_partner_cut_off(&self, fields: &[u8], local: &LocalAddresses) -> bool {
+        let vouched =
+            |name| self.links.get(name).is_some_and(|it: &Link| it.gateway.while_apart() == Finding::Vouches);
+        let bytes = self.partner.as_ref().and_then(|_| datagram::field(fields, gateway_reports::TAG));
+        gateway_reports::decode(bytes.unwrap_or_default())
+            .any(|it| it.while_apart == Finding::Silent && interfaces_on(it.link, local).iter().any(vouched))
+    }
+
+    /// Whether a pair's other node keeps an address that both hold, if the gateway has decided that.
+    pub(crate) fn partner_keeps(&self, address: IpAddr) -> Option<bool> {
+        self.partner.as_ref()?.rule.partner_keeps(address)
+    }
+
+    /// The interfaces that are cut off from their links.
+    pub(crate) fn cut_off(&self, parts: &Parts<'_>) -> BTreeSet<String> {
+        let is_cut_off = |link: &&Link| link.is_cut_off || link.gateway.demotes();
+        let all = self.links.values().filter(is_cut_off).map(|link| link.name.clone());
+        all.filter(|_| !parts.settings.plants.has(Plant::DeadPortIsKept)).collect()
+    }
+
+    /// The interfaces on which announcements have to wait.
+    pub(crate) fn muted(&self) -> BTreeSet<String> {
+        let Some(partner) = &self.partner else { return BTreeSet::new() };
+        let is_muted = |link: &&Link| {
+            link.gateway.is_muted() || link.gateway.partner_keeps(partner.address) == Some(true)
+        };
+        self.links.values().filter(is_muted).map(|link| link.name.clone()).collect()
+    }
+
+    /// Whether a pair's other node may have served an address since that time, without this node being able to tell.
+    pub(crate) fn was_isolated(&self, config: &AddressConfig, since: Instant) -> bool {
+        config.interfaces.iter().map(|name| self.reachability.isolated.get(name)).min().flatten()
+            >= Some(&since)
+    }
+}
