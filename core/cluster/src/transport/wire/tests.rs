@@ -114,11 +114,14 @@ fn messages_round_trip_and_may_grow() {
 fn details_of_an_earlier_release_end_before_the_timing() {
     let message = Message::Details { details: Details::default().into() };
     let mut bytes = frame(&message);
-    bytes.pop();
-    // The lengths of the frame and of the record.
-    bytes[4] -= 1;
-    bytes[Frames::HEAD + 1] -= 1;
-    assert_eq!(Message::decode(&bytes), Ok(Some(message)));
+    // `readded`, `unplaced` and `lacks_guard`.
+    for length in [4, 4, 1] {
+        bytes.truncate(bytes.len() - usize::from(length));
+        // The lengths of the frame and of the record.
+        bytes[4] -= length;
+        bytes[Frames::HEAD + 1] -= length;
+        assert_eq!(Message::decode(&bytes), Ok(Some(message.clone())));
+    }
 }
 
 #[test]
