@@ -197,8 +197,9 @@ impl Beacons {
             return Changed::NOTHING;
         }
         // After a reload the first link may still be opening, and the leader would act on an offer at once.
-        // A pair listens first in any case.
-        let may_acquire = partner.is_none() && leases.lease_end().is_some();
+        // A pair listens first, unless the partner consents.
+        let listens = partner.is_some_and(|at| !parts.peers.get(at).is_some_and(|peer| peer.up));
+        let may_acquire = !listens && leases.lease_end().is_some();
         let can_ask = !self.links.is_empty() || may_acquire && self.failures.len() < self.requested.len();
         let senders =
             Senders { own: &own, partner: self.partner.as_ref(), former: &self.former, peers: parts.peers };
