@@ -42,9 +42,10 @@ fn a_connection_survives_a_lapse_unless_its_address_has_moved() {
         fault(true);
         wait_until_fenced(&cluster);
         sleep(Duration::from_millis(500));
-        client.write_all(b"x").unwrap();
+        // On a busy machine, the hosts may not all have been stalled within one lease.
+        let written = client.write_all(b"x");
         fault(false);
-        let read = server.read_exact(&mut [0]);
+        let read = written.and_then(|()| server.read_exact(&mut [0]));
         assert_in_time!(read.is_ok(), "after a {name} of all hosts: {read:?}\n{}", log(bed, 0));
         cluster.served_by(&[0]);
     }

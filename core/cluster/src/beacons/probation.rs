@@ -51,7 +51,7 @@ impl Beacons {
                 _ if has_reply || carries_all_heartbeats || !may_be_cut_off => Probation::Over,
                 Probation::Until(end) if now >= end && !link.gateway.is_undecided() => Probation::Over,
                 Probation::Pending if has_holder => Probation::Until(now + LASTS),
-                same => same,
+                Probation::Pending | Probation::Until(_) | Probation::Over => link.probation,
             };
             has_changed |= core::mem::replace(&mut link.probation, next).is_running() != next.is_running();
         }
