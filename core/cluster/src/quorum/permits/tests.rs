@@ -284,3 +284,11 @@ fn grants_from_before_a_break_count_for_nothing() {
     holder.extend(at(400));
     assert_eq!(holder.deadline(), at(50));
 }
+
+#[test]
+fn an_address_is_closed_once_no_heartbeat_names_it() {
+    let mut permits = permits(3);
+    permits.carry_over(addresses(&[100, 101]), at(400));
+    permits.send(at(0), &Sent::new(0, 1, &[100], &[]).heartbeat(), FENCE);
+    assert!(permits.is_open(host(100)) && !permits.is_open(host(101)));
+}
