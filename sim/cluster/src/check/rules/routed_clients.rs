@@ -25,6 +25,9 @@ const DEAD_PORT: Duration = Duration::from_millis(3_500);
 /// An isolated host stays quiet for a minute, by its own clock.
 const QUIET_FOR: Duration = Duration::from_secs(55);
 
+const YIELDS: fn(String) -> Violation = |what| Violation::liveness("impaired-holder-yields", what);
+const FAILS_OVER: fn(String) -> Violation = |what| Violation::liveness("dead-port-fails-over", what);
+
 #[derive(Default)]
 pub(super) struct RoutedClients {
     /// The node of a divided pair that alone has reached the gateway, and when that was last so.
@@ -78,11 +81,11 @@ impl RoutedClients {
         from: Moment,
     ) -> Verdict {
         let (invariant, fault) = if serves_last_apart(seen, host, other, from) {
-            ("impaired-holder-yields", "with a check that is down")
+            (YIELDS, "with a check that is down")
         } else if is_cut_off(seen, host, other, from)
             && seen.agreed(from).is_some_and(|(nodes, _)| nodes.contains(host) && nodes.contains(other))
         {
-            ("dead-port-fails-over", "without reaching the gateway")
+            (FAILS_OVER, "without reaching the gateway")
         } else {
             return Ok(());
         };
@@ -93,7 +96,7 @@ impl RoutedClients {
                 && Demands::of(seen, &seen.hosts.get(host).file, address).are_met(other, from)
             {
                 let what = format!("{host} has {address} {fault}, although {other} can serve it");
-                return Err(Violation::liveness(invariant, what));
+                return Err(invariant(what));
             }
         }
         Ok(())
