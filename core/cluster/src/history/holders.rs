@@ -24,6 +24,8 @@ use crate::transport::peers::{Peer, Peers, is_served};
 
 /// A node reports why it has released an address with the same heartbeat, or in details that follow at once.
 const REPORT_DELAY: Duration = Duration::from_millis(500);
+/// How long the network may hold up a heartbeat, or a duplicate of it.
+const HEARTBEAT_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// The node at one moment, as the history sees it.
 struct Observer<'a> {
@@ -245,7 +247,7 @@ impl Moves {
         if let Some(holder) = holder.filter(|holder| {
             !is_credulous
                 && unheard.is_none()
-                && self.may_be_gone(now, *holder, address, overview.peers, transport, overview.quorum)
+                && self.may_be_gone(*holder, address, overview.peers, transport, overview.quorum)
         }) {
             self.unconfirmed.insert(address);
             // Outdated lists tell no time.
@@ -283,11 +285,10 @@ impl Moves {
     }
 
     /// Whether a peer is known only from a few heartbeats, which may have arrived after its exit. It runs if it accepts a
-    /// stream, or outlasts the timeout. A stream does not confirm a contested claim: the next daemon may have accepted it.
-    /// Nor are lists believed that the peer has replaced.
+    /// stream, or its heartbeats keep arriving for longer than a late one can take. A stream does not confirm a contested claim:
+    /// the next daemon may have accepted it. Nor are lists believed that the peer has replaced.
     fn may_be_gone(
         &self,
-        now: Instant,
         member: Member,
         address: IpAddr,
         peers: &Peers,
@@ -295,7 +296,8 @@ impl Moves {
         quorum: &Quorum,
     ) -> bool {
         peers.by_member(member).is_some_and(|(at, peer)| {
-            let is_new = now.since(peer.up_since) < quorum.leases().peer_timeout().times(2);
+            let heard_for = peer.heard.map_or(Duration::ZERO, |last| last.since(peer.up_since));
+            let is_new = heard_for < quorum.leases().peer_timeout().times(2).max(HEARTBEAT_DELAY_MAX);
             let is_confirmed =
                 transport.streams().is_open(at) && !self.contested.contains(&(address, member));
             is_new && !is_confirmed || peer.lists_outdated
