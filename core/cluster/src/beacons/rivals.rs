@@ -185,13 +185,15 @@ impl Rivals {
             known.iter_mut().filter(|it| !is_rival(&it.holder)).for_each(|it| it.cover_own_lease(now));
             known.take_if(|answer| now >= answer.until);
         }
+        let members = || senders.peers.iter().filter(|(at, _)| has_lease && !senders.former.contains(*at));
         let has_holder = |address: &IpAddr| {
-            let mut members = senders.peers.iter().filter(|(at, _)| !senders.former.contains(*at));
-            leases.serves(*address)
-                || has_lease && members.any(|(_, peer)| peer.lists.holds.contains(address))
+            leases.serves(*address) || members().any(|(_, peer)| peer.lists.holds.contains(address))
         };
+        // An assignment may be withdrawn before its node has added the address.
+        let is_served =
+            |address: &IpAddr| leases.serves(*address) || members().any(|(_, peer)| peer.serves(*address));
         let is_settled = |address: &IpAddr, answer: &mut Option<Answer>| match answer.map(|it| it.weight) {
-            None | Some(Weight::Advisory) => has_holder(address),
+            None | Some(Weight::Advisory) => is_served(address),
             Some(Weight::Binding) => leases.serves(*address),
             Some(Weight::Prevailing) => false,
         };
