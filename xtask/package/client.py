@@ -1,8 +1,8 @@
 """A client and an observer of virtual IPs, for the trials. Arguments: an interface, a log file, the addresses.
 
 Every 20 ms it pings each address, and asks by ARP who has it. It appends to the log `gap ADDRESS MS` when an address answers
-after more than 100 ms of silence, `twice ADDRESS MAC MAC` when two hosts answer one ARP request, and `alive` every second
-while all addresses answer.
+after more than 100 ms of silence, `twice ADDRESS MAC MAC` when two hosts answer one ARP request, `moved ADDRESS` when another
+host answers than before, and `alive` every second while all addresses answer.
 """
 
 import socket
@@ -32,6 +32,7 @@ def received(source):
 
 
 answered = {}
+last_holders = {}
 alive = 0
 while True:
     asked = time.monotonic()
@@ -56,6 +57,9 @@ while True:
     for address, macs in holders.items():
         if len(macs) > 1:
             print("twice", address, *macs, file=log)
+        if last_holders.get(address, macs) != macs:
+            print("moved", address, file=log)
+        last_holders[address] = macs
     if asked - alive > 1 and all(answered.get(address) == asked for address in addresses):
         alive = asked
         print("alive", file=log)

@@ -21,6 +21,10 @@ argument_specs:
         description: How long health checks get to fail after a reload or restart, before the role looks at the result.
         type: int
         default: 3
+      standin_handover_wait_seconds:
+        description: The pause before a holder is restarted while other holders wait. It should equal return-home-after.
+        type: int
+        default: 40
       standin_timeout_seconds:
         description: About how long the role waits for the cluster, each time.
         type: int

@@ -30,14 +30,9 @@
 
     # The new file may need the new version. A degraded cluster may need the new file, and is upgraded at the end.
     - name: Upgrade one host at a time
-      ansible.builtin.include_tasks: restart.yml
-      loop: "{{ ansible_play_batch }}"
-      loop_control:
-        loop_var: standin_turn
-      when:
-        - standin_turn == inventory_hostname
-        - standin_needs_package and not ansible_check_mode
-        - standin_was_healthy
+      ansible.builtin.import_tasks: rolling.yml
+      vars:
+        standin_wants_restart: "{{ standin_needs_package and not ansible_check_mode and standin_was_healthy }}"
 
     - name: Distribute the key
       ansible.builtin.import_tasks: key.yml
@@ -50,11 +45,8 @@
       ansible.builtin.import_tasks: services.yml
 
     - name: Restart one host at a time
-      ansible.builtin.include_tasks: restart.yml
-      loop: "{{ ansible_play_batch }}"
-      loop_control:
-        loop_var: standin_turn
-      when:
-        - standin_turn == inventory_hostname
-        - not standin_is_leaving and not ansible_check_mode
-        - standin_needs_package or standin_self.needs_restart or standin_self.program_replaced
+      ansible.builtin.import_tasks: rolling.yml
+      vars:
+        standin_wants_restart: >-
+          {{ not standin_is_leaving and not ansible_check_mode
+             and (standin_needs_package or standin_self.needs_restart or standin_self.program_replaced) }}

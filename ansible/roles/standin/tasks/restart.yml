@@ -1,6 +1,6 @@
 ---
 # Upgrades or restarts the daemon of one host.
-- name: Wait for a healthy cluster before the restart of {{ standin_turn }}
+- name: Wait for a healthy cluster before the restart of {{ standin_next }}
   ansible.builtin.command: standin status --json
   register: standin_poll
   until: standin_is_healthy
@@ -27,7 +27,7 @@
   register: standin_restart
   changed_when: standin_restart.stdout != ''
 
-- name: Wait for a healthy cluster after the restart of {{ standin_turn }}
+- name: Wait for a healthy cluster after the restart of {{ standin_next }}
   ansible.builtin.command: standin status --json
   register: standin_poll
   until: standin_is_healthy
@@ -38,5 +38,6 @@
 
 - name: Note the restart
   ansible.builtin.set_fact:
+    standin_awaits_turn: false
     standin_restarted: true
     standin_touched: true

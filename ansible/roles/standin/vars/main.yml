@@ -70,5 +70,9 @@ standin_has_nodes: >-
      and standin_status.nodes | selectattr('up') | list | length >= standin_staying | length
      and standin_problems | selectattr('kind', 'in', ['starting', 'nodes_pending', 'not_voting']) | list == [] }}
 
+# The hosts of this batch that tasks/rolling.yml has yet to restart.
+standin_queue: >-
+  {{ ansible_play_batch | map('extract', hostvars) | selectattr('standin_awaits_turn') | map(attribute='inventory_hostname') | list }}
+
 # A daemon that is older than the installed package may not understand the new file.
 standin_awaits_restart: "{{ standin_self.program_replaced and not standin_restarted and not standin_is_leaving }}"
