@@ -23,6 +23,12 @@ const EVERY: Duration = Duration::from_millis(20);
 /// An address that has not answered for so long is silent: ten questions.
 const SILENT: Duration = Duration::from_millis(200);
 
+/// How many addresses a client in a hurry asks per millisecond.
+const HURRIED_PER_MS: usize = 8;
+
+/// A longer gap counts as downtime even if no question was lost: they may have waited for ARP.
+const DELAY_MAX: Duration = Duration::from_millis(100);
+
 /// How many addresses a client asks at most: more would take a processor to itself.
 const ASKED_MAX: usize = 250;
 
@@ -33,6 +39,7 @@ const UNRESOLVED_BYTES: usize = 256 * 1024;
 #[derive(Debug)]
 pub struct Client {
     logs: Arc<Logs>,
+    hurry_until: Arc<Mutex<Instant>>,
     _asker: Background,
     _responders: Background,
 }
@@ -44,6 +51,8 @@ type Logs = Vec<(Ipv4Addr, Mutex<Vec<Answer>>)>;
 struct Answer {
     at: Instant,
     node: usize,
+    /// The number of the question, which wraps.
+    round: u16,
 }
 
 /// Two answers with nothing between them.
@@ -107,10 +116,32 @@ impl Client {
         let responders = responder::start(bed.nodes.iter().map(Node::space), precise.is_some());
         let logs: Arc<Logs> =
             Arc::new(addresses.iter().map(|&address| (address, Mutex::default())).collect());
-        let asked = Arc::clone(&logs);
-        let asker = Background::realtime_if(precise.is_some())
-            .with(move |stop| ask(&socket, &asked, precise.unwrap_or(EVERY), stop));
-        Ok(Self { logs, _asker: asker, _responders: responders })
+        let hurry_until = Arc::new(Mutex::new(Instant::now()));
+        let (asked, until) = (Arc::clone(&logs), Arc::clone(&hurry_until));
+        let usual = precise.unwrap_or(EVERY);
+        let hurried = usual.min(Duration::from_millis(count.div_ceil(HURRIED_PER_MS).max(1) as u64));
+        let every = move || {
+            if Instant::now() < *until.lock().expect("no thread panics while asking") {
+                hurried
+            } else {
+                usual
+            }
+        };
+        let asker =
+            Background::realtime_if(precise.is_some()).with(move |stop| ask(&socket, &asked, every, stop));
+        Ok(Self { logs, hurry_until, _asker: asker, _responders: responders })
+    }
+
+    /// Asks every millisecond for a while, or less often if there are more than eight addresses. Many clients that
+    /// always did so would slow down the daemons. Returns once the shorter interval applies.
+    ///
+    /// # Panics
+    ///
+    /// The thread that asks has panicked.
+    pub fn hurry(&self, length: Duration) {
+        let lead = 2 * EVERY;
+        *self.hurry_until.lock().expect("no thread panics while asking") = Instant::now() + lead + length;
+        thread::sleep(lead);
     }
 
     /// The node that answered for an address within the last 200 ms.
@@ -156,6 +187,20 @@ impl Client {
     ) -> Option<(Ipv4Addr, Outage)> {
         let gaps = addresses.iter().map(|&address| (address, self.longest_gap(address, from, to)));
         gaps.max_by_key(|(_, gap)| gap.length())
+    }
+
+    /// The longest gap of any of these addresses in which a question was lost, or zero. Unlike in
+    /// [`worst_gap`](Self::worst_gap), the client's own interval and short stalls do not count.
+    ///
+    /// # Panics
+    ///
+    /// One of the addresses is not asked for.
+    pub fn downtime(&self, addresses: &[Ipv4Addr], from: Instant, to: Instant) -> Duration {
+        let of_one = |&address: &Ipv4Addr| {
+            let gap = self.longest_gap(address, from, to).length();
+            if gap > DELAY_MAX { gap } else { longest_loss(&self.log(address), from, to) }
+        };
+        addresses.iter().map(of_one).max().unwrap_or_default()
     }
 
     /// How often another node than before answered for an address since `from`.
@@ -244,17 +289,20 @@ fn told(all: &[(Ipv4Addr, Option<usize>)]) -> String {
     all.iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
-/// A question is an address' place among those asked, and an answer the node's number before it.
-fn ask(socket: &UdpSocket, logs: &Logs, every: Duration, stop: &AtomicBool) {
+/// A question is an address' place among those asked and the round, and an answer the node's number before them.
+fn ask(socket: &UdpSocket, logs: &Logs, every: impl Fn() -> Duration, stop: &AtomicBool) {
     let mut next = Instant::now();
     let mut answer = [0; 64];
+    let mut round = 0_u16;
     while !stop.load(Ordering::Relaxed) {
+        round = round.wrapping_add(1);
+        let [high, low] = round.to_be_bytes();
         for (place, (address, _)) in (0..=u8::MAX).zip(logs) {
             // What does not get out is as lost as what does not get there.
-            let _ = socket.send_to(&[place], (*address, PORT));
+            let _ = socket.send_to(&[place, high, low], (*address, PORT));
         }
         // After a stall one question, not all that were missed.
-        next = (next + every).max(Instant::now());
+        next = (next + every()).max(Instant::now());
         loop {
             let left = next.saturating_duration_since(Instant::now());
             // A socket's own timeout counts in kernel ticks, which are too coarse.
@@ -262,13 +310,20 @@ fn ask(socket: &UdpSocket, logs: &Logs, every: Duration, stop: &AtomicBool) {
             if left.is_zero() || ppoll(&mut readable, Some(left.into()), None) != Ok(1) {
                 break;
             }
-            if let Ok((2, _)) = socket.recv_from(&mut answer) {
+            if let Ok((4, _)) = socket.recv_from(&mut answer) {
                 let [node, place] = [answer[0], answer[1]].map(usize::from);
-                let answer = Answer { at: Instant::now(), node };
+                let round = u16::from_be_bytes([answer[2], answer[3]]);
+                let answer = Answer { at: Instant::now(), node, round };
                 logs[place].1.lock().expect("no thread panics while asking").push(answer);
             }
         }
     }
+}
+
+fn longest_loss(answers: &[Answer], from: Instant, to: Instant) -> Duration {
+    let within = answers.windows(2).filter(|two| two[1].at >= from && two[0].at < to);
+    let losses = within.filter(|two| two[1].round.wrapping_sub(two[0].round).cast_signed() > 1);
+    losses.map(|two| two[1].at - two[0].at).max().unwrap_or_default()
 }
 
 fn longest(times: &[Instant], from: Instant, to: Instant) -> Outage {
@@ -304,6 +359,19 @@ mod tests {
     fn an_outage_lasts_from_answer_to_answer() {
         assert_eq!(gap_ms(&[0, 20, 500, 520], 30, 510), (20, 500));
         assert_eq!(gap_ms(&[0, 20, 40, 900, 920], 30, 100), (40, 900));
+    }
+
+    #[test]
+    fn a_gap_is_downtime_only_if_a_question_was_lost() {
+        let zero = Instant::now();
+        let at = |ms| zero + Duration::from_millis(ms);
+        let answers = [(0, u16::MAX), (20, 0), (23, 3), (60, 4), (100, 6)].map(|(ms, round)| Answer {
+            at: at(ms),
+            node: 0,
+            round,
+        });
+        let loss_ms = |from, to| longest_loss(&answers, at(from), at(to)).as_millis();
+        assert_eq!([loss_ms(0, 20), loss_ms(0, 60), loss_ms(0, 61)], [0, 3, 40]);
     }
 
     #[test]

@@ -9,8 +9,8 @@ use crate::program::Program;
 pub struct Options {
     /// What each node runs; as many nodes as programs, 1 to 32.
     pub programs: Vec<Program>,
-    /// Public addresses, 0 to 10,000, with keepalived to 250: 10.78.1.1/16 and up, 250 of each 10.78.x.0/24. Every
-    /// node offers each.
+    /// Public addresses, 0 to 10,000: 10.78.1.1/16 and up, 250 of each 10.78.x.0/24. Every node offers each. With
+    /// more than 250, keepalived needs [`one_virtual_router`](crate::Testbed::one_virtual_router).
     pub public: usize,
     /// Whether there is a cluster lock, on a file that every node can always reach.
     pub lock: bool,

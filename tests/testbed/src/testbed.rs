@@ -56,11 +56,8 @@ impl Testbed {
     fn without_files(name: &str, options: &Options) -> Result<Self> {
         crate::usable()?;
         check_name(name)?;
-        // keepalived numbers its virtual routers with one byte.
-        let virtual_routers = options.programs.iter().any(|one| matches!(one, Program::Keepalived { .. }));
-        let most = if virtual_routers { 250 } else { 10_000 };
-        if !(1..=32).contains(&options.programs.len()) || options.public > most {
-            return Err(Error::new(format!("a bed has 1 to 32 nodes and at most {most} public addresses")));
+        if !(1..=32).contains(&options.programs.len()) || options.public > 10_000 {
+            return Err(Error::new("a bed has 1 to 32 nodes and at most 10000 public addresses"));
         }
         sweep(name)?;
         let cleanup = Some(Cleanup::new(name)?);
