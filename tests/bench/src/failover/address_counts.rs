@@ -9,11 +9,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use cpu_time::ProcessTime;
-use standin_testbed::{Client, Error, Options, Program, Testbed, has_keepalived};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use standin_testbed::{Client, Error, Network, Options, Program, Testbed, has_keepalived};
 
 use super::address_table::{Daemon, Figure, Row, address_table};
 use super::situations::{IDLE, phase};
-use super::{Args, side_by_side};
+use super::{Args, EQUAL_ADVERT_MS, side_by_side};
 use crate::USAGE;
 use crate::failure::Failure;
 
@@ -41,7 +43,7 @@ pub(super) fn run(args: &Args, options: &Options) -> Result<i32, Failure> {
         fs::canonicalize(path).map_err(|why| Failure(USAGE, said(why)))
     };
     let against = args.against.as_ref().map(find).transpose()?;
-    if args.addresses.contains(&COMPARED) {
+    if args.one_holder || args.addresses.contains(&COMPARED) {
         has_keepalived()?;
     }
     let bench = Bench { args, options, against };
@@ -57,7 +59,9 @@ pub(super) fn run(args: &Args, options: &Options) -> Result<i32, Failure> {
                 }
             }
         }
-        if let Err(why) = bench.at_rest(&mut of_count) {
+        if !args.one_holder
+            && let Err(why) = bench.at_rest(&mut of_count)
+        {
             of_count.iter_mut().for_each(|row| row.fail(&why));
         }
         rows.extend(of_count);
@@ -83,7 +87,9 @@ impl Bench<'_> {
         let mut daemons = vec![Daemon::Standind];
         daemons.extend(self.against.is_some().then_some(Daemon::Against));
         daemons.extend((self.args.shape.timing.as_deref() == Some("fast")).then_some(Daemon::Fast));
-        if count == COMPARED {
+        if self.args.one_holder {
+            daemons.push(Daemon::KeepalivedEqual);
+        } else if count == COMPARED {
             daemons.extend([Daemon::Key, Daemon::Ctdbd, Daemon::Keepalived, Daemon::KeepalivedFast]);
         }
         daemons
@@ -97,20 +103,31 @@ impl Bench<'_> {
             (Daemon::Ctdbd, _) => Program::Ctdbd,
             (Daemon::Keepalived, _) => Program::Keepalived { advert_ms: 1_000 },
             (Daemon::KeepalivedFast, _) => Program::Keepalived { advert_ms: 100 },
+            (Daemon::KeepalivedEqual, _) => Program::Keepalived { advert_ms: EQUAL_ADVERT_MS },
         };
         let programs = self.options.programs.iter().map(change).collect();
         let mut bed = Testbed::up(name, &Options { programs, public: count, ..self.options.clone() })?;
         if matches!(bed.program(0), Program::Standind { .. }) {
             let timing = if daemon == Daemon::Fast { "timing = \"fast\"" } else { "" };
             let options = if daemon == Daemon::Key { bed.make_key()? } else { timing };
-            bed.go_by(&bed.cluster_file(options))?;
+            let mut file = bed.cluster_file(options);
+            if self.args.one_holder {
+                let nodes: Vec<_> =
+                    (0..bed.len()).map(|node| Network::Private.address(node).replace("/24", "")).collect();
+                file = file.replace("[[address]]\n", &format!("[[address]]\nprefer = {nodes:?}\n"));
+                // The first host may be the last to start.
+                file += "[placement]\nreturn-home = true\nreturn-home-after = \"0s\"\n";
+            }
+            bed.go_by(&file)?;
+        } else if daemon == Daemon::KeepalivedEqual {
+            bed.one_virtual_router(EQUAL_ADVERT_MS)?;
         }
         Ok(bed)
     }
 
     /// From the start until the others serve a lost host's addresses. Each run takes another host's power.
     fn one_life(&self, row: &mut Row, run: usize, own: &mut OwnShare) -> Result<(), Error> {
-        let mut bed = self.cluster(&self.args.name, row.count, row.daemon)?;
+        let bed = self.cluster(&self.args.name, row.count, row.daemon)?;
         let client = self.client(&bed)?;
         let started = Instant::now();
         let up = start(&bed).and_then(|()| own.during(|| served(&bed, &client, started, None)));
@@ -118,6 +135,9 @@ impl Bench<'_> {
         up?;
         row.add(Figure::StartProcessor, processor(&bed)?.as_secs_f64());
 
+        if self.args.one_holder {
+            client.wait(started, SERVE, |all| all.iter().all(|(_, who)| *who == Some(0)))?;
+        }
         // Not always at the same moment of the daemons' own timers.
         thread::sleep(SETTLE + phase());
         served(&bed, &client, Instant::now(), None)
@@ -128,11 +148,12 @@ impl Bench<'_> {
         let Some(&lost) = serving.iter().cycle().nth(run) else {
             return Err(Error::new("no host serves an address"));
         };
-        let others_before = processor(&bed)?.saturating_sub(bed.usage(lost)?.processor);
-        let fault = Instant::now();
-        bed.power_off(lost)?;
+        row.add(Figure::Moved, bed.reachable_on(lost)?.len() as f64);
+        let of_others = || Ok::<_, Error>(processor(&bed)?.saturating_sub(bed.usage(lost)?.processor));
+        let others_before = of_others()?;
+        let fault = freeze(&bed, lost)?;
         let again = own.during(|| served(&bed, &client, fault, Some(lost)));
-        let others = processor(&bed)?.saturating_sub(others_before);
+        let others = of_others()?.saturating_sub(others_before);
         thread::sleep(AFTER);
         let asked: Vec<Ipv4Addr> = all.iter().map(|(address, _)| *address).collect();
         let gap =
@@ -201,6 +222,18 @@ fn start(bed: &Testbed) -> Result<(), Error> {
     side_by_side(bed.len(), Duration::ZERO, |node| bed.start(node)).into_iter().collect()
 }
 
+/// Cuts a host off and stops its processes, and returns when. To the others that is a power loss. Removing the host
+/// would hold a lock of the shared kernel, which they need to add addresses.
+fn freeze(bed: &Testbed, node: usize) -> Result<Instant, Error> {
+    let (processes, fault) = (bed.processes(node)?, Instant::now());
+    bed.mute(&[node])?;
+    for pid in processes {
+        // A script may have ended meanwhile.
+        let _ = kill(Pid::from_raw(pid.cast_signed()), Signal::SIGSTOP);
+    }
+    Ok(fault)
+}
+
 /// How long it took until the addresses asked answered, and until all were served.
 struct Served {
     asked: Duration,
@@ -215,7 +248,7 @@ fn served(bed: &Testbed, client: &Client, since: Instant, lost: Option<usize>) -
     let mut all = asked.as_ref().copied().unwrap_or(SERVE);
     loop {
         let mut there = BTreeSet::new();
-        for node in 0..bed.len() {
+        for node in (0..bed.len()).filter(|node| Some(*node) != lost) {
             there.extend(bed.reachable_on(node)?);
         }
         match asked {

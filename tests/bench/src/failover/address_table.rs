@@ -2,7 +2,7 @@
 
 use standin_testbed::Error;
 
-use super::tables::{seconds, spread, with_range};
+use super::tables::{counts, seconds, spread, with_range};
 
 /// The daemon that a cluster runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub(super) enum Daemon {
     Keepalived,
     /// With ten adverts a second.
     KeepalivedFast,
+    /// With all addresses in one virtual router, and standind's failover time.
+    KeepalivedEqual,
 }
 
 impl Daemon {
@@ -30,6 +32,7 @@ impl Daemon {
             Self::Ctdbd => "ctdbd",
             Self::Keepalived => "keepalived, an advert a second",
             Self::KeepalivedFast => "keepalived, ten adverts a second",
+            Self::KeepalivedEqual => "keepalived, the same failover time",
         }
     }
 }
@@ -39,19 +42,21 @@ impl Daemon {
 pub(super) enum Figure {
     Start,
     StartProcessor,
+    Moved,
     Outage,
     OutageProcessor,
     Rest,
 }
 
 impl Figure {
-    const ALL: [Self; 5] =
-        [Self::Start, Self::StartProcessor, Self::Outage, Self::OutageProcessor, Self::Rest];
+    const ALL: [Self; 6] =
+        [Self::Start, Self::StartProcessor, Self::Moved, Self::Outage, Self::OutageProcessor, Self::Rest];
 
     fn words(self) -> &'static str {
         match self {
             Self::Start => "from the start until all answer",
             Self::StartProcessor => "CPU of all hosts until then",
+            Self::Moved => "addresses that moved",
             Self::Outage => "worst outage when a host loses power",
             Self::OutageProcessor => "CPU of the others until all answer",
             Self::Rest => "a node at rest, % of a core",
@@ -87,7 +92,9 @@ impl Row {
     /// What the last run gave, as a line.
     pub(super) fn last_run(&self) -> String {
         let last = |figure: Figure| {
-            Some(format!("{} {}", figure.words(), seconds(*self.values[figure as usize].last()?)))
+            let value = *self.values[figure as usize].last()?;
+            let text = if figure == Figure::Moved { value.to_string() } else { seconds(value) };
+            Some(format!("{} {text}", figure.words()))
         };
         let figures: Vec<String> = Figure::ALL.into_iter().filter_map(last).collect();
         format!("{} addresses, {}: {}", self.count, self.daemon.words(), figures.join("; "))
@@ -130,6 +137,9 @@ pub(super) fn address_table(rows: &[Row]) -> String {
 fn cell(rows: &[Row], row: &Row, figure: Figure) -> String {
     let values = &row.values[figure as usize];
     let Some(median) = row.median(figure) else { return "-".into() };
+    if figure == Figure::Moved {
+        return counts(values);
+    }
     let mut text = if values.len() > 1 { with_range(values) } else { seconds(median) };
     if let Some(wanted) = wanted(rows, row, figure) {
         text += &format!(" {} {}", if median <= wanted { '≤' } else { '>' }, seconds(wanted));
@@ -151,6 +161,7 @@ fn wanted(rows: &[Row], row: &Row, figure: Figure) -> Option<f64> {
     };
     match figure {
         Figure::Start => Some(start),
+        Figure::Moved => None,
         Figure::Outage => Some(outage),
         Figure::StartProcessor | Figure::OutageProcessor => Some(processor),
         Figure::Rest => match (row.count, row.daemon) {
@@ -175,7 +186,17 @@ mod tests {
     #[test]
     fn measured_values_stand_beside_what_is_wanted() {
         let rows = [
-            row(10, Daemon::Standind, &[(Figure::Start, 0.8), (Figure::Start, 0.9), (Figure::Rest, 0.5)]),
+            row(
+                10,
+                Daemon::Standind,
+                &[
+                    (Figure::Start, 0.8),
+                    (Figure::Start, 0.9),
+                    (Figure::Moved, 3.0),
+                    (Figure::Moved, 4.0),
+                    (Figure::Rest, 0.5),
+                ],
+            ),
             row(10, Daemon::Against, &[(Figure::Start, 1.7), (Figure::Rest, 1.2)]),
             row(1_000, Daemon::Standind, &[(Figure::Start, f64::INFINITY), (Figure::Rest, 0.9)]),
         ];
@@ -183,9 +204,9 @@ mod tests {
         let cells: Vec<Vec<&str>> =
             text.lines().skip(2).map(|line| line.split('|').map(str::trim).collect()).collect();
         assert_eq!(cells[0][1..=3], ["10", "standind", "0.85 (0.80 to 0.90) ≤ 1.00"]);
-        assert_eq!(cells[0][5..=7], ["-", "-", "0.50 > 0.40"]);
+        assert_eq!(cells[0][5..=8], ["3 to 4", "-", "-", "0.50 > 0.40"]);
         assert_eq!(cells[1][2..=3], ["--against", "1.70"]);
-        assert_eq!((cells[2][2], cells[2][3], cells[2][7]), ("standind / --against", "0.50", "0.42"));
-        assert_eq!((cells[3][3], cells[3][7]), ("never > 2.00", "0.90 ≤ 1.00"));
+        assert_eq!((cells[2][2], cells[2][3], cells[2][8]), ("standind / --against", "0.50", "0.42"));
+        assert_eq!((cells[3][3], cells[3][8]), ("never > 2.00", "0.90 ≤ 1.00"));
     }
 }

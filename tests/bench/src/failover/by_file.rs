@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use standin_testbed::{Client, Error, Network, Options, Program, Published, Testbed};
 
-use super::situations::phase;
+use super::situations::{ASK_EVERY, HURRY, phase};
 use super::tables::{seconds, spread};
 use super::{Args, staggered};
 
@@ -41,7 +41,7 @@ fn outages<const N: usize>(
     addresses: &[Ipv4Addr],
     faults: [Fault; N],
 ) -> Result<[f64; N], Error> {
-    let client = Client::asking(bed, addresses)?;
+    let client = Client::precise(bed, addresses, ASK_EVERY)?;
     let served_without = |lost| {
         client.wait(Instant::now(), SERVE, |all| all.iter().all(|(_, who)| who.is_some() && *who != lost))
     };
@@ -54,6 +54,7 @@ fn outages<const N: usize>(
         served_without(None)?;
         thread::sleep(SETTLE + phase() / 5);
         served_without(None)?;
+        client.hurry(HURRY);
         let (node, begun) = (client.answers(addresses[0]).unwrap_or(0), Instant::now());
         match fault {
             Fault::Cable => bed.cable(node, Network::Public, false)?,
@@ -61,6 +62,7 @@ fn outages<const N: usize>(
             Fault::Power => bed.power_off(node)?,
             Fault::Restarts => {
                 for node in 0..bed.len() {
+                    client.hurry(HURRY);
                     bed.stop(node)?;
                     bed.start(node)?;
                     thread::sleep(SETTLE);
@@ -68,8 +70,8 @@ fn outages<const N: usize>(
             }
         }
         let served = served_without((fault != Fault::Restarts).then_some(node));
-        let gap = client.worst_gap(addresses, begun, Instant::now()).filter(|_| served.is_ok());
-        *outage = gap.map_or(f64::INFINITY, |(_, gap)| gap.length().as_secs_f64());
+        *outage =
+            served.map_or(f64::INFINITY, |_| client.downtime(addresses, begun, Instant::now()).as_secs_f64());
         match fault {
             Fault::Cable => bed.cable(node, Network::Public, true)?,
             Fault::Split => bed.heal(Network::Private)?,

@@ -2,7 +2,8 @@
 //!
 //! Reading order: `situations` (what happens, and what is measured of it), `tables`; `address_counts` (the same few
 //! figures for clusters of ten to thousands of addresses), `address_table`; `by_file` (published and rehearsed files);
-//! `network_restarts`; `comparison` (the README's table); `pair` (two hosts); `pacemaker` (for both).
+//! `network_restarts`; `comparison` (the README's table); `pair` (two hosts); `pacemaker` (for both); `planned`
+//! (planned moves with open connections).
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -26,13 +27,18 @@ mod comparison;
 mod network_restarts;
 mod pacemaker;
 mod pair;
+mod planned;
 mod situations;
 mod tables;
+
+/// The advert interval at which keepalived fails over as fast as Standin with its default timing.
+const EQUAL_ADVERT_MS: u32 = 130;
 
 /// Measure failover of real daemons in network namespaces.
 ///
 /// All runs share one cluster; each begins and ends with all nodes healthy. Times are in
-/// seconds from the fault, to or between answers to a client that asks each address every 20 ms.
+/// seconds from the fault, to or between answers to a client that asks each address every 20 ms,
+/// and every millisecond in the first second after a fault.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -67,6 +73,15 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with_all = ["beside", "compare", "rehearsed", "network_restarts", "leases", "situation", "program",
           "strict", "ctdbd", "lock", "tunable", "nodes", "public"])]
     pair: bool,
+    /// Measure planned moves beside keepalived at the same failover time: the gap to 0.2 ms, and the broken connections.
+    /// Also a check that fails for 1.5 s on the only eligible host. A run takes about 50 s.
+    #[arg(long, conflicts_with_all = ["beside", "compare", "pair", "rehearsed", "network_restarts", "leases", "situation",
+          "program", "strict", "ctdbd", "lock", "tunable", "public"])]
+    planned: bool,
+    /// With --planned: the numbers of open connections.
+    #[arg(long, value_name = "N,…", value_delimiter = ',', default_value = "0,20000", requires = "planned",
+          value_parser = RangedU64ValueParser::<usize>::new().range(..=100_000))]
+    connections: Vec<usize>,
     /// Compare the predictions of `standin rehearse` for a file with real hosts.
     #[arg(long, conflicts_with_all = ["beside", "addresses", "situation", "program", "strict", "ctdbd"])]
     rehearsed: bool,
@@ -88,6 +103,10 @@ pub(crate) struct Args {
     /// `git worktree add /tmp/old COMMIT`, then there `cargo build --release -p standin-node --bin standind`.
     #[arg(long, value_name = "FILE", requires = "addresses")]
     against: Option<PathBuf>,
+    /// With --addresses: one host serves all of them and loses power, beside keepalived at the same failover time.
+    /// The cost at rest is not measured.
+    #[arg(long, requires = "addresses", conflicts_with = "timing")]
+    one_holder: bool,
     /// With --addresses: draws the addresses that the client asks.
     #[arg(long, value_name = "N", default_value_t = 1, requires = "addresses")]
     seed: u64,
@@ -100,7 +119,11 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     let options = bench::options(root, &args.name, &args.shape, profile)?;
     // Further programs that some measurements run; they lie beside the daemon.
     let needed = [("standin-node", "standin"), ("standin-sim", "standin-sim")];
-    let count = if args.rehearsed { 2 } else { usize::from(args.beside || !args.addresses.is_empty()) };
+    let count = if args.rehearsed {
+        2
+    } else {
+        usize::from(args.beside || args.planned || !args.addresses.is_empty())
+    };
     for (package, program) in &needed[..if args.shape.daemons.path.is_some() { 0 } else { count }] {
         build::program(root, package, program, profile)?;
     }
@@ -113,6 +136,8 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     }
     if args.published {
         print!("{}", by_file::published(args, &options.programs[0])?);
+    } else if args.planned {
+        print!("{}", planned::table(args, &options)?);
     } else if args.pair {
         print!("{}", pair::table(args, &options.programs[0])?);
     } else if args.network_restarts {

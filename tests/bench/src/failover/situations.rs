@@ -111,6 +111,11 @@ const SERVE: Duration = Duration::from_secs(60);
 /// CTDB's RerecoveryTimeout, which would otherwise delay what comes next.
 const AFTER: Duration = Duration::from_secs(12);
 
+/// How often the client asks, and how long it asks every millisecond after a fault. It needs real-time scheduling, or
+/// it could miss a short gap while the daemons are busy.
+pub(super) const ASK_EVERY: Duration = Duration::from_millis(20);
+pub(super) const HURRY: Duration = Duration::from_secs(1);
+
 /// How long nothing happens.
 pub(super) const IDLE: Duration = Duration::from_secs(30);
 
@@ -167,7 +172,8 @@ pub(super) fn measure(
     let situations = if situations.is_empty() { Situation::value_variants() } else { situations };
     let mut bed = Testbed::up(bed, options)?;
     setup.apply(&mut bed)?;
-    let (client, observer) = (Client::start(&bed)?, Observer::allowing_split_brain(&bed)?);
+    let (client, observer) =
+        (Client::precise(&bed, bed.addresses(), ASK_EVERY)?, Observer::allowing_split_brain(&bed)?);
     let served = start(&bed, &client)?;
     eprintln!("{}: cold start: all addresses answer after {served:.1} s", bed.name());
     for &situation in situations {
@@ -216,6 +222,7 @@ fn once(bed: &mut Testbed, client: &Client, observer: &Observer, situation: Situ
     };
 
     let monitor = (situation == Situation::Address).then(|| Monitor::start(bed, node)).transpose()?;
+    client.hurry(HURRY);
     let fault = Instant::now();
     inject(bed, situation, node, first, false)?;
     let moves = situation.moves();
@@ -229,7 +236,7 @@ fn once(bed: &mut Testbed, client: &Client, observer: &Observer, situation: Situ
     let served = client.wait(fault, SERVE, |all| all.iter().all(fine));
     thread::sleep(AFTER);
     let watched = Instant::now();
-    let outage = worst_outage(client, &touched, fault, watched);
+    let outage = client.downtime(&touched, fault, watched).as_secs_f64();
     let served = served.map_or(f64::INFINITY, |after| after.as_secs_f64());
     let mut figures = vec![(Figure::Outage, if served.is_finite() { outage } else { served })];
     if let Some(monitor) = monitor {

@@ -41,6 +41,12 @@ pub(super) fn with_range(values: &[f64]) -> String {
     format!("{median} ({least} to {most})")
 }
 
+/// `3 to 4`, or `3` if all counts are equal.
+pub(super) fn counts(values: &[f64]) -> String {
+    let [least, _, most] = spread(values);
+    if least < most { format!("{least} to {most}") } else { most.to_string() }
+}
+
 /// Least, median and most.
 pub(crate) fn spread(values: &[f64]) -> [f64; 3] {
     let mut sorted = values.to_vec();

@@ -15,6 +15,8 @@ const SETTLE: Duration = Duration::from_secs(2);
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(40);
 /// How long the client and the observer go on after a failover.
 const AFTERWARDS: Duration = Duration::from_millis(100);
+/// How long the client asks every millisecond after a fault.
+const HURRY: Duration = Duration::from_millis(500);
 
 /// What one fault did.
 #[derive(Clone, Copy)]
@@ -104,6 +106,7 @@ fn fail(cluster: &Cluster, fault: Measure, hit_leader: bool) -> Result<Run, Erro
     // At any moment between two heartbeats.
     sleep(Duration::from_micros(RandomState::new().hash_one(address) % 1_000_000));
     let holder = client.answers(address).ok_or_else(|| Error::new("the address is down before the fault"))?;
+    client.hurry(HURRY);
     let start = Instant::now();
     if fault == Measure::Power { bed.mute(&[holder]) } else { bed.kill(holder) }?;
     client.wait(start, FAILOVER_TIMEOUT, |all| all[0].1.is_some_and(|host| host != holder))?;
@@ -111,7 +114,7 @@ fn fail(cluster: &Cluster, fault: Measure, hit_leader: bool) -> Result<Run, Erro
     Ok(Run {
         holder,
         hit_leader: hit_leader || matches!(bed.program(0), Program::Keepalived { .. }),
-        downtime: client.longest_gap(address, start, Instant::now()).length().as_secs_f64(),
+        downtime: client.downtime(&[address], start, Instant::now()).as_secs_f64(),
         split_brain: !observer.ever_twice().is_empty(),
     })
 }

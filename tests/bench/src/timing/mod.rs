@@ -20,8 +20,8 @@ mod start;
 
 /// Measure several timings of standind beside keepalived, each in a cluster of its own, all at once.
 ///
-/// By default: CPU and memory at rest, and the downtime that a client sees, which asks every 5 ms. With --minutes: needless
-/// moves and split brain under load and packet loss.
+/// By default: CPU and memory at rest, and the downtime that a client sees, which asks every millisecond. With --minutes:
+/// needless moves and split brain under load and packet loss.
 #[derive(clap::Args)]
 pub(crate) struct Args {
     /// Values of the option `timing`, a cluster for each.
