@@ -32,7 +32,7 @@ jobs:
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends rpm python3-venv
       - run: cargo xtask package
-      - name: Collect the three packages
+      - name: Collect the three packages and the symbols
         run: |
           mkdir dist
           cp target/package/standin*.{deb,rpm,tar.gz} dist

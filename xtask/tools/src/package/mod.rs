@@ -1,13 +1,14 @@
 //! `package`: a Debian package, an RPM and a tarball of the daemon, the command and the simulator.
 //!
 //! All three are made from one directory tree, by `dpkg-deb`, `rpmbuild` and `tar`. Units, scripts and trials are in
-//! `xtask/package`.
+//! `xtask/package`. The programs are stripped, and their symbols go into an archive beside the packages.
 
 mod deb;
 mod frozen_paths;
 mod glibc;
 mod programs;
 mod rpm;
+mod symbols;
 mod tarball;
 pub(crate) mod tools;
 mod tree;
@@ -84,6 +85,9 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
         let package = format(&tree)?;
         println!("{}", package.display());
         packages.push(package);
+    }
+    if !args.debug {
+        eprintln!("xtask: the symbols are in {}", symbols::make(&tree.output, &programs, version)?.display());
     }
     eprintln!("xtask: the programs need glibc {} or later", tree.glibc);
     if !args.trial {

@@ -49,9 +49,11 @@ fn optimised(
     let mut cargo = cargo(root);
     cargo.args(["rustc", "--locked", "--profile", profile, "--package", package, "--bin", name]);
     cargo.arg(build::JSON_MESSAGES);
-    // Only the program gets these flags, so its libraries are shared with ordinary builds.
+    // Only the program gets these flags, so its libraries are shared with ordinary builds. Cargo would strip
+    // the debug information, and Zig's linker takes that for all symbols. The build ID links a stripped program to them.
+    cargo.args(["--", "-Cstrip=none", "-Clink-arg=-Wl,--build-id=sha1"]);
     if let Some(linker) = linker {
-        cargo.args(["--", "-Clinker-flavor=gcc", &format!("-Clinker={}", linker.display())]);
+        cargo.args(["-Clinker-flavor=gcc", &format!("-Clinker={}", linker.display())]);
     }
     // The simulator's campaigns name the commit.
     if package == "standin-sim" {
