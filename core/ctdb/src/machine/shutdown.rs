@@ -7,9 +7,13 @@ use standin_base::timers::Timers;
 use super::super::context::{Cx, Wake, cx};
 use super::super::events::Event;
 use super::super::notice::{Notice, Stop};
-use super::super::types::RunState;
+use super::super::types::{Pnn, RunState};
+use super::super::wire::{MessageData, Seconds};
 use super::event_start::After;
 use super::{Daemon, Out};
+
+/// What a departing node leaves of an operator's pause, so that a move which is under way can end.
+const MOVE_SECONDS: u32 = 1;
 
 /// How far a node is that was told to stop and takes part until it is not needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +55,12 @@ impl Daemon {
         out.notice(Notice::Leaving { held });
         self.leaving = Some(if held > 0 { Leaving::Serving } else { Leaving::Moved });
         self.timers.set(Wake::Leave, now + limit);
+        let pause_ends = self.timers.at(Wake::TakeoverRunsOn).filter(|_| self.placement.operator_moves);
+        if held > 0 && pause_ends.is_some_and(|end| end.since(now) > Duration::from_secs(MOVE_SECONDS.into()))
+        {
+            // `ctdb moveip` has switched takeover runs off for 20 s, which is longer than this node waits.
+            self.tell(out, Pnn::BROADCAST_CONNECTED, &MessageData::DisableIpCheck(Seconds(MOVE_SECONDS)));
+        }
         true
     }
 
