@@ -28,6 +28,10 @@ const INTERVAL_MIN: Duration = Duration::from_millis(200);
 const INTERVAL_MAX: Duration = Duration::from_secs(15);
 /// The pause after a listing, in multiples of its processor time.
 const PAUSE_FACTOR: u32 = 75;
+/// Even an empty listing walks the kernel's whole table, which is large on a host with much memory. So the pause is this
+/// multiple instead, up to the time after it.
+const STEADY_FACTOR: u32 = 500;
+const STEADY_PAUSE: Duration = Duration::from_secs(1);
 /// So much of a quiet time counts towards later pauses, so that a burst of new connections is listed without delay.
 const CREDIT: Duration = Duration::from_secs(3);
 
@@ -104,7 +108,7 @@ fn run(requests: &Receiver<(IpAddr, Option<Watched>)>, report: &dyn Fn(Changes))
                         tracing::warn!(%error, "cannot list TCP connections: clients are not reset at a failover");
                     }
                     (listed_at, failure) = (counters.filter(|_| error.is_none()), error);
-                    let pause = (processor_time() - before) * PAUSE_FACTOR;
+                    let pause = pause_after(processor_time() - before);
                     paid_until = paid_until.max(now.checked_sub(CREDIT).unwrap_or(now)) + pause;
                     paid_until = paid_until.min(now + INTERVAL_MAX);
                 }
@@ -112,6 +116,10 @@ fn run(requests: &Receiver<(IpAddr, Option<Watched>)>, report: &dyn Fn(Changes))
             }
         }
     }
+}
+
+fn pause_after(listing: Duration) -> Duration {
+    (listing * STEADY_FACTOR).min(STEADY_PAUSE).max(listing * PAUSE_FACTOR)
 }
 
 fn list(
