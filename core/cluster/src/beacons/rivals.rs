@@ -189,11 +189,12 @@ impl Rivals {
         let has_holder = |address: &IpAddr| {
             leases.serves(*address) || members().any(|(_, peer)| peer.lists.holds.contains(address))
         };
-        // An assignment may be withdrawn before its node has added the address.
+        // An assignment may be withdrawn before its node has added the address, so it does not cut the asking short.
         let is_served =
             |address: &IpAddr| leases.serves(*address) || members().any(|(_, peer)| peer.serves(*address));
         let is_settled = |address: &IpAddr, answer: &mut Option<Answer>| match answer.map(|it| it.weight) {
-            None | Some(Weight::Advisory) => is_served(address),
+            None | Some(Weight::Advisory) if now < self.asks_until => is_served(address),
+            None | Some(Weight::Advisory) => has_holder(address),
             Some(Weight::Binding) => leases.serves(*address),
             Some(Weight::Prevailing) => false,
         };
