@@ -44,6 +44,8 @@ pub enum Blocking {
     Block(Vec<IpAddr>),
     /// These are no longer blocked.
     Unblock(Vec<IpAddr>),
+    /// These are blocked too.
+    BlockMore(Vec<IpAddr>),
 }
 
 impl Blocking {
@@ -52,6 +54,7 @@ impl Blocking {
         match self {
             Self::Block(all) => core::mem::replace(blocked, all.into_iter().collect()) != *blocked,
             Self::Unblock(some) => some.iter().filter(|address| blocked.remove(address)).count() > 0,
+            Self::BlockMore(some) => some.iter().filter(|address| blocked.insert(**address)).count() > 0,
         }
     }
 }

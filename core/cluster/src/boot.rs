@@ -12,10 +12,11 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
 
-use crate::api::config::{Fence, Startup};
+use crate::api::config::Fence;
 use crate::api::control::{Request, Response};
 use crate::api::host::{Done, Fact, Job, Order};
 use crate::api::notice::Notice;
+use crate::api::startup::Startup;
 use crate::context::{Context, Purpose};
 use crate::node::Node;
 use crate::transport::listeners::Listeners;

@@ -44,6 +44,8 @@ pub(super) enum Purpose {
     Unit(String),
     QueryUnits,
     HolderCheck(String),
+    DetachAddress(IpAddr),
+    DestroyConnections(IpAddr),
 }
 
 /// The jobs whose results are awaited.

@@ -7,6 +7,7 @@ use core::net::IpAddr;
 
 use standin_base::address_options::is_link_local;
 use standin_base::fencing::{Blocking, Cover, Instructions};
+use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
 
 use crate::Cluster;
@@ -78,22 +79,26 @@ impl FenceInstructor {
         self.lease_end
     }
 
-    /// Thousands may be blocked after a lapse, and leave one by one. Rebuilding the fence's set for each would take long
+    /// Thousands may come and go one by one. Rebuilding the fence's set for each would take long
     /// enough to cause another lapse; comparing two sorted lists does not.
     fn follow_blocked(&mut self, revision: u64, blocked: &BTreeSet<IpAddr>) -> Option<Blocking> {
         let known = self.blocked_revision.replace(revision);
         if known == Some(revision) {
             return None;
         }
-        let mut left = blocked.iter().copied().peekable();
-        let gone: Vec<_> =
-            self.blocked.extract_if(.., |address| left.next_if_eq(address).is_none()).collect();
-        // Two link-local addresses can share an entry of the fence.
-        if known.is_some() && left.peek().is_none() && !gone.iter().any(|address| is_link_local(*address)) {
-            return Some(Blocking::Unblock(gone));
-        }
-        self.blocked = blocked.iter().copied().collect();
-        Some(Blocking::Block(self.blocked.clone()))
+        let before = replace(&mut self.blocked, blocked.iter().copied().collect());
+        let gone: Vec<IpAddr> = difference(&before, &self.blocked).copied().collect();
+        let has_grown = self.blocked.len() + gone.len() > before.len();
+        Some(match known {
+            Some(_) if has_grown && gone.is_empty() => {
+                Blocking::BlockMore(difference(&self.blocked, &before).copied().collect())
+            }
+            // Two link-local addresses can share an entry of the fence.
+            Some(_) if !has_grown && !gone.iter().any(|address| is_link_local(*address)) => {
+                Blocking::Unblock(gone)
+            }
+            Some(_) | None => Blocking::Block(self.blocked.clone()),
+        })
     }
 }
 
@@ -114,13 +119,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_removal_of_global_addresses_is_incremental() {
+    fn only_additions_and_the_removal_of_global_addresses_are_incremental() {
         let [a, b, c, local] = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "fe80::1"].map(|it| it.parse().unwrap());
         let mut instructor = FenceInstructor::default();
         let mut follow =
             |revision, all: &[IpAddr]| instructor.follow_blocked(revision, &all.iter().copied().collect());
         assert_eq!(follow(0, &[]), Some(Blocking::Block(vec![])));
-        assert_eq!(follow(1, &[a, b, local]), Some(Blocking::Block(vec![a, b, local])));
+        assert_eq!(follow(1, &[a, b, local]), Some(Blocking::BlockMore(vec![a, b, local])));
         assert_eq!(follow(1, &[a, b, local]), None);
         assert_eq!(follow(2, &[b, local]), Some(Blocking::Unblock(vec![a])));
         assert_eq!(follow(3, &[b]), Some(Blocking::Block(vec![b])));

@@ -87,7 +87,7 @@ pub use self::api::beacon_types::{
 pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::api::config::{
     AddressConfig, Alarm, CheckConfig, Config, Fence, HookConfig, HostContext, LinkConfig, PATHS_MAX, PORT,
-    PRIORITY_DEFAULT, Probe, SCORES, Startup, TimingProfile,
+    PRIORITY_DEFAULT, Probe, SCORES, TimingProfile,
 };
 pub use self::api::control::{Maintenance, Request, RequestId, Response};
 pub use self::api::host::{
@@ -101,6 +101,7 @@ pub use self::api::problem_counts::problem_kinds;
 pub use self::api::risks::Risk;
 pub use self::api::scenario_settings::ScenarioSettings;
 pub use self::api::service_types::{HolderCheckConfig, ServiceState, ServiceStatus, UnitState};
+pub use self::api::startup::Startup;
 pub use self::api::status::{
     AddressStatus, CheckStatus, FailingCheck, HostList, InterfaceStatus, KeyStatus, LastMove, NodeName,
     NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,

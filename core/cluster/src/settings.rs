@@ -6,9 +6,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
+use standin_base::time::Duration;
 use standin_leases::Plants;
 
-use crate::api::config::{AddressConfig, Config, Fence, Startup};
+use crate::api::config::{AddressConfig, Config, Fence};
+use crate::api::startup::Startup;
 
 /// Parts only read this. A reload replaces `config`.
 #[derive(Clone, Debug)]
@@ -21,6 +23,9 @@ pub(crate) struct Settings {
     /// The option `fence` at the start.
     pub(crate) configured_fence: Option<Fence>,
     pub(crate) plants: Plants,
+    /// The host can remove an address without its sockets.
+    #[cfg_attr(feature = "serde", serde(default))]
+    can_keep_sockets: bool,
     /// The index of each address in `config`, and the nodes of those that are limited.
     #[cfg_attr(feature = "serde", serde(default))]
     indices: BTreeMap<IpAddr, usize>,
@@ -36,6 +41,7 @@ impl Settings {
             configured_port: startup.config.port,
             configured_fence: startup.config.fence,
             plants: startup.plants,
+            can_keep_sockets: startup.kept_connections.is_some(),
             indices: indices(&startup.config),
             limits: startup.config.node_limits(),
         }
@@ -67,6 +73,11 @@ impl Settings {
             Some(name) => format!("node {name} ({address})"),
             None => format!("node {address}"),
         }
+    }
+
+    /// How long the sockets of a released address stay.
+    pub(crate) const fn keep_connections(&self) -> Duration {
+        if self.can_keep_sockets { self.config.keep_connections } else { Duration::ZERO }
     }
 
     pub(crate) const fn wants_packet_fence(&self) -> bool {

@@ -7,9 +7,10 @@ use standin_base::machine::{Effect, Outbox};
 use standin_base::time::{Duration, Instant};
 
 use crate::Cluster;
-use crate::api::config::{AddressConfig, Config, Startup};
+use crate::api::config::{AddressConfig, Config};
 use crate::api::control::{RequestId, Response};
 use crate::api::host::Job;
+use crate::api::startup::Startup;
 use crate::context::{Context, Jobs};
 
 pub(crate) const ADDRESS: IpAddr = IpAddr::V4(core::net::Ipv4Addr::new(192, 0, 2, 1));

@@ -196,4 +196,12 @@ plants! {
     RecklessLeader "reckless-leader",
     /// The same, and nodes obey it without permits.
     RecklessLeaderIsObeyed "reckless-leader-is-obeyed",
+    /// Every release destroys the sockets of its address.
+    ReleaseDestroysSockets "release-destroys-sockets",
+    /// A node that gets an address back does not ask whether another has had it.
+    OldSocketsReturn "old-sockets-return",
+    /// Sockets that would send are kept without a packet fence.
+    UnfencedSocketsAreKept "unfenced-sockets-are-kept",
+    /// After an outage of all nodes, the first one to recover gets the addresses.
+    LastHolderIsNotPreferred "last-holder-is-not-preferred",
 }

@@ -359,6 +359,7 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         return_home: _,
         return_home_after: _,
         reset_clients: _,
+        keep_connections: _,
         checks: _,
         commands: _,
         address_checks: _,

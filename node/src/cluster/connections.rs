@@ -12,9 +12,9 @@ use standin_core::host::{AddressError, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::{JoinHandle, spawn_local};
 
-use crate::net::Net;
 use crate::net::connection_watch::{Changes, ConnectionWatch};
 use crate::net::tickle_thread::{Interface, TickleThread};
+use crate::net::{Net, Which};
 use crate::runtime::jobs::addresses;
 
 /// The most connections in one fact.
@@ -72,7 +72,8 @@ impl Connections {
 
     pub(super) fn close(&mut self, placed: Placed) {
         let (net, address) = (self.net.clone(), placed.address);
-        let task = spawn_local(async move { drop(addresses::destroy_connections(&net, &placed).await) });
+        let task =
+            spawn_local(async move { drop(addresses::destroy_connections(&net, &placed, Which::All).await) });
         self.closing.insert(address, task);
     }
 
@@ -91,6 +92,16 @@ impl Connections {
             destroyed.retain(|connection| was_watched && connection.client.ip() != placed.address);
             report(&facts, placed.address, &destroyed, &[]);
             Ok(())
+        }
+    }
+
+    /// Destroys connections of an address that has left, and reports them.
+    pub(super) fn destroy(&self, placed: Placed, which: Which) -> impl Future<Output = ()> + use<> {
+        let (net, facts) = (self.net.clone(), self.facts.clone());
+        async move {
+            let mut destroyed = addresses::destroy_connections(&net, &placed, which).await;
+            destroyed.retain(|connection| connection.client.ip() != placed.address);
+            report(&facts, placed.address, &destroyed, &[]);
         }
     }
 

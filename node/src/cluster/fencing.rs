@@ -152,6 +152,10 @@ impl Fencing {
         if let Some(packets) = &mut self.packets {
             let blocked = blocking.and_then(|change| match change {
                 Blocking::Block(all) => Some(all),
+                Blocking::BlockMore(some) => {
+                    let some = self.scopes.apply(some.into_iter());
+                    packets.block(some).err().map(|_| self.instructor.blocked().to_vec())
+                }
                 Blocking::Unblock(some) => {
                     packets.unblock(some).err().map(|_| self.instructor.blocked().to_vec())
                 }

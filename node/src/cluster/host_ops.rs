@@ -34,8 +34,9 @@ use super::start::Extension;
 use super::units;
 use super::upkeep::AddressUpkeep;
 use super::views::{Schedule, Views};
-use super::{claims, commands, maintenance_files};
+use super::{claims, commands, kept_connections, maintenance_files};
 use crate::clock::Clock;
+use crate::net::Which;
 use crate::net::gateways::GatewayProbes;
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::{on_file, within};
@@ -94,6 +95,8 @@ pub(super) struct Work {
     log_lines_dropped: u64,
     /// Whether the machine knows the guard to be missing.
     lacks_guard: bool,
+    /// What the next daemon has to know. It is written at the exit, when no heartbeat waits for the disk.
+    kept_connections: BTreeMap<IpAddr, i64>,
     gateways: GatewayProbes,
     upkeep: AddressUpkeep,
     log: Log,
@@ -255,10 +258,24 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     Done::Address(removed)
                 });
             }
+            Job::DetachAddress(placed) => {
+                self.connections.unwatch(placed.address);
+                self.spawn(job, async move {
+                    let removed = kernel.net.drop(&placed).await;
+                    kernel.settle().await;
+                    Done::Address(removed)
+                });
+            }
+            Job::DestroyConnections { place, all } => {
+                let destruction =
+                    self.connections.destroy(place, if all { Which::All } else { Which::Unsilenced });
+                self.spawn(job, destruction.map(|()| Done::Finished));
+            }
+            Job::StoreKeptConnections(all) => self.work.kept_connections = all,
             Job::RemoveCopy(placed) => self.spawn(job, async move {
                 let removed = kernel.net.drop(&placed).await;
                 if is_link_local(placed.address) {
-                    addresses::destroy_connections(&kernel.net, &placed).await;
+                    addresses::destroy_connections(&kernel.net, &placed, Which::All).await;
                 }
                 kernel.settle().await;
                 Done::Address(removed)
@@ -477,6 +494,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     fn ended(&mut self) {
         std::mem::take(&mut self.work.running).values().for_each(AbortHandle::abort);
         self.fencing.end();
+        if !self.work.kept_connections.is_empty() {
+            kept_connections::store(&self.work.kept_connections);
+        }
         self.views.service.stops();
         RUN_FILES.flush();
         self.extension.ended();

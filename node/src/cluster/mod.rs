@@ -28,6 +28,7 @@ mod facts;
 mod fencing;
 mod file;
 mod host_ops;
+mod kept_connections;
 pub mod last_reload;
 pub(crate) mod late_network;
 pub(crate) mod launch_policy;

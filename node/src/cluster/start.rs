@@ -26,7 +26,9 @@ use super::probes::Probes;
 use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::views::Views;
-use super::{ClusterFile, DRAINED, effective_port, late_network, maintenance_files, upkeep};
+use super::{
+    ClusterFile, DRAINED, effective_port, kept_connections, late_network, maintenance_files, upkeep,
+};
 use crate::clock::Clock;
 use crate::net::fence::Fence;
 use crate::net::guard::Guard;
@@ -44,7 +46,7 @@ use crate::os::{privileges, realtime};
 use crate::runtime::cluster_key::guard::KeyGuard;
 use crate::runtime::driver::{Driver, HostEvent};
 use crate::runtime::metrics::node::NodeMetrics;
-use crate::runtime::moves_file::{MovesFile, last_holders};
+use crate::runtime::moves_file::{MovesFile, last_holders, last_servers};
 
 pub use crate::compat::cluster_file::start::*;
 
@@ -106,6 +108,7 @@ fn start(
     let mut startup = Startup::new(address, config);
     startup.port = port;
     maintenance_files::read(&mut startup);
+    startup.kept_connections = Some(kept_connections::take());
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);
     }
@@ -210,6 +213,7 @@ async fn drive<E: Extension>(
     let (moves, records) = MovesFile::open(instance::state_directory().join("moves.json"))
         .map_err(system("cannot start a thread"))?;
     startup.last_holders = last_holders(&records);
+    startup.last_servers = last_servers(&records);
     drop(records);
     let is_witness = loaded.is_witness;
     extension.activated(&loaded.file.own_part(loaded.node), is_witness);

@@ -53,7 +53,11 @@ impl LogEvents {
         self.unassigned.extend(self.appeared.take().filter(|address| cluster.is_unwanted(*address)));
         let mut events: Vec<_> = machine.tool_events().iter().filter_map(of_tool).collect();
         for effect in effects {
-            if let Effect::Start { job, what: Job::RemoveAddress(place) | Job::RemoveCopy(place) } = effect {
+            if let Effect::Start {
+                job,
+                what: Job::RemoveAddress(place) | Job::RemoveCopy(place) | Job::DetachAddress(place),
+            } = effect
+            {
                 self.removals.insert(*job, place.address);
             } else if let Effect::Cancel { job } = effect {
                 self.removals.remove(job);

@@ -154,6 +154,15 @@ impl Deadline {
         }
     }
 
+    /// Blocks more addresses. After a failure, the caller has to [`set`](Self::set) all.
+    pub(crate) fn block(&mut self, addresses: Vec<IpAddr>) -> Result<(), Errno> {
+        for address in addresses {
+            self.fence.mark_one(address)?;
+            self.blocked.insert(address);
+        }
+        Ok(())
+    }
+
     /// Stops blocking these addresses, at a cost that does not depend on how many others are blocked. If the kernel
     /// refuses, [`set`](Self::set) has to be given all blocked addresses.
     pub(crate) fn unblock(&mut self, addresses: Vec<IpAddr>) -> Result<(), Errno> {

@@ -76,6 +76,7 @@ use kernel_state::KernelState;
 pub use netlink_monitor::facts_of;
 use packet_fence::FencedInterfaces;
 use request_thread::{Request, RequestThread};
+pub(crate) use tcp_kill::Which;
 pub use tcp_sockets::connections_in;
 pub(crate) use tcp_sockets::warning as socket_diagnostics_warning;
 
@@ -406,16 +407,14 @@ impl Net {
     /// [`io::ErrorKind::Unsupported`] if the kernel cannot (before Linux 4.9, or built without),
     /// otherwise as it says.
     pub async fn kill_connections(&self, address: IpAddr) -> io::Result<usize> {
-        let killed = self.shared.connections.kill(tcp_sockets::LocalEnd::anywhere(address)).await;
+        let killed = self.shared.connections.kill(tcp_sockets::LocalEnd::anywhere(address), Which::All).await;
         killed.error.map_or(Ok(killed.connections.len()), |error| Err(error.into()))
     }
 
     /// The same, but returns the connections, and spares those of an equal link-local address on another interface.
-    pub(crate) async fn destroy_connections(&self, placed: &Placed) -> tcp_kill::Killed {
-        self.shared
-            .connections
-            .kill(tcp_sockets::LocalEnd::of(placed, self.index_of(&placed.interface).await))
-            .await
+    pub(crate) async fn destroy_connections(&self, placed: &Placed, which: Which) -> tcp_kill::Killed {
+        let end = tcp_sockets::LocalEnd::of(placed, self.index_of(&placed.interface).await);
+        self.shared.connections.kill(end, which).await
     }
 
     /// The kernel's number for an interface; 0 if there is none.

@@ -1,7 +1,7 @@
 //! TCP connections of an address ended by the kernel (`SOCK_DESTROY`, Linux 4.9, with
 //! `CONFIG_INET_DIAG_DESTROY`, which some distributions lack).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use nix::errno::Errno;
@@ -15,6 +15,14 @@ use crate::os::thread_pool::spawn_blocking;
 
 /// With more tracked connections, searching them would delay a move. Translated ones are then only tickled.
 const TRACKED_MAX: u64 = 50_000;
+
+/// Which connections of an address are to end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Which {
+    All,
+    /// Those that can send from an IPv4 address that the host does not have: translated ones, and transparent sockets.
+    Unsilenced,
+}
 
 /// The connections that an address had.
 #[derive(Debug, Default)]
@@ -32,7 +40,7 @@ impl Killed {
 }
 
 /// An address whose connections are to end, and where to report them.
-type Ending = (LocalEnd, oneshot::Sender<Killed>);
+type Ending = (LocalEnd, Which, oneshot::Sender<Killed>);
 
 /// Ends connections beside the daemon's own thread: a host may have a hundred thousand. They are listed once for all
 /// addresses that wait.
@@ -49,10 +57,12 @@ impl ConnectionKiller {
                 while let Ok(next) = asked.try_recv() {
                     waiting.push(next);
                 }
-                let ends: Vec<_> = waiting.iter().map(|(end, _)| *end).collect();
-                let mut killed =
-                    spawn_blocking(move || kill_connections(&ends)).await.unwrap_or(Err(Errno::EIO));
-                for (end, answer) in waiting {
+                let ends: Vec<_> = waiting.iter().map(|(end, ..)| *end).collect();
+                let whole = waiting.iter().filter(|(_, which, _)| *which == Which::All);
+                let whole: BTreeSet<_> = whole.map(|(end, ..)| end.address).collect();
+                let kill = move || kill_some(&ends, |address| whole.contains(&address));
+                let mut killed = spawn_blocking(kill).await.unwrap_or(Err(Errno::EIO));
+                for (end, _, answer) in waiting {
                     let own = killed.as_mut().map(|killed| killed.remove(&end.address).unwrap_or_default());
                     let _ = answer.send(own.unwrap_or_else(|error| Killed::failed(*error)));
                 }
@@ -61,25 +71,35 @@ impl ConnectionKiller {
         Self(asks)
     }
 
-    /// Destroys every TCP connection with this local end, and returns them.
-    pub(super) async fn kill(&self, end: LocalEnd) -> Killed {
+    /// Destroys TCP connections with this local end, and returns them.
+    pub(super) async fn kill(&self, end: LocalEnd, which: Which) -> Killed {
         let (answer, answered) = oneshot::channel();
-        let _ = self.0.send((end, answer));
+        let _ = self.0.send((end, which, answer));
         answered.await.unwrap_or(Killed::failed(Errno::EIO))
     }
 }
 
 pub(super) fn kill_connections(ends: &[LocalEnd]) -> Result<BTreeMap<IpAddr, Killed>, Errno> {
+    kill_some(ends, |_| true)
+}
+
+/// Destroys the connections of the addresses that are meant as a `whole`, and the [unsilenced](Which::Unsilenced) ones of
+/// the others.
+fn kill_some(ends: &[LocalEnd], whole: impl Fn(IpAddr) -> bool) -> Result<BTreeMap<IpAddr, Killed>, Errno> {
     let translations = match conntrack::count() {
         ..=TRACKED_MAX => conntrack::translations(&ends.iter().map(|end| end.address).collect()),
         _ => Translations::new(),
     };
     let (mut kernel, mut all) = (TcpSockets::open()?, BTreeMap::<_, Killed>::new());
     for (socket, connection) in kernel.serving(ends, &translations, CONNECTED)? {
+        let address = connection.server.ip();
+        if !whole(address) && !socket.is_transparent && socket.connection().server.ip() == address {
+            continue;
+        }
         let error = kernel.destroy(&socket).err();
         // Unless it has been closed meanwhile.
         if !matches!(error, Some(Errno::ENOENT | Errno::ESTALE)) {
-            let killed = all.entry(connection.server.ip()).or_default();
+            let killed = all.entry(address).or_default();
             killed.connections.push(connection);
             killed.error = killed.error.or(error);
         }

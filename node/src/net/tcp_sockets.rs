@@ -12,12 +12,16 @@ use standin_core::cluster::Connection;
 use standin_core::host::Placed;
 
 use super::conntrack::Translations;
+use super::link_layers::find;
 use super::netlink::{Message, Netlink, attribute, errno, messages};
 
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const SOCK_DESTROY: u16 = 21;
 const INET_DIAG_REQ_BYTECODE: u16 = 1;
 const INET_DIAG_BC_S_COND: u8 = 7;
+const INET_DIAG_SOCKOPT: u16 = 22;
+/// The sixth bit field of that attribute.
+const TRANSPARENT: u8 = if cfg!(target_endian = "little") { 1 << 5 } else { 1 << 2 };
 const IPV4: u8 = libc::AF_INET as u8;
 const IPV6: u8 = libc::AF_INET6 as u8;
 
@@ -33,6 +37,8 @@ pub(super) const AWAITED: u32 = 0b11_0001_0010;
 const ANSWER_HEADER: usize = 4;
 /// Ports, addresses, interface, cookie: what tells a socket apart.
 const ID_BYTES: usize = 48;
+/// A whole `struct inet_diag_msg`, which attributes follow.
+const ANSWER_BYTES: usize = 72;
 
 /// An address of this host, as the local end of connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,12 +63,18 @@ impl LocalEnd {
 pub(super) struct Socket {
     family: u8,
     id: [u8; ID_BYTES],
+    /// It may send from any address. Linux tells that from 5.10 on.
+    pub(super) is_transparent: bool,
 }
 
 impl Socket {
     fn read(message: &Message<'_>) -> Option<Self> {
         let (family, id) = (*message.body.first()?, *message.body.get(ANSWER_HEADER..)?.first_chunk()?);
-        (message.kind == SOCK_DIAG_BY_FAMILY && [IPV4, IPV6].contains(&family)).then_some(Self { family, id })
+        let options =
+            message.body.get(ANSWER_BYTES..).and_then(|attributes| find(attributes, INET_DIAG_SOCKOPT));
+        let is_transparent = options.and_then(<[u8]>::first).is_some_and(|bits| bits & TRANSPARENT != 0);
+        let socket = Self { family, id, is_transparent };
+        (message.kind == SOCK_DIAG_BY_FAMILY && [IPV4, IPV6].contains(&family)).then_some(socket)
     }
 
     /// Its two ends. A socket of IPv6 serves IPv4 clients too, by addresses that contain theirs.
@@ -158,7 +170,9 @@ pub(crate) fn warning() -> Option<&'static str> {
         );
     };
     // No socket has port 0.
-    (kernel.destroy(&Socket { family: IPV4, id: [0; ID_BYTES] }) == Err(Errno::EOPNOTSUPP)).then_some(
+    (kernel.destroy(&Socket { family: IPV4, id: [0; ID_BYTES], is_transparent: false })
+        == Err(Errno::EOPNOTSUPP))
+    .then_some(
         "this kernel cannot destroy sockets: servers keep the connections of an address that has left, and \
          ctdb-node-lost fails (expected CONFIG_INET_DIAG_DESTROY, as in RHEL 8.10 and 9.3)",
     )

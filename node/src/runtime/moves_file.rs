@@ -102,6 +102,11 @@ pub(crate) fn last_holders(records: &[Record]) -> BTreeMap<IpAddr, Option<(u32, 
     holders
 }
 
+/// The node that has served each address last, even if an outage has followed.
+pub(crate) fn last_servers(records: &[Record]) -> BTreeMap<IpAddr, IpAddr> {
+    records.iter().filter_map(|one| Some((one.moved.address, one.to_address.or(one.from_address)?))).collect()
+}
+
 /// The moves of a file, the oldest first. A line that was torn is passed over.
 ///
 /// # Errors

@@ -23,6 +23,7 @@ mod import;
 mod incidents;
 mod instances;
 mod interfaces;
+mod kept_connections;
 mod key;
 mod launcher;
 mod maintenance;

@@ -8,7 +8,7 @@ use standin_testbed::test_network::http_get;
 use standin_testbed::{IdleConnections, Testbed, assert_in_time};
 
 use crate::common::bed::wait;
-use crate::{LIMIT, STANDIN, hosts, nodes_line, shell, write};
+use crate::{FILE, LIMIT, STANDIN, hosts, nodes_line, shell, write};
 
 const ADDRESSES: [&str; 3] = ["10.78.1.1/16", "fd78::1/64", "fd79::1/128"];
 /// Shorter than the last round of tickles.
@@ -82,7 +82,8 @@ fn idle_clients_are_reset_after_a_power_loss_a_drain_and_the_last_hosts_drain() 
     shell(&bed, 1, &format!("{STANDIN} drain 1"));
     all_are_reset(&connections, "a drain");
 
-    // Without a successor the holder resets them, while it has its routes.
+    // Without a successor a holder that keeps no connections resets them, while it has its routes.
+    shell(&bed, 2, &format!("sed -i \"1i keep-connections = '0s'\" {FILE} && {STANDIN} reload"));
     let connections = connect(&bed, 2);
     let mut drain = bed.command(2, STANDIN).unwrap().args(["drain", "--force", "2"]).spawn().unwrap();
     all_are_reset(&connections, "the last host's drain");

@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use standin_cluster::{Connection, Fact, Job};
+use standin_base::machine::JobId;
+use standin_base::time::Duration;
+use standin_cluster::{Connection, Done, Fact, Job};
 use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
 use super::host;
@@ -13,6 +16,9 @@ use crate::daemon::Simulated;
 /// The service's port. Registered connections of seeds use another.
 const SERVER_PORT: u16 = 5432;
 
+/// How long it takes to list a host's sockets, and to destroy each.
+const DESTRUCTION: Duration = Duration(100);
+
 /// The connections that their clients believe to be open.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Clients {
@@ -20,6 +26,24 @@ pub(super) struct Clients {
     opened: u32,
     /// A host that has tickled a connection although its file has `reset-clients = false`.
     pub(super) tickled_while_disabled: Option<HostId>,
+    /// Each time that a daemon has destroyed all sockets of an address, whether there were any or not.
+    pub(super) destructions: Vec<Destruction>,
+}
+
+/// A daemon destroys the sockets of an address.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Destruction {
+    pub(super) host: HostId,
+    pub(super) address: IpAddr,
+    /// Until then it would also hit new connections.
+    pub(super) until: Moment,
+    /// The address is still there, so that its clients are reset.
+    pub(super) resets_clients: bool,
+}
+
+/// How often a host has lost all its sockets: with its power, or to the guard of a daemon that has died.
+pub(super) fn socket_losses(world: &World<impl Simulated>, host: HostId) -> u32 {
+    world.host(host).power_losses + world.host(host).guard_cleanups
 }
 
 /// The server's end of a connection.
@@ -27,7 +51,7 @@ pub(super) struct Clients {
 pub(super) struct Socket {
     pub(super) host: HostId,
     /// Those of its host when it was opened.
-    power_losses: u32,
+    losses: u32,
     is_destroyed: bool,
     /// It is too young for its host's daemon to have listed it.
     pub(super) is_unlisted: bool,
@@ -37,11 +61,16 @@ pub(super) struct Socket {
 
 impl Socket {
     pub(super) fn exists(&self, world: &World<impl Simulated>) -> bool {
-        !self.is_destroyed && world.host(self.host).power_losses == self.power_losses
+        !self.is_destroyed && socket_losses(world, self.host) == self.losses
     }
 }
 
 impl Clients {
+    /// How many connections work.
+    pub(super) fn connected(&self, world: &World<impl Simulated>) -> usize {
+        self.all.len() - self.waiting(world).count()
+    }
+
     /// The connections on which a client waits in vain: no host that answers for the address has the socket.
     pub(super) fn waiting(&self, world: &World<impl Simulated>) -> impl Iterator<Item = &Connection> {
         let works = |connection: &Connection, socket: &Socket| {
@@ -70,8 +99,8 @@ pub(super) fn connect(
     count: u32,
     is_unlisted: bool,
 ) {
-    let power_losses = world.host(host).power_losses;
-    let socket = Socket { host, power_losses, is_destroyed: false, is_unlisted, has_lost_tickle: false };
+    let losses = socket_losses(world, host);
+    let socket = Socket { host, losses, is_destroyed: false, is_unlisted, has_lost_tickle: false };
     let clients = host::clients_mut(world);
     let connection = |number: u32| {
         let client: IpAddr = match address {
@@ -106,7 +135,11 @@ fn forget(world: &mut World<impl Simulated>, connections: &[Connection]) {
 }
 
 /// Does what a job means for connections. Returns the job if the world has more to do for it.
-pub(super) fn start_job(world: &mut World<impl Simulated>, host: HostId, job: Job) -> Option<Job> {
+pub(super) fn start_job(
+    world: &mut World<impl Simulated>,
+    (host, id): (HostId, JobId),
+    job: Job,
+) -> Option<Job> {
     if let Job::WatchConnections(place) = &job {
         host::activity_mut(world, host).watched.insert(place.address);
         list(world, host, place.address);
@@ -116,21 +149,35 @@ pub(super) fn start_job(world: &mut World<impl Simulated>, host: HostId, job: Jo
         if world.host(host).answers_for(place.address) {
             forget(world, &sockets(world, host, place.address));
         }
-        destroy(world, host, place.address);
+        destroy(world, host, place.address, Duration::ZERO);
+    } else if let Job::DetachAddress(place) = &job {
+        host::activity_mut(world, host).watched.remove(&place.address);
+        return Some(job);
+    } else if let Job::DestroyConnections { place, all } = &job {
+        // No simulated socket is transparent, or behind NAT.
+        let count = if *all { sockets(world, host, place.address).len() } else { 0 };
+        let takes = DESTRUCTION.times(1 + count as u64);
+        if *all {
+            list(world, host, place.address);
+            destroy(world, host, place.address, takes);
+        }
+        world.finish_after(host, id, takes, Done::Finished);
     } else if let Job::Tickle { connections, .. } = &job {
         tickle(world, host, connections);
     } else if let Job::RemoveAddress(place) = &job {
         if host::activity_mut(world, host).watched.remove(&place.address) {
             list(world, host, place.address);
         }
-        destroy(world, host, place.address);
+        destroy(world, host, place.address, Duration::ZERO);
         return Some(job);
     }
     None
 }
 
 /// Destroys the sockets of an address; no packet reaches their clients.
-fn destroy(world: &mut World<impl Simulated>, host: HostId, address: IpAddr) {
+fn destroy(world: &mut World<impl Simulated>, host: HostId, address: IpAddr, takes: Duration) {
+    let (until, resets_clients) = (world.now() + takes, world.host(host).answers_for(address));
+    host::clients_mut(world).destructions.push(Destruction { host, address, until, resets_clients });
     for connection in sockets(world, host, address) {
         host::clients_mut(world).all.entry(connection).and_modify(|socket| socket.is_destroyed = true);
     }

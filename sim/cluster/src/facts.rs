@@ -38,6 +38,7 @@ pub(super) const FACTS: &[&str] = &[
     "calls",
     "claim",
     "clients-waiting",
+    "clients-connected",
     "clients-known",
     "hooks",
     "stored-nodes",
@@ -172,6 +173,7 @@ pub(crate) enum Claim {
     Calls(HostId, ClaimAction, u32),
     State(HostId, IpAddr, ClaimState),
     ClientsWaiting(u32),
+    ClientsConnected(u32),
     ClientsKnown(HostId, u32),
     /// The hooks that were started last.
     Hooks(HostId, Vec<String>),
@@ -274,6 +276,7 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
             Claim::State(words.host()?, ip_address(words)?, words.one_of("the state of a claim", &all)?)
         }
         "clients-waiting" => Claim::ClientsWaiting(count(words)?),
+        "clients-connected" => Claim::ClientsConnected(count(words)?),
         "clients-known" => Claim::ClientsKnown(words.host()?, count(words)?),
         "hooks" => {
             let (host, mut names) = (words.host()?, vec![hook_name(words)?]);
@@ -410,6 +413,7 @@ impl<M: Simulated> View<'_, M> {
                 it.address(*address).and_then(|one| Some(one.claim.as_ref()?.state)) == Some(*state)
             }),
             Claim::ClientsWaiting(count) => host::clients(world).waiting(world).count() == *count as usize,
+            Claim::ClientsConnected(count) => host::clients(world).connected(world) == *count as usize,
             Claim::ClientsKnown(host, count) => machine(host)
                 .map(Cluster::connection_counts)
                 .is_some_and(|counts| counts.tracked + counts.standby == *count as usize),

@@ -85,6 +85,9 @@ pub(super) struct Files {
     pub(super) serial_written: Option<String>,
     /// Where each address went last, according to the history of moves.
     last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
+    last_servers: BTreeMap<IpAddr, IpAddr>,
+    /// The sockets that the last daemon has left, until the next one has read that.
+    kept_connections: BTreeMap<IpAddr, i64>,
 }
 
 /// What is wrong with a host; it survives a reboot.
@@ -318,6 +321,8 @@ impl Translator<Cluster> for Layout {
         startup.pause_version = version.map_or(0, u64::from_le_bytes);
         [startup.grant_limit, startup.grant_allowance] = stored_grant_limit(disk);
         startup.last_holders.clone_from(&files.last_holders);
+        startup.last_servers.clone_from(&files.last_servers);
+        startup.kept_connections = Some(files.kept_connections.clone());
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }
@@ -357,7 +362,9 @@ impl Translator<Cluster> for Layout {
     fn job(&self, job: Job) -> host::Job {
         match job {
             Job::AddAddress(placed) => host::Job::AddAddress(placed),
-            Job::RemoveAddress(placed) | Job::RemoveCopy(placed) => host::Job::DropAddress(placed),
+            Job::RemoveAddress(placed) | Job::RemoveCopy(placed) | Job::DetachAddress(placed) => {
+                host::Job::DropAddress(placed)
+            }
             Job::Announce { interface, address } => host::Job::Announce { interface, address },
             other => unreachable!("no simulated host can do {other:?}"),
         }
@@ -434,8 +441,9 @@ impl<M: Simulated> HostModel<M> for Layout {
                 Some((after + world.draw_effort(QUICK), Done::Address(Err(host::AddressError::Other))))
             }
             Job::RecordMoves(moves) => {
-                let holders = &mut files_mut(world, host).last_holders;
+                let Files { last_holders: holders, last_servers, .. } = files_mut(world, host);
                 for one in moves {
+                    last_servers.extend(one.to_address.or(one.from_address).map(|node| (one.address, node)));
                     match one.stage == MoveStage::Provisional {
                         true => holders.remove(&one.address),
                         false => holders.insert(one.address, one.to.zip(one.to_address)),
@@ -443,7 +451,7 @@ impl<M: Simulated> HostModel<M> for Layout {
                 }
                 None
             }
-            Job::RemoveAddress(_) if faults(world, host).refuses_removals => {
+            Job::RemoveAddress(_) | Job::DetachAddress(_) if faults(world, host).refuses_removals => {
                 let failure = Done::Address(Err(host::AddressError::Other));
                 world.finish_after(host, job, Duration::from_millis(1), failure);
                 None
@@ -452,7 +460,13 @@ impl<M: Simulated> HostModel<M> for Layout {
             | Job::WatchConnections(_)
             | Job::UnwatchConnections(_)
             | Job::CloseConnections(_)
-            | Job::RemoveAddress(_) => return clients::start_job(world, host, what),
+            | Job::DestroyConnections { .. }
+            | Job::DetachAddress(_)
+            | Job::RemoveAddress(_) => return clients::start_job(world, (host, job), what),
+            Job::StoreKeptConnections(all) => {
+                files_mut(world, host).kept_connections = all;
+                None
+            }
             Job::Respond(id, response) => {
                 let activity = activity_mut(world, host);
                 assert!(activity.unanswered.remove(&id), "{host} has answered {id:?} twice, or unasked");
@@ -479,8 +493,11 @@ impl<M: Simulated> HostModel<M> for Layout {
             }
             Job::ActivateConfig => None,
             // The first job of a daemon.
-            Job::ReadNodeList if faults(world, host).lacks_uplink => {
-                world.report_soon(host, interface_problems(self, true));
+            Job::ReadNodeList => {
+                files_mut(world, host).kept_connections.clear();
+                if faults(world, host).lacks_uplink {
+                    world.report_soon(host, interface_problems(self, true));
+                }
                 return Some(what);
             }
             other => return beacons::start_job(self, world, (host, job), other),

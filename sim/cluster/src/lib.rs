@@ -182,6 +182,8 @@ impl Kit for ClusterKit {
         (Plant::BeaconGrantIsCut.name(), 2_000),
         (Plant::PairOnlyBroadcasts.name(), 2_000),
         (Plant::RecklessLeaderIsObeyed.name(), 200),
+        (Plant::ReleaseDestroysSockets.name(), 500),
+        (Plant::UnfencedSocketsAreKept.name(), 2_000),
     ];
     const RARE_PLANTS: &'static [&'static str] = &[
         Plant::RestartedVoterObeys.name(),
@@ -190,6 +192,8 @@ impl Kit for ClusterKit {
         Plant::FormerPartnerIsIgnored.name(),
         Plant::OutrankedHolderStays.name(),
         Plant::RecklessLeader.name(),
+        Plant::OldSocketsReturn.name(),
+        Plant::LastHolderIsNotPreferred.name(),
     ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),

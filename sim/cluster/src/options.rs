@@ -84,6 +84,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("address-holder-checks", "as `address-checks`, with names from `holder-checks`"),
     ("checks-need-units", "names from `checks` with commas between them, or `none`"),
     ("reset-clients", "`true` or `false`"),
+    ("keep-connections", "a time from `0s` to `1h`"),
     ("hook-timeout", "a time from `100ms` to `1h`"),
     ("hooks-at-once", "a number from 1 to 1024"),
     ("address-hooks", "`all`, `none`, or addresses with commas between them"),
@@ -175,6 +176,7 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
         }
         "return-home" => config.return_home = switch(value)?,
         "reset-clients" => config.reset_clients = switch(value)?,
+        "keep-connections" => config.keep_connections = time(value, Duration::ZERO..=HOUR)?,
         "return-home-after" => config.return_home_after = time(value, Duration::ZERO..=HOUR)?,
         "checks" => {
             config.checks = items(value).map(check).collect::<Option<_>>()?;
@@ -273,6 +275,8 @@ pub(super) fn digest_sections(config: &mut Config) {
     sections.extend(config.port.map(|port| ("port".to_owned(), port.to_string())));
     sections.extend((!config.beacons).then(|| ("beacons".to_owned(), "false".to_owned())));
     sections.extend((!config.reset_clients).then(|| ("reset-clients".to_owned(), "false".to_owned())));
+    let keep = Some(config.keep_connections).filter(|time| *time != Config::default().keep_connections);
+    sections.extend(keep.map(|time| ("keep-connections".to_owned(), time.to_string())));
     sections
         .extend(config.checks.iter().map(|check| (format!("check {}", check.name), format!("{check:?}"))));
     let digested =

@@ -48,7 +48,13 @@ fn job(job: &Job) -> String {
         }
         Job::StoreDrain(false) => return "clear the stored drain".to_owned(),
         Job::SetCleanup { address, command: None, .. } => return format!("cancel cleanup of {address}"),
-        Job::AddAddress(place) | Job::RemoveAddress(place) | Job::RemoveCopy(place) => placed(place),
+        Job::AddAddress(place)
+        | Job::RemoveAddress(place)
+        | Job::RemoveCopy(place)
+        | Job::DetachAddress(place) => placed(place),
+        Job::DestroyConnections { place, all: true } => format!("of {}", place.address),
+        Job::DestroyConnections { place, .. } => format!("that can send without {}", place.address),
+        Job::StoreKeptConnections(all) => format!("of {}", addresses(all.keys().copied())),
         Job::WatchConnections(place) | Job::CloseConnections(place) => format!("of {}", place.address),
         Job::UnwatchConnections(address) | Job::SetCleanup { address, .. } => format!("of {address}"),
         Job::Announce { interface, address } => format!("{address} on {interface}"),

@@ -1,5 +1,6 @@
 //! The floating addresses on this host: which interface each goes on, adding and removing them, and announcing them.
 
+mod announcing;
 mod links;
 mod own_addresses;
 mod problems;
@@ -13,7 +14,6 @@ use standin_base::host;
 use standin_base::host::{AddressError, Placed};
 use standin_base::sorted::difference;
 use standin_base::time::Instant;
-use standin_leases::addresses::announce;
 use standin_leases::addresses::kernel::{Change, Kernel};
 use standin_leases::addresses::reconcile::{Reconciler, Step, Then};
 use standin_leases::message::Lists;
@@ -69,6 +69,13 @@ pub(crate) enum Outcome {
     Absent(Option<Placed>),
 }
 
+/// What the removal of an address does to its TCP sockets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Sockets {
+    Keep,
+    Destroy,
+}
+
 /// The addresses that this node may serve, and those that it holds.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -106,6 +113,9 @@ pub(crate) struct LocalAddresses {
     in_other_vrfs: BTreeSet<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     strays: BTreeMap<IpAddr, Stray>,
+    /// When an interface with addresses last lost its link.
+    #[cfg_attr(feature = "serde", serde(default))]
+    link_lost: Option<Instant>,
     announcements: BTreeSet<(Instant, IpAddr)>,
     config_revision: u64,
     link_revision: u64,
@@ -194,6 +204,9 @@ impl LocalAddresses {
             return;
         };
         interface.up = up;
+        if !up && interface.load > 0 {
+            self.link_lost = Some(cx.now);
+        }
         self.link_revision += 1;
         let interface = name.into();
         cx.notice(if up { Notice::LinkUp { interface } } else { Notice::LinkDown { interface } });
@@ -226,13 +239,19 @@ impl LocalAddresses {
     }
 
     /// Brings an address one step nearer to being here if it is `assigned`, or gone if not.
-    pub(crate) fn reconcile(&mut self, cx: &mut Context<'_>, address: IpAddr, assigned: bool) -> Outcome {
+    pub(super) fn reconcile(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        assigned: bool,
+        sockets: Sockets,
+    ) -> Outcome {
         if self.reconciler.is_changing(address) {
             return Outcome::Pending;
         }
         let mut places = self.inspect(cx, address);
         if !assigned || !self.configured.contains_key(&address) {
-            return self.release(cx, address, places);
+            return self.release(cx, address, places, sockets);
         }
         // Without a link the address is not offered, and stays until another node can take it.
         let Some(target) = self.target(address) else { return Outcome::Pending };
@@ -242,7 +261,7 @@ impl LocalAddresses {
         }
         if places.iter().any(|place| place.interface == target.interface && place.prefix != target.prefix) {
             self.begin_repair(cx, &target);
-            places.into_iter().for_each(|place| self.remove(cx, place));
+            places.into_iter().for_each(|place| self.remove(cx, place, sockets));
             return Outcome::Pending;
         }
         let Step { remove, then } = self.reconciler.step(&target, places);
@@ -251,7 +270,7 @@ impl LocalAddresses {
                 self.reconciler.started(address);
                 cx.start(Purpose::RemoveCopy(address), Job::RemoveCopy(place));
             } else {
-                self.remove(cx, place);
+                self.remove(cx, place, sockets);
             }
         }
         if then == Then::Present {
@@ -363,12 +382,18 @@ impl LocalAddresses {
         outcome
     }
 
-    fn release(&mut self, cx: &mut Context<'_>, address: IpAddr, places: Vec<Placed>) -> Outcome {
+    fn release(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        places: Vec<Placed>,
+        sockets: Sockets,
+    ) -> Outcome {
         self.stop_announcing(address);
         let is_ours = self.configured.contains_key(&address) || self.retired.contains(&address);
         if is_ours && !places.is_empty() {
             cx.notice(Notice::Releasing { address });
-            places.into_iter().for_each(|place| self.remove(cx, place));
+            places.into_iter().for_each(|place| self.remove(cx, place, sockets));
             return Outcome::Pending;
         }
         self.choose(address, None);
@@ -384,9 +409,12 @@ impl LocalAddresses {
         Outcome::Absent(place)
     }
 
-    fn remove(&mut self, cx: &mut Context<'_>, place: Placed) {
+    fn remove(&mut self, cx: &mut Context<'_>, place: Placed, sockets: Sockets) {
         self.reconciler.started(place.address);
-        cx.start(Purpose::RemoveAddress(place.address), Job::RemoveAddress(place));
+        match sockets {
+            Sockets::Keep => cx.start(Purpose::DetachAddress(place.address), Job::DetachAddress(place)),
+            Sockets::Destroy => cx.start(Purpose::RemoveAddress(place.address), Job::RemoveAddress(place)),
+        };
     }
 
     /// A job that adds or removes an address has ended.
@@ -411,73 +439,9 @@ impl LocalAddresses {
         self.held.get(&address).is_some_and(|held| held.is_lost)
     }
 
-    /// Schedules the announcements of a held address from the first round on.
-    pub(crate) fn announce(&mut self, cx: &Context<'_>, address: IpAddr) {
-        self.stop_announcing(address);
-        let Some(held) = self.held.get_mut(&address).filter(|held| held.repair.is_none()) else { return };
-        if announce::has_neighbours(&held.place.interface) {
-            held.announcement = Some((0, cx.now));
-            self.announcements.insert((cx.now, address));
-        }
-    }
-
-    fn announce_round(&mut self, cx: &mut Context<'_>, address: IpAddr, round: usize) {
-        if round == 0 {
-            cx.notice(Notice::Announcing { address });
-        }
-        self.announce_on_each_link(cx, address);
-        let held = self.held.get_mut(&address).expect("only held addresses are announced");
-        let next = cx.now + announce::interval(round, self.announcements.len());
-        held.announcement = Some((round + 1, next));
-        self.announcements.insert((next, address));
-    }
-
-    /// The kernel has dropped an announcement. If that goes on, the address is left to other nodes.
-    pub(crate) fn announcement_dropped(&mut self, cx: &mut Context<'_>, address: IpAddr) {
-        let Some(held) = self.held.get(&address) else { return };
-        if !self.reconciler.dropped.record(cx.now, address) {
-            return;
-        }
-        cx.notice(Notice::AnnouncementsDropped { address, interface: held.place.interface.clone() });
-        if self.unannounced().len() == 1 {
-            // The others may be affected too, and their next announcement may be a minute away.
-            self.held.keys().for_each(|address| self.announce_once(cx, *address));
-        }
-    }
-
-    /// An announcement outside of the rounds.
-    fn announce_once(&self, cx: &mut Context<'_>, address: IpAddr) {
-        if self.held.get(&address).is_some_and(|held| held.announcement.is_some()) {
-            self.announce_on_each_link(cx, address);
-        }
-    }
-
-    /// The addresses that are withheld because their announcements were dropped.
-    pub(crate) fn unannounced(&self) -> impl ExactSizeIterator<Item = IpAddr> {
-        self.reconciler.dropped.withheld()
-    }
-
     /// Schedules the retries that are due.
     pub(crate) fn poll_retries(&mut self, now: Instant) {
         self.reconciler.poll(now);
-    }
-
-    /// Sends the announcements that are due. To be called after reconciling, so that a lost address is not announced.
-    #[inline(never)]
-    pub(crate) fn poll_announcements(&mut self, cx: &mut Context<'_>, is_wanted: impl Fn(&Placed) -> bool) {
-        while let Some(&(_, address)) = self.announcements.first().filter(|(at, _)| cx.now >= *at) {
-            let round =
-                self.held.get(&address).and_then(|held| held.announcement).map_or(0, |(round, _)| round);
-            self.stop_announcing(address);
-            if self.place(address).is_some_and(&is_wanted) {
-                self.announce_round(cx, address, round);
-            }
-        }
-        for address in self.reconciler.dropped.poll(cx.now) {
-            if self.place(address).is_some_and(&is_wanted) {
-                self.announce_once(cx, address);
-            }
-        }
     }
 
     #[inline]
@@ -514,6 +478,10 @@ impl LocalAddresses {
     /// Whether there are interfaces for floating addresses, and none of them has a link.
     pub(crate) fn has_no_link(&self) -> bool {
         !self.interfaces.is_empty() && self.interfaces.values().all(|interface| !interface.up)
+    }
+
+    pub(crate) const fn link_lost(&self) -> Option<Instant> {
+        self.link_lost
     }
 
     pub(crate) fn configured(&self, address: IpAddr) -> Option<&AddressConfig> {

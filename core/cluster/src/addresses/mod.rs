@@ -2,6 +2,9 @@
 
 pub(crate) mod claiming;
 mod claims;
+mod keeping;
+pub(crate) mod kept_sockets;
+pub(crate) mod last_holders;
 pub(crate) mod local;
 mod numbering;
 mod pair;
@@ -18,23 +21,26 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host::{AddressError, FileError};
-use standin_base::time::Instant;
+use standin_base::time::{Duration, Instant};
 use standin_leases::{Leases, Member, Plant};
 
 use self::claims::Claims;
-use self::local::{LocalAddresses, Outcome};
+use self::kept_sockets::{KeptSockets, Return};
+use self::last_holders::LastHolders;
+use self::local::{LocalAddresses, Outcome, Sockets};
 use self::routes::Routes;
 use self::serial_file::SerialFile;
 use self::serials::Serials;
 use self::services::Services;
-use crate::api::config::Startup;
 use crate::api::host::Fact;
+use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::transport::datagram::Counter;
+use crate::transport::peers::Peers;
 
 /// What this host does to serve the addresses that are assigned to it.
 #[derive(Clone, Debug)]
@@ -47,7 +53,11 @@ pub(crate) struct Addresses {
     services: Services,
     serials: Serials,
     serial_file: SerialFile,
-    /// Left from an earlier lease, so the packet fence must go on blocking them.
+    #[cfg_attr(feature = "serde", serde(default))]
+    sockets: KeptSockets,
+    #[cfg_attr(feature = "serde", serde(default))]
+    last_holders: LastHolders,
+    /// Left from an earlier lease, or released with their sockets, so the packet fence must go on blocking them.
     blocked: BTreeSet<IpAddr>,
     /// Grows whenever `blocked` changes.
     blocked_revision: u64,
@@ -82,6 +92,8 @@ impl Addresses {
             claims: Claims::new(startup.plants),
             serials: Serials::new(cx.now, serial_file.stored(), had_stored_list, voters, startup.plants),
             serial_file,
+            sockets: KeptSockets::default(),
+            last_holders: LastHolders::resume(&startup.last_servers),
             blocked: BTreeSet::new(),
             blocked_revision: 0,
             provisional: BTreeSet::new(),
@@ -99,6 +111,7 @@ impl Addresses {
         self.claims.configure(cx.now, &settings.config.addresses, settings.config.claims);
         let counts = self.local.configure(cx, settings.config.addresses_for(settings.endpoint.ip()));
         self.services.configure(cx, &settings.config, |address| self.local.configured(address).is_some());
+        self.forget_removed_holders(settings);
         (counts, Changed::OFFERS)
     }
 
@@ -127,13 +140,38 @@ impl Addresses {
         &mut self,
         cx: &mut Context<'_>,
         address: IpAddr,
+        settings: &Settings,
         quorum: &Quorum,
         shutdown: &Shutdown,
+        peers: &Peers,
     ) -> Outcome {
-        let outcome = match quorum.leases().keeps(address) && self.local.configured(address).is_some() {
-            true => self.local.keep(cx, address),
-            false => self.local.reconcile(cx, address, is_assigned(address, quorum, shutdown)),
+        let is_configured = self.local.configured(address).is_some();
+        let is_wanted = is_configured && is_assigned(address, quorum, shutdown);
+        if !is_configured {
+            self.sockets.give_up(address);
+        }
+        // An address that only changes its prefix or its interface keeps its sockets too.
+        let is_repair =
+            is_wanted && self.local.holds(address) && settings.keep_connections() > Duration::ZERO;
+        let sockets = if is_repair || self.sockets.has(address) { Sockets::Keep } else { Sockets::Destroy };
+        let outcome = if is_configured && quorum.leases().keeps(address) {
+            self.sockets.unassigned(address);
+            self.local.keep(cx, address)
+        } else if is_wanted {
+            match self.sockets.on_return(cx.now, address, peers) {
+                Return::Proceed => self.local.reconcile(cx, address, true, sockets),
+                Return::Wait => Outcome::Pending,
+                Return::LeaveFirst => self.local.reconcile(cx, address, false, sockets),
+            }
+        } else {
+            self.sockets.unassigned(address);
+            self.local.reconcile(cx, address, false, sockets)
         };
+        if self.sockets.has(address) && !self.local.may_be_here(address) {
+            // The fence is told before any peer learns of the release.
+            self.blocked_revision += u64::from(self.blocked.insert(address));
+            self.sockets.destroy_due(cx, address);
+        }
         self.follow_service(cx, address, quorum, shutdown);
         if self.local.has_several_links(address) {
             self.routes.mark();
@@ -143,7 +181,8 @@ impl Addresses {
 
     /// A new lease opens the packet fence, but not for the addresses that an earlier one has left.
     pub(crate) fn block_leftovers(&mut self, quorum: &Quorum) {
-        self.blocked = self.local.guarded().filter(|address| self.is_unwanted(*address, quorum)).collect();
+        self.blocked =
+            self.local.guarded().filter(|address| self.must_be_blocked(*address, quorum)).collect();
         self.blocked_revision += 1;
     }
 
@@ -153,11 +192,15 @@ impl Addresses {
         self.blocked_revision += 1;
     }
 
-    /// Ends the block of an address that is gone, or assigned here again.
+    /// Ends the block of an address that is gone with its sockets, or served here again.
     pub(crate) fn unblock_if_wanted(&mut self, address: IpAddr, quorum: &Quorum) {
-        if !self.blocked.is_empty() && !self.is_unwanted(address, quorum) {
+        if !self.blocked.is_empty() && !self.must_be_blocked(address, quorum) {
             self.blocked_revision += u64::from(self.blocked.remove(&address));
         }
+    }
+
+    fn must_be_blocked(&self, address: IpAddr, quorum: &Quorum) -> bool {
+        self.is_unwanted(address, quorum) || self.sockets.has(address)
     }
 
     /// An address has arrived or left, so its routes and rules have to follow.
@@ -249,11 +292,13 @@ impl Addresses {
     #[inline]
     pub(crate) fn heartbeat_answered(
         &mut self,
+        now: Instant,
         from: Member,
         number: u64,
         counter: Option<Counter>,
         leases: &Leases,
     ) {
+        self.sockets.heartbeat_answered(now, from, number);
         self.serials.answered(from, number, counter, leases);
     }
 
@@ -283,8 +328,9 @@ impl Addresses {
         there.into_iter().for_each(|address| self.local.announce(cx, address));
     }
 
-    pub(crate) fn heartbeat_sent(&mut self, number: u64) {
+    pub(crate) fn heartbeat_sent(&mut self, number: u64, leases: &Leases) {
         self.serials.heartbeat_sent(number);
+        self.sockets.heartbeat_sent(number, &leases.lists().holds);
     }
 
     /// Another node has had an address of this one, and may have made a call for it.
@@ -346,7 +392,6 @@ pub(crate) fn is_assigned(address: IpAddr, quorum: &Quorum, shutdown: &Shutdown)
 mod tests {
     use super::*;
     use crate::testing::{ADDRESS, Harness, second, startup};
-    use crate::transport::peers::Peers;
 
     impl Addresses {
         pub(crate) fn for_test() -> Self {

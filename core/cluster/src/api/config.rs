@@ -1,4 +1,4 @@
-//! What `standin.toml` says, as a typed value, and what else a node knows when it starts.
+//! What `standin.toml` says, as a typed value.
 //!
 //! Options that only concern the host (key file, metrics address, status group) stay with the driver.
 
@@ -10,9 +10,7 @@ use core::fmt;
 use core::net::IpAddr;
 use core::ops::RangeInclusive;
 
-use standin_base::host::FileError;
 use standin_base::time::Duration;
-use standin_leases::Plants;
 use standin_leases::addresses::placement::Preference;
 use standin_leases::timing::Timing;
 
@@ -67,6 +65,9 @@ pub struct Config {
     pub return_home_after: Duration,
     /// Whether connections are tracked, and their clients reset when an address moves.
     pub reset_clients: bool,
+    /// How long the sockets of a released address stay, unless another node takes it. With zero the release destroys them.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub keep_connections: Duration,
     /// The health checks.
     pub checks: Vec<CheckConfig>,
     /// The commands that run when something happens to this node.
@@ -121,6 +122,7 @@ impl Default for Config {
             return_home: false,
             return_home_after: Duration::from_secs(40),
             reset_clients: true,
+            keep_connections: Duration::from_secs(300),
             checks: Vec::new(),
             holder_checks: Vec::new(),
             hooks: HookConfig::default(),
@@ -531,63 +533,6 @@ impl Default for HookConfig {
             at_once: 32,
             own_up: BTreeMap::new(),
             own_down: BTreeMap::new(),
-        }
-    }
-}
-
-/// What a node knows when it starts.
-#[derive(Clone, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
-pub struct Startup {
-    /// This node's own address.
-    pub address: IpAddr,
-    /// The configuration.
-    pub config: Config,
-    /// The port of all nodes.
-    pub port: u16,
-    /// The node starts drained, as after a package upgrade.
-    pub drained: bool,
-    /// That drain ends by itself after this time.
-    pub drained_for: Option<Duration>,
-    /// What [`Job::StoreDrain`](crate::Job::StoreDrain) has stored.
-    pub drain_persists: bool,
-    /// What [`Job::StorePauseVersion`](crate::Job::StorePauseVersion) has stored, or 0.
-    pub pause_version: u64,
-    /// What [`Job::StoreGrantLimit`](crate::Job::StoreGrantLimit) has stored; zero if nothing, and
-    /// [`Timing::FAILOVER_MAX`] if it cannot be read.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub grant_limit: Duration,
-    /// The second value that [`Job::StoreGrantLimitWithAllowance`](crate::Job::StoreGrantLimitWithAllowance) has stored, or zero.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub grant_allowance: Duration,
-    /// The last holder of each address, with its number at that time, according to the stored history of moves.
-    pub last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
-    /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
-    pub stored_serial: Result<Vec<u8>, FileError>,
-    /// A bug planted in the leases, to test the simulator's checkers.
-    pub plants: Plants,
-}
-
-impl Startup {
-    /// An ordinary start of the node with this address.
-    #[must_use]
-    pub fn new(address: IpAddr, config: Config) -> Self {
-        let (last_holders, plants) = Default::default();
-        let port = config.port.unwrap_or(PORT);
-        Self {
-            address,
-            config,
-            port,
-            drained: false,
-            drained_for: None,
-            drain_persists: false,
-            pause_version: 0,
-            grant_limit: Duration::ZERO,
-            grant_allowance: Duration::ZERO,
-            last_holders,
-            stored_serial: Err(FileError::Missing),
-            plants,
         }
     }
 }

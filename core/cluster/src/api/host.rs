@@ -170,6 +170,21 @@ pub enum Job {
         /// When to kill it.
         timeout: Duration,
     },
+    /// Remove an address from an interface, with every prefix, and leave its connections: [`Done::Address`]. If they were
+    /// being watched, that ends. Only a host that sets [`Startup::kept_connections`](crate::Startup::kept_connections) gets
+    /// this job and the next two.
+    DetachAddress(Placed),
+    /// Destroy connections of an address that the host no longer has: [`Done::Finished`]. The destroyed ones are reported as
+    /// opened before that.
+    DestroyConnections {
+        /// Where it was.
+        place: Placed,
+        /// If false, only those that can send without the address: through NAT, or from a transparent socket.
+        all: bool,
+    },
+    /// The daemon is about to exit: store this for the next one's
+    /// [`Startup::kept_connections`](crate::Startup::kept_connections). It need not survive a reboot.
+    StoreKeptConnections(BTreeMap<IpAddr, i64>),
 }
 
 /// The result of a [`Job`].

@@ -15,5 +15,6 @@ mod problems;
 pub(crate) mod risks;
 pub(crate) mod scenario_settings;
 pub(crate) mod service_types;
+pub(crate) mod startup;
 pub(crate) mod status;
 pub(crate) mod timing_status;

@@ -43,6 +43,7 @@ impl Config {
             return_home,
             return_home_after,
             reset_clients,
+            keep_connections,
             checks,
             holder_checks,
             hooks,
@@ -78,6 +79,7 @@ impl Config {
         out.add("return-home", return_home);
         out.add_unless_default("return-home-after", return_home_after, &Self::default().return_home_after);
         out.add_unless_default("reset-clients", reset_clients, &true);
+        out.add_unless_default("keep-connections", keep_connections, &Self::default().keep_connections);
         out.add("checks", joined(checks.iter().map(CheckConfig::scenario_words), ", "));
         out.add("holder-checks", joined(holder_checks.iter().map(HolderCheckConfig::scenario_words), ", "));
         out.add_addresses(hosts, addresses);

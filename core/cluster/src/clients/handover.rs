@@ -24,26 +24,30 @@ use crate::transport::wire::{Client, ListId, Message};
 
 impl Clients {
     /// Before an address is released: if no successor will reset its clients, this host does while it still can.
-    /// Otherwise that is left to the successor, so that clients do not reconnect to this host.
+    /// Otherwise that is left to the successor, so that clients do not reconnect to this host. Where sockets may be kept,
+    /// clients wait for an address that no node can take. Returns whether this host has reset them.
     pub(crate) fn before_reconcile(
         &mut self,
         cx: &mut Context<'_>,
-        (address, is_assigned): (IpAddr, bool),
+        (address, is_assigned, may_keep): (IpAddr, bool, bool),
         peers: &Peers,
         transport: &Transport,
         quorum: &Quorum,
         addresses: &Addresses,
-    ) {
-        let Some(place) = addresses.local().reachable_place(address) else { return };
-        let has_successor = || {
-            peers.can_take(address)
-                && peers.iter().all(|(at, peer)| !peer.up || transport.streams().is_ready(at))
+    ) -> bool {
+        let Some(place) = addresses.local().reachable_place(address) else {
+            return self.resets.is_closed(address);
+        };
+        let is_looked_after = || match peers.can_take(address) {
+            true => peers.iter().all(|(at, peer)| !peer.up || transport.streams().is_ready(at)),
+            false => may_keep,
         };
         let is_abandoned =
-            addresses.local().configured(address).is_none() || !is_assigned && !has_successor();
-        if is_abandoned && quorum.leases().lease_end().is_some() {
+            addresses.local().configured(address).is_none() || !is_assigned && !is_looked_after();
+        if is_abandoned && quorum.leases().lease_end().is_some() && !addresses.sockets().has(address) {
             self.resets.close(cx, place);
         }
+        self.resets.is_closed(address)
     }
 
     /// Tracks the connections of an address while it is here, and resets the earlier ones when it has arrived. `was_kept`
@@ -59,7 +63,8 @@ impl Clients {
     ) {
         match outcome {
             Outcome::Pending => {}
-            Outcome::Absent(_) if addresses.local().kept_place(address).is_some() => {}
+            Outcome::Absent(_)
+                if addresses.local().kept_place(address).is_some() || addresses.sockets().has(address) => {}
             Outcome::Absent(place) => {
                 let Some(place) = place.as_ref().or(was_kept) else { return };
                 self.unwatch(cx, address);
@@ -83,6 +88,40 @@ impl Clients {
                     transport.broadcast(cx, &Message::Connections { open: false, connections });
                 }
             }
+        }
+    }
+
+    /// An address is in the kernel. If it has left in between, its list is outdated, and the clients in that are tickled
+    /// unless their sockets `are_intact`.
+    pub(crate) fn address_returned(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        are_intact: bool,
+        transport: &mut Transport,
+    ) {
+        if let Some(list) = self.resets.end_suspended_watch(address)
+            && are_intact
+            && self.resets.lists().len_of(list) > 0
+        {
+            self.forget_everywhere(cx, list, transport);
+        }
+    }
+
+    /// The sockets that a released address had kept are gone. Their list stays for the next holder.
+    pub(crate) fn sockets_destroyed(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        peers: &Peers,
+        addresses: &Addresses,
+    ) {
+        if self.resets.end_suspended_watch(address).is_none() {
+            self.unwatch(cx, address);
+        }
+        self.resets.sockets_destroyed(address);
+        if addresses.local().configured(address).is_none() {
+            self.forget_unless_served(self.resets.lists().ids_of(address).collect(), peers);
         }
     }
 

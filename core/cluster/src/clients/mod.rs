@@ -94,6 +94,12 @@ impl Clients {
         self.resets.removal_finished(address, has_succeeded);
     }
 
+    /// A job has removed an address without its sockets, or has failed. Either has made the host stop watching them.
+    #[inline]
+    pub(crate) fn address_detached(&mut self, address: IpAddr) {
+        self.resets.suspend_watch(address);
+    }
+
     #[inline]
     pub(crate) const fn resets(&self) -> &Resets {
         &self.resets

@@ -53,6 +53,9 @@ struct Watch {
     is_shared: bool,
     /// The host has been told to close its connections.
     is_closed: bool,
+    /// The address has left without its sockets. The host reports only those that it destroys.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_suspended: bool,
 }
 
 /// A list whose clients are being reset.
@@ -123,7 +126,8 @@ impl Resets {
             return false;
         }
         let list = self.new_list(place.address);
-        self.watches.insert(place.address, Watch { list, is_shared: false, is_closed: false });
+        self.watches
+            .insert(place.address, Watch { list, is_shared: false, is_closed: false, is_suspended: false });
         cx.run(Job::WatchConnections(place.clone()));
         true
     }
@@ -151,6 +155,26 @@ impl Resets {
         if has_succeeded {
             self.with_sockets.remove(&address);
         }
+    }
+
+    pub(super) fn suspend_watch(&mut self, address: IpAddr) {
+        self.watches.entry(address).and_modify(|watch| watch.is_suspended = true);
+    }
+
+    /// Ends a watch if it is suspended, and returns its list.
+    pub(super) fn end_suspended_watch(&mut self, address: IpAddr) -> Option<ListId> {
+        self.watches.get(&address).filter(|watch| watch.is_suspended)?;
+        self.watch_ended(address)
+    }
+
+    /// The sockets that an address had kept after its release are gone.
+    pub(super) fn sockets_destroyed(&mut self, address: IpAddr) {
+        self.requests.retain(|(_, list)| list.address != address);
+        self.with_sockets.remove(&address);
+    }
+
+    pub(super) fn is_closed(&self, address: IpAddr) -> bool {
+        self.watches.get(&address).is_some_and(|watch| watch.is_closed)
     }
 
     /// Has the host reset the clients of a tracked address itself, once.

@@ -85,7 +85,8 @@ pub(crate) fn adapt(mut config: Box<Config>, settings: &Settings) -> Result<Box<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::config::{AddressConfig, Startup};
+    use crate::api::config::AddressConfig;
+    use crate::api::startup::Startup;
 
     fn node(last: u8) -> IpAddr {
         IpAddr::from([10, 0, 0, last])

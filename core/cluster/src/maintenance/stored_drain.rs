@@ -11,11 +11,11 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
 use super::MaintenanceState;
-use crate::api::config::Startup;
 use crate::api::control::Maintenance;
 use crate::api::host::Job;
 use crate::api::node_flags::RequestOrigin;
 use crate::api::notice::Notice;
+use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::{Context, Purpose};
 use crate::quorum::Quorum;

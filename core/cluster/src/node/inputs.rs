@@ -12,9 +12,10 @@ use crate::Cluster;
 use crate::addresses::Addresses;
 use crate::addresses::local::LocalAddresses;
 use crate::api::beacon_types::GatewayProbe;
-use crate::api::config::{Fence, Startup};
+use crate::api::config::Fence;
 use crate::api::host::{Done, Fact, Order};
 use crate::api::notice::Notice;
+use crate::api::startup::Startup;
 use crate::beacons::Beacons;
 use crate::changes::ChangeTracker;
 use crate::clients::Clients;
@@ -89,6 +90,7 @@ impl Node {
             commands: Commands::default(),
             hooks: Hooks::default(),
             shutdown: Shutdown::Running,
+            objections: None,
         };
         node.join(cx, startup);
         Some(node)
@@ -106,6 +108,7 @@ impl Node {
         ));
         self.changes.record(self.pace.follow_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         self.apply_config(cx, &FirstRuns::new());
+        self.addresses.resume_sockets(cx.now, startup, &self.host);
         // What an earlier run has left must go before this node reports that it has nothing.
         let left: Vec<IpAddr> = self
             .addresses
@@ -238,6 +241,15 @@ impl Node {
             (Purpose::RemoveAddress(address), Done::Address(result)) => {
                 self.clients.removal_finished(address, result.is_ok());
                 self.addresses.job_finished(cx, address, false, result);
+            }
+            (Purpose::DetachAddress(address), Done::Address(result)) => {
+                self.clients.address_detached(address);
+                self.addresses.job_finished(cx, address, false, result);
+            }
+            (Purpose::DestroyConnections(address), Done::Finished) => {
+                if self.addresses.sockets_destroyed(address) {
+                    self.clients.sockets_destroyed(cx, address, &self.peers, &self.addresses);
+                }
             }
             (Purpose::RemoveCopy(address), Done::Address(result)) => {
                 self.addresses.job_finished(cx, address, false, result);

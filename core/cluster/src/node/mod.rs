@@ -50,6 +50,7 @@ use core::net::{IpAddr, SocketAddr};
 
 use standin_base::machine::{DatagramPath, Deadline, Level};
 use standin_base::time::{Duration, Instant};
+use standin_leases::lists;
 use standin_leases::timing::Timing;
 
 use crate::addresses::Addresses;
@@ -81,6 +82,8 @@ use crate::transport::wire::Message;
 
 /// The earliest next wake: a machine that is due again at once counts as spinning.
 const TICK: Duration = Duration::from_millis(1);
+/// How much later than this node's the other ports of a failing switch may lose their carriers.
+const LINK_GRACE: Duration = Duration::from_millis(100);
 
 /// The times that belong to no part.
 #[derive(Clone, Debug)]
@@ -119,6 +122,9 @@ pub(crate) struct Node {
     commands: Commands,
     hooks: Hooks,
     shutdown: Shutdown,
+    /// What the answer to the last heartbeat has to call taken, and that heartbeat's incarnation.
+    #[cfg_attr(feature = "serde", serde(default))]
+    objections: Option<(u64, lists::Addresses)>,
 }
 
 impl Node {
@@ -130,12 +136,15 @@ impl Node {
             }
         };
         timer(self.has_news().then_some(Instant::START), "offers");
+        timer(self.offers_wait_until(), "offers");
         timer(self.quorum.permits_due(), "permits");
         timer(Some(self.clock.peer_timeout), "peers");
         timer(Some(self.transport.streams().next_deadline()), "streams");
         timer(self.addresses.local().next_deadline(), "addresses");
         timer(Some(self.beacons.next_deadline()), "beacons");
         timer(Some(self.clients.resets().next_deadline()), "resets");
+        timer(self.addresses.sockets().next_deadline(), "sockets");
+        timer(self.assignment.next_deadline(), "placement");
         timer(self.health.checks().next_deadline(), "checks");
         timer(self.addresses.routes().next_deadline(), "routes");
         timer(self.addresses.claims().next_deadline(), "claims");
@@ -147,8 +156,18 @@ impl Node {
         (!self.shutdown.has_exited()).then_some(Deadline { at, why })
     }
 
-    const fn has_news(&self) -> bool {
-        self.changes.has_unreported() || self.own.offers_are_outdated()
+    fn has_news(&self) -> bool {
+        self.changes.has_unreported() || self.own.offers_are_outdated() && self.offers_wait_until().is_none()
+    }
+
+    /// A holder with connections goes on offering its addresses for a moment after losing their link. If the switch has
+    /// failed, the other nodes lose theirs meanwhile, and a move would only have broken the connections.
+    fn offers_wait_until(&self) -> Option<Instant> {
+        let until = self.addresses.local().link_lost()? + LINK_GRACE;
+        let may_have_connections =
+            || self.connection_counts().tracked > 0 || !self.settings.config.reset_clients;
+        let keeps = || self.settings.keep_connections() > Duration::ZERO && !self.shutdown.has_begun();
+        (self.clock.last_input < until && may_have_connections() && keeps()).then_some(until)
     }
 
     /// # Panics

@@ -159,6 +159,7 @@ impl Node {
     fn peer_lists_changed(&mut self, cx: &mut Context<'_>, peer: Member, before: &Lists, after: &Lists) {
         self.moves.peer_reported(cx.now, peer, before, after);
         self.beacons.holders_changed();
+        self.addresses.peer_assignment_changed(self.peers.by_member(peer).map(|(at, _)| at), before, after);
         for address in difference(&before.holds, &after.holds) {
             self.addresses.watch_claim(cx.now, *address);
         }

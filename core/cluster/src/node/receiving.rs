@@ -4,11 +4,14 @@ use core::net::{IpAddr, SocketAddr};
 
 use standin_base::machine::Datagram;
 use standin_base::time::Duration;
+use standin_leases::lists::Addresses;
 use standin_leases::membership::Advertisement;
 use standin_leases::message::{Envelope, Message, Report, VERSION};
+use standin_leases::{Member, Plant};
 
 use super::Node;
 use super::sending::PROBE;
+use crate::addresses::kept_sockets::KeptSockets;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::Context;
@@ -191,10 +194,15 @@ impl Node {
         {
             // A grant that has lost its end would look like that of an earlier release, which refuses nothing.
             let is_cut = counter.is_none() && self.peers.get(from).is_some_and(Peer::sends_checksums);
-            let Some(refused) = datagram::refused(encoded).filter(|_| !is_cut) else { return };
+            let Some([refused, taken]) = datagram::refused_and_taken(encoded).filter(|_| !is_cut) else {
+                return;
+            };
+            if !self.settings.plants.has(Plant::OldSocketsReturn) {
+                taken.iter().for_each(|address| self.addresses.address_taken(*address));
+            }
             self.quorum.heartbeat_granted(from, number, refused);
             self.peers.measure_round_trip(cx.now, from, number, self.quorum.leases());
-            self.addresses.heartbeat_answered(said.from, number, counter, self.quorum.leases());
+            self.addresses.heartbeat_answered(cx.now, said.from, number, counter, self.quorum.leases());
         }
         self.peers.stop_field_received(&said.message, fields);
         if matches!(said.message, Message::Heartbeat { .. })
@@ -208,6 +216,9 @@ impl Node {
             self.revocation_seen(cx, of, incarnation);
         }
         if let Message::Heartbeat { number, asks: requested, ref report, .. } = said.message {
+            self.objections = KeptSockets::is_asking(Trailer::tagged(fields))
+                .then(|| self.objections_to(from, said.from, report))
+                .flatten();
             let changed = self.maintenance.pause_heard(
                 cx,
                 from,
@@ -226,6 +237,15 @@ impl Node {
                 self.newest_heartbeat(cx, from, requested, (number, &report, Trailer::tagged(fields)));
             }
         }
+    }
+
+    /// The addresses that a peer is about to add again, and whose old sockets it must destroy first.
+    #[inline(never)]
+    fn objections_to(&self, at: IpAddr, member: Member, report: &Report) -> Option<(u64, Addresses)> {
+        let leases = self.quorum.leases();
+        let (lists, own) = (leases.lists_of(member, report)?, leases.lists());
+        let taken = self.addresses.last_holders().objections(at, lists, &own, &self.peers);
+        (!taken.is_empty()).then_some((report.life, taken))
     }
 
     /// Follows a peer's newest heartbeat: its number, its report and its tagged fields.

@@ -36,16 +36,20 @@ impl Node {
             if self.addresses.delays_release(cx, address, is_assigned, &self.quorum) {
                 continue;
             }
-            self.clients.before_reconcile(
-                cx,
-                (address, is_assigned),
-                &self.peers,
-                &self.transport,
-                &self.quorum,
-                &self.addresses,
-            );
+            self.decide_about_sockets(cx, address, is_assigned);
             let was_kept = self.addresses.local().kept_place(address).cloned();
-            let outcome = self.addresses.reconcile(cx, address, &self.quorum, &self.shutdown);
+            let outcome = self.addresses.reconcile(
+                cx,
+                address,
+                &self.settings,
+                &self.quorum,
+                &self.shutdown,
+                &self.peers,
+            );
+            if !matches!(outcome, Outcome::Pending | Outcome::Absent(_)) {
+                let are_intact = self.addresses.resume_sockets_of(address);
+                self.clients.address_returned(cx, address, are_intact, &mut self.transport);
+            }
             let published = self.addresses.follow_claim(
                 cx,
                 address,
@@ -77,6 +81,27 @@ impl Node {
                 self.quorum.input(cx.now, report);
                 self.apply_lease_effects(cx);
             }
+        }
+    }
+
+    /// Before an address is released: its clients are reset at once, or its sockets are kept until another node has it.
+    fn decide_about_sockets(&mut self, cx: &mut Context<'_>, address: IpAddr, is_assigned: bool) {
+        let may_keep = self.settings.keep_connections() > Duration::ZERO;
+        let is_closed = self.clients.before_reconcile(
+            cx,
+            (address, is_assigned, may_keep),
+            &self.peers,
+            &self.transport,
+            &self.quorum,
+            &self.addresses,
+        );
+        let is_released = !is_assigned && self.addresses.local().configured(address).is_some();
+        if is_released
+            && self.addresses.begin_keeping(cx.now, address, is_closed, &self.settings)
+            && (self.peers.iter().any(|(_, peer)| peer.lists.holds.contains(&address))
+                || self.beacons.unheard_holder(cx.now, address, &self.peers).is_some())
+        {
+            self.addresses.address_taken(address);
         }
     }
 

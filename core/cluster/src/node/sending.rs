@@ -42,7 +42,7 @@ impl Node {
                     {
                         self.revocation_seen(cx, of, life);
                     } else if let Message::Heartbeat { number, .. } = *message {
-                        self.addresses.heartbeat_sent(number);
+                        self.addresses.heartbeat_sent(number, self.quorum.leases());
                         self.quorum.heartbeat_sent(
                             cx.now,
                             self.settings.endpoint.ip(),
@@ -123,6 +123,11 @@ impl Node {
         if let Some(refused) = self.quorum.refused_by(message) {
             datagram::put_refused(&mut bytes, refused);
         }
+        if let (Message::Answer { life, .. }, Some((asked_by, taken))) = (message, &self.objections)
+            && life == asked_by
+        {
+            datagram::put_taken(&mut bytes, taken);
+        }
         datagram::put_counter(&mut bytes, self.addresses.serials().counter());
         if matches!(message, Message::Heartbeat { .. }) {
             let start = bytes.len();
@@ -130,6 +135,7 @@ impl Node {
             self.maintenance.advertise_pause(now, &mut bytes);
             self.pace.advertised_limit().put(&mut bytes);
             self.quorum.put_field(&mut bytes);
+            self.addresses.sockets().put_field(&self.quorum.leases().lists().holds, &mut bytes);
             self.beacons.put_fields(now, &mut bytes);
             datagram::finish_from(&mut bytes, start);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {

@@ -67,12 +67,14 @@ impl Node {
                 cx.now,
                 &self.settings.config,
                 self.health.criteria(),
-                &self.beacons,
+                (&self.beacons, self.addresses.preferred_holders(&self.settings)),
                 &mut self.quorum,
             );
             self.apply_lease_effects(cx);
             self.lease_changes(cx);
             self.poll_permits(cx);
+            let is_fenced = self.pace.fence() == Fence::Packets && !self.shutdown.is_releasing();
+            self.addresses.poll_sockets(cx.now, is_fenced, &self.settings);
             if self.addresses.needs_reconciling() {
                 self.reconcile(cx);
             }
@@ -182,6 +184,7 @@ impl Node {
         steps.announce.into_iter().for_each(|address| self.addresses.announce(cx, address));
         self.changes.record(Changed::STATUS.when(!steps.partner_changed.is_empty()));
         for address in steps.partner_changed {
+            self.addresses.partner_served(address, self.peers.by_member(partner).map(|(at, _)| at));
             self.moves.observe_holder(cx.now, address, &overview!(self), &self.transport);
         }
     }
@@ -228,7 +231,11 @@ impl Node {
         if self.own.is_state_due(changed, self.assignment.cluster_started(), &self.addresses) {
             self.update_state(cx);
         }
-        if self.own.take_offers_due(changed, self.changes.revision(), &self.quorum, &self.addresses) {
+        let is_due =
+            self.own.take_offers_due(changed, self.changes.revision(), &self.quorum, &self.addresses);
+        if is_due && self.offers_wait_until().is_some() {
+            self.own.postpone_offers();
+        } else if is_due {
             self.changes.record(self.own.report_offers(
                 cx.now,
                 &mut self.quorum,
@@ -307,10 +314,12 @@ impl Node {
                 self.addresses.poll_routes(cx);
                 let is_idle = self.hooks.is_idle()
                     && self.addresses.routes().is_idle()
-                    && self.addresses.claims().is_idle();
+                    && self.addresses.claims().is_idle()
+                    && self.addresses.sockets().is_idle();
                 if is_late || self.addresses.local().is_empty() && is_idle {
                     self.addresses.abandon_claims(cx);
                     self.hooks.abandon(cx);
+                    self.addresses.store_sockets(cx, &self.host);
                     self.moves.record_moves(cx, true, &overview!(self));
                     self.resign(cx);
                     let last_heartbeat = self.quorum.leases().spaced_heartbeat(cx.now).unwrap_or(cx.now);

@@ -12,10 +12,12 @@ use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::Report;
 use standin_leases::{Leases, Member, Mode};
 
+use super::outages::Outages;
 use super::paused_placement::PausedPlacement;
 use super::rollout::Rollout;
 use super::stages::{forget_holders, place_in_stages};
 use super::stranded::Stranded;
+use crate::addresses::last_holders::LastHolders;
 use crate::api::config::Config;
 use crate::beacons::Beacons;
 use crate::health::criteria::{Criteria, Ranking};
@@ -39,6 +41,8 @@ pub(crate) struct Assignment {
     awaits_echo: bool,
     #[cfg_attr(feature = "serde", serde(default))]
     stranded: Stranded,
+    #[cfg_attr(feature = "serde", serde(default))]
+    outages: Outages,
 }
 
 impl Assignment {
@@ -46,6 +50,7 @@ impl Assignment {
         self.failback.distinguish(criteria.by_required_checks());
         self.preferences = config.preferences();
         self.rollout.configure(config);
+        self.outages.configure(config);
         self.invalidate();
     }
 
@@ -89,19 +94,28 @@ impl Assignment {
         self.failback.set_started();
     }
 
+    /// When an address stops waiting for its last holder.
+    pub(crate) const fn next_deadline(&self) -> Option<Instant> {
+        self.outages.next_deadline()
+    }
+
     /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
+    /// `last_holders` is none if they are not to be preferred.
     pub(crate) fn poll(
         &mut self,
         now: Instant,
         config: &Config,
         criteria: &Criteria,
-        beacons: &Beacons,
+        (beacons, last_holders): (&Beacons, Option<&LastHolders>),
         quorum: &mut Quorum,
     ) {
         self.stranded.poll(now, quorum);
         let leases = quorum.leases();
         if !self.failback.has_started() && leases.lease_end().is_some() {
             self.failback.poll_startup(now, leases.all_report(now, has_arrived));
+        }
+        if self.outages.poll(now, config, leases, last_holders.is_some()) {
+            self.invalidate();
         }
         if !leases.leads() {
             self.failback.forget_nodes();
@@ -115,7 +129,7 @@ impl Assignment {
         if !leases.all_use_leases(now) || self.placed.replace(inputs) == Some(inputs) {
             return;
         }
-        self.place(now, config, criteria, beacons, quorum);
+        self.place(now, config, criteria, (beacons, last_holders), quorum);
     }
 
     #[inline(never)]
@@ -124,7 +138,7 @@ impl Assignment {
         now: Instant,
         config: &Config,
         criteria: &Criteria,
-        beacons: &Beacons,
+        (beacons, last_holders): (&Beacons, Option<&LastHolders>),
         quorum: &mut Quorum,
     ) {
         let (leases, membership, effects) = quorum.for_placement();
@@ -143,7 +157,12 @@ impl Assignment {
                 beacons.partner_keeps(address).unwrap_or_else(|| leases.partner_keeps(address))
             });
         }
-        let (offered, manual) = (reports.clone(), manual_moves(&reports));
+        let manual = manual_moves(&reports);
+        self.outages.prefer_last_holders(now, &mut reports, |address| {
+            let member = list.find(last_holders?.of(address)?)?;
+            list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
+        });
+        let offered = reports.clone();
         self.failback.hold_back(now, config.return_home_after, &mut reports);
         let ranking = Ranking {
             offered: &offered,

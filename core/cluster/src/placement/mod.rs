@@ -2,6 +2,7 @@
 
 pub(crate) mod assignment;
 pub(crate) mod offers;
+mod outages;
 mod paused_placement;
 pub(crate) mod plan;
 mod rollout;

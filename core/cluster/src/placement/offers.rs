@@ -90,6 +90,11 @@ impl OwnReport {
         self.offers_dirty
     }
 
+    /// They were due, and have not been computed.
+    pub(crate) const fn postpone_offers(&mut self) {
+        self.offers_dirty = true;
+    }
+
     pub(crate) const fn state(&self) -> NodeState {
         self.state
     }

@@ -18,6 +18,8 @@ const COUNTER_BYTES: usize = 13;
 
 /// Precedes the addresses that a grant refuses, between the message and the counter.
 const REFUSED_MAGIC: [u8; 4] = *b"RFSD";
+/// Precedes the addresses that another node has had since the requester did. They follow the refused ones.
+const TAKEN_MAGIC: [u8; 4] = *b"TAKN";
 /// The length of a grant, with its header.
 const GRANT_BYTES: usize = 68;
 
@@ -27,11 +29,24 @@ pub(crate) fn put_refused(datagram: &mut Vec<u8>, refused: &Addresses) {
     put_addresses(&mut Writer::new(datagram), refused);
 }
 
-/// The addresses that a grant refuses, given the message as [`split`] returns it. None if they cannot be read.
-pub(crate) fn refused(grant: &[u8]) -> Option<Addresses> {
-    let between = grant.get(GRANT_BYTES..grant.len().saturating_sub(COUNTER_BYTES)).unwrap_or_default();
-    let Some(list) = between.strip_prefix(&REFUSED_MAGIC) else { return Some(Addresses::new()) };
-    take_addresses(&mut Reader::new(list)).ok()
+/// Appends the addresses that another node has had since the requester did.
+pub(crate) fn put_taken(datagram: &mut Vec<u8>, taken: &Addresses) {
+    datagram.extend(TAKEN_MAGIC);
+    put_addresses(&mut Writer::new(datagram), taken);
+}
+
+/// The addresses that a grant refuses and those that it calls taken, given the message as [`split`] returns it. None if
+/// they cannot be read.
+pub(crate) fn refused_and_taken(grant: &[u8]) -> Option<[Addresses; 2]> {
+    let mut between = grant.get(GRANT_BYTES..grant.len().saturating_sub(COUNTER_BYTES)).unwrap_or_default();
+    let mut take = |magic: [u8; 4]| {
+        let Some(list) = between.strip_prefix(&magic) else { return Some(Addresses::new()) };
+        let mut reader = Reader::new(list);
+        let addresses = take_addresses(&mut reader).ok()?;
+        between = reader.rest();
+        Some(addresses)
+    };
+    Some([take(REFUSED_MAGIC)?, take(TAKEN_MAGIC)?])
 }
 
 /// Appends the serial counter to a message.
@@ -155,17 +170,21 @@ mod tests {
 
     proptest! {
         #[test]
-        fn refusals_travel_between_a_grant_and_the_counter(all: Vec<core::net::IpAddr>, highest: u64, noise: Vec<u8>) {
-            let (mut bytes, all) = (Vec::new(), all.iter().map(core::net::IpAddr::to_canonical).collect::<Addresses>());
+        fn refusals_travel_between_a_grant_and_the_counter(lists: [Vec<core::net::IpAddr>; 2], highest: u64, noise: Vec<u8>) {
+            let [all, taken] = lists.map(|list| list.iter().map(core::net::IpAddr::to_canonical).collect::<Addresses>());
+            let mut bytes = Vec::new();
             let grant = Message::Answer { number: 1, life: 2, term: Default::default(), knows: 3 };
             grant.encode(Member(1), 9, &mut bytes);
-            _ = refused(&[&bytes[..], &REFUSED_MAGIC, &noise].concat());
+            _ = [REFUSED_MAGIC, TAKEN_MAGIC].map(|magic| refused_and_taken(&[&bytes[..], &magic, &noise].concat()));
             if !all.is_empty() {
                 put_refused(&mut bytes, &all);
             }
+            if !taken.is_empty() {
+                put_taken(&mut bytes, &taken);
+            }
             put_counter(&mut bytes, Counter { highest, is_recovering: false });
             finish(&mut bytes, &[]);
-            prop_assert_eq!(split(&bytes).and_then(|(message, ..)| refused(message)), Some(all));
+            prop_assert_eq!(split(&bytes).and_then(|(message, ..)| refused_and_taken(message)), Some([all, taken]));
             prop_assert_eq!(open(&bytes).map(|(said, counter, _)| (said.message, counter.map(|it| it.highest))), Some((grant, Some(highest))));
         }
 

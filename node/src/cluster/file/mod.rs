@@ -96,6 +96,8 @@ pub struct ClusterFile {
     pub return_home_after: Duration,
     /// Whether connections are tracked, and their clients reset when an address moves.
     pub reset_clients: bool,
+    /// How long the sockets of a released address stay, if the file says so.
+    pub keep_connections: Option<Duration>,
     /// What a node has to pass to have addresses.
     pub checks: Vec<Check>,
     /// What is run when an address comes or goes.
@@ -278,6 +280,11 @@ impl ClusterFile {
         config.addresses = link_sections::merged(&self.addresses);
         (config.return_home, config.return_home_after) = (self.return_home, self.return_home_after);
         config.reset_clients = self.reset_clients;
+        // That hook lets other hosts take over Samba's locks, so a node that is cut off must give them up.
+        let shares_locks =
+            self.commands.node_lost.as_ref().is_some_and(|hook| hook.contains("ctdb-node-lost"));
+        let usual = if shares_locks { Duration::ZERO } else { config.keep_connections };
+        config.keep_connections = self.keep_connections.unwrap_or(usual);
         config.checks = self.checks.iter().map(Check::to_config).collect();
         self.add_address_checks(&mut config);
         self.add_node_limits(&mut config);

@@ -169,6 +169,12 @@ impl PacketFence {
         self.set_state()
     }
 
+    /// Marks one more address.
+    pub(crate) fn mark_one(&mut self, address: IpAddr) -> Result<(), Errno> {
+        self.set_mark(address, true)?;
+        self.set_state()
+    }
+
     /// Lets packets of one marked address pass again.
     pub(crate) fn unmark(&mut self, address: IpAddr) -> Result<(), Errno> {
         self.set_mark(address, false)?;

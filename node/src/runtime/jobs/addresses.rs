@@ -8,19 +8,19 @@ use nix::libc;
 use standin_core::cluster::Connection;
 use standin_core::host::{AddressError, Placed};
 
-use crate::net::Net;
+use crate::net::{Net, Which};
 
 const DROP_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Removes an address and destroys its connections, so that servers do not wait for answers that cannot come. Returns these.
 pub(crate) async fn remove(net: &Net, placed: &Placed) -> Result<Vec<Connection>, AddressError> {
     net.drop(placed).await?;
-    Ok(destroy_connections(net, placed).await)
+    Ok(destroy_connections(net, placed, Which::All).await)
 }
 
 /// Destroys the connections of an address, and returns them.
-pub(crate) async fn destroy_connections(net: &Net, placed: &Placed) -> Vec<Connection> {
-    let killed = net.destroy_connections(placed).await;
+pub(crate) async fn destroy_connections(net: &Net, placed: &Placed, which: Which) -> Vec<Connection> {
+    let killed = net.destroy_connections(placed, which).await;
     if let Some(error) = killed.error {
         tracing::warn!(address = %placed.address, %error, "cannot reset the TCP connections of a released address");
     }

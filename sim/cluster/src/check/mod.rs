@@ -129,6 +129,11 @@ pub(super) const PROMISES: &[Promise] = &[
     ("holder-runs-units", "units", "docs/guides/services.md, What happens when"),
     ("unit-stops-first", "units", "docs/guides/services.md, What happens when"),
     ("client-is-reset", "clients", "docs/how-it-works.md, Client connections"),
+    ("connections-survive", "sockets", "docs/how-it-works.md, Client connections"),
+    ("old-connections-stay-dead", "sockets", "docs/reference/leases.md, Kept connections"),
+    ("kept-sockets-are-silent", "sockets", "docs/reference/leases.md, Kept connections"),
+    ("kept-sockets-go", "sockets", "docs/reference/leases.md, Kept connections"),
+    ("last-holder-is-preferred", "last-holder", "docs/reference/leases.md, Kept connections"),
     ("resets-can-be-disabled", "clients", "docs/reference/configuration.md, All options"),
 ];
 

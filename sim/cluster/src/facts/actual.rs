@@ -70,6 +70,7 @@ impl<M: Simulated> View<'_, M> {
             Claim::ClientsWaiting(_) => {
                 format!("{} are waiting", host::clients(world).waiting(world).count())
             }
+            Claim::ClientsConnected(_) => format!("{} are connected", host::clients(world).connected(world)),
             Claim::ClientsKnown(host, _) => {
                 let counts = machine(host).map(Cluster::connection_counts);
                 format!("{host} knows {}", comma_list(counts.map(|it| it.tracked + it.standby)))

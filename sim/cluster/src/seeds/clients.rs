@@ -1,6 +1,6 @@
 //! A sequence in which clients wait on idle connections while their addresses move.
 
-use super::script::{Script, sample};
+use super::script::{Script, sample, without};
 
 /// Clients connect, perhaps a node restarts and must learn of them again, and then hosts fail in quick succession.
 pub(super) fn idle_clients(it: &mut Script<'_>) {
@@ -28,6 +28,25 @@ pub(super) fn idle_clients(it: &mut Script<'_>) {
         each(it, "clients-connect", "1 unlisted");
     }
     fail(it, 2);
+    it.wait(3_000, 5_000);
+    if it.chance(50) {
+        each(it, "clients-connect", "1");
+        outage_of_all(it);
+    }
+}
+
+/// No node can serve for a while, and one recovers a little later than the others.
+fn outage_of_all(it: &mut Script<'_>) {
+    let late = it.node();
+    let fault = if it.chance(50) { "private" } else { "public" };
+    it.wait(3_500, 4_500);
+    it.during(&format!("cable-pull {late} {fault}"), |it| {
+        let others = without(&it.nodes, &[late]);
+        others.iter().for_each(|host| it.say(&format!("cable-pull {host} {fault}")));
+        it.wait(1_500, 6_000);
+        others.iter().for_each(|host| it.say(&format!("cable-plug {host} {fault}")));
+        it.wait(0, 1_200);
+    });
     it.wait(3_000, 5_000);
 }
 

@@ -113,6 +113,7 @@ const STAGES: [&[Row]; 5] = [
         ("hooks-at-once", 6, |rng, it| {
             (it.layout.files[0].addresses.len() < 10).then(|| rng.between(1, 2).to_string())
         }),
+        ("keep-connections", 12, |rng, _| word(pick(rng, &["0s", "2s", "6s"]))),
     ],
 ];
 

@@ -93,6 +93,7 @@ impl<M: Machine> World<M> {
         let Some((notice, is_early)) = notice else { return };
         let there = &mut self.hosts[host.index()];
         (there.guard.notice, there.guard.keeps) = (notice, Duration::ZERO);
+        there.guard_cleanups += 1;
         if is_early {
             self.send_death_notice(host);
         }

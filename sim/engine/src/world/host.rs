@@ -50,6 +50,9 @@ pub struct Host<M: Machine> {
     /// How often it has lost power.
     #[doc(hidden, alias = "internal")]
     pub power_losses: u32,
+    /// How often its guard has cleaned up after a daemon that died.
+    #[doc(hidden, alias = "internal")]
+    pub guard_cleanups: u32,
     /// Whether the daemon is started again once it has ended by itself.
     pub(super) returns: bool,
     pub(super) guard: Guard,
@@ -99,6 +102,7 @@ impl<M: Machine> Host<M> {
             process: None,
             lives: 0,
             power_losses: 0,
+            guard_cleanups: 0,
             returns: false,
             guard: Guard::default(),
             expires: false,

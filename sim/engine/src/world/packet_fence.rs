@@ -27,7 +27,8 @@ pub(super) struct FencedAddresses {
 
 impl<M: Machine> Host<M> {
     /// Whether the packet fence drops the packets of an address.
-    pub(super) fn drops_packets_of(&self, address: IpAddr) -> bool {
+    #[doc(hidden, alias = "internal")]
+    pub fn drops_packets_of(&self, address: IpAddr) -> bool {
         let drops = |fence: &PacketFence| !fence.open || self.fenced.blocked.contains(&address);
         !self.fence_defeated
             && self.packet_fence.as_ref().is_some_and(drops)

@@ -36,6 +36,7 @@ impl File {
             "fence" if value == "auto" => _ = self.options.remove(name),
             "timing" | "fence" => self.insert(name, format!("'{value}'")),
             "beacons" | "reset-clients" => self.insert(name, is_true(value).to_string()),
+            "keep-connections" => self.insert(name, time(value)),
             "return-home" => self.insert("placement.return-home", is_true(value).to_string()),
             "return-home-after" => self.insert("placement.return-home-after", time(value)),
             _ => return Err(unsupported(name)),

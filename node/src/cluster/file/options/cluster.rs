@@ -1,7 +1,9 @@
 //! Options that stand above all sections.
 
+use standin_core::time::Duration;
+
 use super::super::Profile;
-use super::super::option_values::{name, path};
+use super::super::option_values::{duration, name, path};
 use super::{Spec, nodes};
 use crate::net::fence::Fence;
 use crate::os::instance;
@@ -110,6 +112,17 @@ pub(super) const CLUSTER: &[Spec] = &[
             "Each node tracks up to 100,000 connections, and sends them to the other nodes.",
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.file.reset_clients = yes)),
+    Spec::new("keep-connections")
+        .takes("a duration from \"0s\" to \"1h\"")
+        .unset("\"5m\", or \"0s\" with the hook ctdb-node-lost", "\"5m\"")
+        .says(&[
+            "How long a node keeps the TCP connections of an address that it has released, unless another node takes it.",
+            "They survive if the address comes back. With \"0s\" every release closes them, which frees their locks at once.",
+        ])
+        .read(|value, parsed| {
+            let range = Duration::ZERO..=Duration::from_secs(3_600);
+            duration(value, range).map(|time| parsed.file.keep_connections = Some(time))
+        }),
     Spec::new("metrics")
         .takes(metrics::TAKES)
         .unset("no metrics", "\"0.0.0.0:4380\"")

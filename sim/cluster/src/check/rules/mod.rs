@@ -15,6 +15,7 @@ mod green_light;
 mod history;
 mod hooks;
 mod lapses;
+mod last_holder;
 mod lease_log;
 mod list_changes;
 mod list_progress;
@@ -32,6 +33,7 @@ mod reloads;
 mod routed_clients;
 mod serials;
 mod served;
+mod sockets;
 mod stability;
 mod status;
 mod tolerances;
@@ -93,5 +95,7 @@ pub(crate) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<lease_log::LeaseLog>::boxed(&observer, false),
         RuleChecker::<permits::Permits>::boxed(&observer, false),
         RuleChecker::<routed_clients::RoutedClients>::boxed(&observer, false),
+        RuleChecker::<sockets::Sockets>::boxed(&observer, false),
+        RuleChecker::<last_holder::LastHolder>::boxed(&observer, false),
     ]
 }

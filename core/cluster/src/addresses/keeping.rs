@@ -1,0 +1,143 @@
+//! How [kept sockets](super::kept_sockets) meet the rest of the node: releases, the packet fence, peers and restarts.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use core::net::IpAddr;
+
+use standin_base::host::Placed;
+use standin_base::sorted::difference;
+use standin_base::time::{Duration, Instant};
+use standin_leases::Plant;
+use standin_leases::lists::{self, Lists};
+
+use super::Addresses;
+use super::kept_sockets::KeptSockets;
+use super::last_holders::LastHolders;
+use crate::api::host::Job;
+use crate::api::startup::Startup;
+use crate::context::Context;
+use crate::host_facts::HostFacts;
+use crate::settings::Settings;
+
+impl Addresses {
+    /// Takes over the sockets that the previous daemon has left. If that was killed together with its guard, it has left no
+    /// word of them, so those of the addresses that it served last are destroyed.
+    pub(crate) fn resume_sockets(&mut self, now: Instant, startup: &Startup, host: &HostFacts) {
+        let Some(left) = &startup.kept_connections else { return };
+        let served = startup.last_servers.iter().filter(|(_, node)| **node == startup.address);
+        let unknown = served.map(|(address, _)| address).filter(|address| {
+            self.local.configured(**address).is_some() && !self.local.may_be_here(**address)
+        });
+        let mut all: BTreeMap<IpAddr, i64> = unknown.map(|address| (*address, 0)).collect();
+        all.extend(left);
+        for (address, until) in all {
+            let configured = self.local.configured(address);
+            let interface = configured.and_then(|one| one.interfaces.first()).map_or("", String::as_str);
+            let place = Placed { interface: interface.into(), address, prefix: 0 };
+            let time_left = u64::try_from(until.saturating_sub(host.unix_micros(now))).unwrap_or(0);
+            let until = now + Duration(time_left).min(startup.config.keep_connections);
+            self.keep_sockets(&place, until, startup.address);
+            if until <= now {
+                self.address_taken(address);
+            }
+            self.local.mark(address);
+        }
+    }
+
+    /// Tells the next daemon which sockets this one leaves.
+    pub(crate) fn store_sockets(&self, cx: &mut Context<'_>, host: &HostFacts) {
+        let left = self.sockets.remaining().map(|(address, until)| (address, host.unix_micros(until)));
+        let left: BTreeMap<IpAddr, i64> = left.collect();
+        if !left.is_empty() {
+            cx.run(Job::StoreKeptConnections(left));
+        }
+    }
+
+    /// An address that this node holds is no longer assigned to it. Returns whether its sockets are kept from now on,
+    /// which is pointless once their clients have been reset.
+    pub(crate) fn begin_keeping(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        is_closed: bool,
+        settings: &Settings,
+    ) -> bool {
+        let Some(place) = self.local.place(address).cloned() else { return false };
+        let (time, own) = (settings.keep_connections(), settings.endpoint.ip());
+        self.last_holders.left(address, Some(own), true);
+        let keeps =
+            time > Duration::ZERO && !is_closed && !settings.plants.has(Plant::ReleaseDestroysSockets);
+        keeps && self.keep_sockets(&place, now + time, own)
+    }
+
+    fn keep_sockets(&mut self, place: &Placed, until: Instant, own: IpAddr) -> bool {
+        let is_new = self.sockets.keep(place, until);
+        if is_new {
+            self.last_holders.left(place.address, Some(own), true);
+        }
+        is_new
+    }
+
+    /// Another node has an address, or has had it since this one did.
+    pub(crate) fn address_taken(&mut self, address: IpAddr) {
+        if self.sockets.give_up(address) {
+            self.local.mark(address);
+        }
+    }
+
+    /// Follows a change of a peer's assignment. `node` is none if the peer has left the cluster.
+    pub(crate) fn peer_assignment_changed(&mut self, node: Option<IpAddr>, before: &Lists, after: &Lists) {
+        for address in difference(&before.holds, &after.holds) {
+            self.last_holders.left(*address, node, !before.coming.contains(address));
+        }
+        difference(&after.holds, &before.holds).for_each(|address| self.address_taken(*address));
+    }
+
+    /// The beacons of a pair's other node have begun or ceased to say that it serves an address.
+    pub(crate) fn partner_served(&mut self, address: IpAddr, partner: Option<IpAddr>) {
+        self.last_holders.left(address, partner, true);
+        self.address_taken(address);
+    }
+
+    /// Follows the time and the options. `is_fenced`: the packet fence works, and will go on doing so.
+    #[inline]
+    pub(crate) fn poll_sockets(&mut self, now: Instant, is_fenced: bool, settings: &Settings) {
+        let is_fenced = is_fenced || settings.plants.has(Plant::UnfencedSocketsAreKept);
+        let marked = self.sockets.poll(now, (is_fenced, settings.keep_connections()));
+        marked.into_iter().for_each(|address| self.local.mark(address));
+    }
+
+    /// A job has destroyed sockets of an address. Returns whether none is left.
+    pub(crate) fn sockets_destroyed(&mut self, address: IpAddr) -> bool {
+        self.local.mark(address);
+        self.sockets.destroyed(address)
+    }
+
+    /// An address is served again. Returns whether its sockets have all been kept.
+    pub(crate) fn resume_sockets_of(&mut self, address: IpAddr) -> bool {
+        self.sockets.resume(address)
+    }
+
+    pub(super) fn forget_removed_holders(&mut self, settings: &Settings) {
+        let configured: lists::Addresses = settings.config.addresses.iter().map(|one| one.address).collect();
+        self.last_holders.retain(&configured);
+    }
+
+    /// The nodes that addresses go back to after an outage. Without sockets there is no reason for that.
+    #[inline]
+    pub(crate) fn preferred_holders(&self, settings: &Settings) -> Option<&LastHolders> {
+        let prefers = settings.keep_connections() > Duration::ZERO
+            && !settings.plants.has(Plant::LastHolderIsNotPreferred);
+        prefers.then_some(&self.last_holders)
+    }
+
+    #[inline]
+    pub(crate) const fn sockets(&self) -> &KeptSockets {
+        &self.sockets
+    }
+
+    #[inline]
+    pub(crate) const fn last_holders(&self) -> &LastHolders {
+        &self.last_holders
+    }
+}

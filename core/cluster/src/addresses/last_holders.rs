@@ -1,0 +1,52 @@
+//! Which node has had each address last, as far as this one has seen.
+//!
+//! A node needs a majority's permit for an address, or its partner's consent. So whoever asks these nodes before it adds an
+//! address again learns whether another has had it in between.
+
+use alloc::collections::BTreeMap;
+use core::net::IpAddr;
+
+use standin_leases::lists::{Addresses, Lists};
+
+use crate::transport::peers::Peers;
+
+/// The holders whose time with an address has ended.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct LastHolders {
+    /// None if it was assigned to another node afterwards, which may or may not have served it.
+    nodes: BTreeMap<IpAddr, Option<IpAddr>>,
+}
+
+impl LastHolders {
+    pub(super) fn resume(stored: &BTreeMap<IpAddr, IpAddr>) -> Self {
+        Self { nodes: stored.iter().map(|(address, node)| (*address, Some(*node))).collect() }
+    }
+
+    /// An address is no longer assigned to a node, or that node is out of sight.
+    pub(super) fn left(&mut self, address: IpAddr, node: Option<IpAddr>, has_served: bool) {
+        if has_served || self.of(address) != node {
+            self.nodes.insert(address, node.filter(|_| has_served));
+        }
+    }
+
+    /// The node that has served an address last, if that is certain.
+    pub(crate) fn of(&self, address: IpAddr) -> Option<IpAddr> {
+        self.nodes.get(&address).copied().flatten()
+    }
+
+    /// The addresses that `node` is about to acquire by its `lists`, and that another node has had since it did.
+    pub(crate) fn objections(&self, node: IpAddr, lists: &Lists, own: &Lists, peers: &Peers) -> Addresses {
+        let others = || peers.iter().filter(|(at, _)| *at != node).map(|(_, peer)| &*peer.lists).chain([own]);
+        let was_taken = |address: &&IpAddr| {
+            self.nodes.get(address).is_some_and(|last| *last != Some(node))
+                || others().any(|other| other.holds.contains(*address))
+        };
+        lists.coming.iter().filter(was_taken).copied().collect()
+    }
+
+    /// Forgets the addresses that a reload has removed.
+    pub(super) fn retain(&mut self, configured: &Addresses) {
+        self.nodes.retain(|address, _| configured.contains(address));
+    }
+}

@@ -1,0 +1,77 @@
+//! What a node knows when it starts, beside its configuration.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::host::FileError;
+use standin_base::time::Duration;
+use standin_leases::Plants;
+
+use super::config::{Config, PORT};
+
+/// What a node knows when it starts.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Startup {
+    /// This node's own address.
+    pub address: IpAddr,
+    /// The configuration.
+    pub config: Config,
+    /// The port of all nodes.
+    pub port: u16,
+    /// The node starts drained, as after a package upgrade.
+    pub drained: bool,
+    /// That drain ends by itself after this time.
+    pub drained_for: Option<Duration>,
+    /// What [`Job::StoreDrain`](crate::Job::StoreDrain) has stored.
+    pub drain_persists: bool,
+    /// What [`Job::StorePauseVersion`](crate::Job::StorePauseVersion) has stored, or 0.
+    pub pause_version: u64,
+    /// What [`Job::StoreGrantLimit`](crate::Job::StoreGrantLimit) has stored; zero if nothing, and
+    /// [`Timing::FAILOVER_MAX`](standin_leases::timing::Timing::FAILOVER_MAX) if it cannot be read.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub grant_limit: Duration,
+    /// The second value that [`Job::StoreGrantLimitWithAllowance`](crate::Job::StoreGrantLimitWithAllowance) has stored, or zero.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub grant_allowance: Duration,
+    /// The last holder of each address, with its number at that time, according to the stored history of moves.
+    pub last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
+    /// The node that has served each address last by the same history, even if an outage has followed.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub last_servers: BTreeMap<IpAddr, IpAddr>,
+    /// What [`Job::StoreKeptConnections`](crate::Job::StoreKeptConnections) has stored: until when the sockets of each address
+    /// may stay, in microseconds since 1970. With none, every release destroys them, whatever the configuration says.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub kept_connections: Option<BTreeMap<IpAddr, i64>>,
+    /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
+    pub stored_serial: Result<Vec<u8>, FileError>,
+    /// A bug planted in the leases, to test the simulator's checkers.
+    pub plants: Plants,
+}
+
+impl Startup {
+    /// An ordinary start of the node with this address.
+    #[must_use]
+    pub fn new(address: IpAddr, config: Config) -> Self {
+        let (last_holders, plants) = Default::default();
+        let port = config.port.unwrap_or(PORT);
+        Self {
+            address,
+            config,
+            port,
+            drained: false,
+            drained_for: None,
+            drain_persists: false,
+            pause_version: 0,
+            grant_limit: Duration::ZERO,
+            grant_allowance: Duration::ZERO,
+            last_holders,
+            last_servers: BTreeMap::new(),
+            kept_connections: None,
+            stored_serial: Err(FileError::Missing),
+            plants,
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! After an outage of all nodes, an address goes back to its last holder, which may still have its connections.
+//!
+//! Nodes do not recover at the same instant, so the others wait a moment for it. They do not where only one node at a time
+//! can serve, as with a database's primary: there the gap between two holders is a switchover.
+//!
+//! Every node follows the outages, because any may lead next.
+
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::lists::{Addresses, Lists};
+use standin_leases::message::Report;
+use standin_leases::{Leases, Member};
+
+use crate::api::config::Config;
+use crate::api::node_flags::NodeFlags;
+use crate::transport::heartbeat::NodeState;
+
+/// How much later than the first node the last holder may become eligible.
+const LAST_HOLDER_WAIT: Duration = Duration::from_secs(1);
+/// After this long without a standby, the next gap counts as a switchover.
+const ALONE_FOR: Duration = Duration::from_secs(10);
+
+/// The addresses that no node could serve for a while.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Outages {
+    /// Until when each may wait for its last holder ([`Instant::NEVER`] while no node can take it), and whether it had a standby.
+    waits: BTreeMap<IpAddr, (Instant, bool)>,
+    /// Since when each assigned address has had no standby.
+    alone_since: BTreeMap<IpAddr, Instant>,
+    /// The revision of all offers and whether this node had a lease, as last followed.
+    followed: Option<(u64, bool)>,
+    /// When the first wait ends that the last placement has heeded.
+    due: Option<Instant>,
+}
+
+impl Outages {
+    /// Follows the nodes' offers. Returns whether a wait has ended, so that the addresses have to be placed again.
+    #[inline]
+    pub(super) fn poll(&mut self, now: Instant, config: &Config, leases: &Leases, is_enabled: bool) -> bool {
+        let inputs = (leases.offers_changed(), leases.lease_end().is_some());
+        if is_enabled && self.followed.replace(inputs) != Some(inputs) {
+            self.follow(now, config, leases);
+        }
+        self.due.take_if(|due| now >= *due).is_some()
+    }
+
+    #[inline(never)]
+    fn follow(&mut self, now: Instant, config: &Config, leases: &Leases) {
+        let own =
+            Report { leased: leases.lease_end().is_some(), lists: Some(leases.lists()), ..Report::default() };
+        let live = leases.others().filter(|other| leases.is_live(now, *other));
+        let reports: Vec<&Report> = live.filter_map(|other| leases.report_of(other)).chain([&own]).collect();
+        for address in config.addresses.iter().map(|one| one.address) {
+            let eligible = reports.iter().filter(|report| is_eligible(report, address)).take(2).count();
+            let is_held = reports.iter().any(|report| report.lists().holds.contains(&address));
+            if eligible > 1 {
+                self.alone_since.remove(&address);
+            } else if is_held {
+                self.alone_since.entry(address).or_insert(now);
+            }
+            if eligible > 0 && is_held {
+                self.waits.remove(&address);
+                continue;
+            } else if eligible == 0 {
+                let had_standby =
+                    self.alone_since.get(&address).is_none_or(|since| now.since(*since) < ALONE_FOR);
+                self.waits.entry(address).or_insert((Instant::NEVER, had_standby));
+            }
+            if let Some((until, _)) = self.waits.get_mut(&address) {
+                let is_impaired =
+                    |report: &&Report| report.leased && report.lists().refused.contains(&address);
+                let has_taker = eligible > 0 || reports.iter().any(is_impaired);
+                *until = if has_taker { (now + LAST_HOLDER_WAIT).min(*until) } else { Instant::NEVER };
+            }
+        }
+    }
+
+    /// Forgets the addresses that a reload has removed.
+    pub(super) fn configure(&mut self, config: &Config) {
+        let configured: Addresses = config.addresses.iter().map(|one| one.address).collect();
+        self.waits.retain(|address, _| configured.contains(address));
+        self.alone_since.retain(|address, _| configured.contains(address));
+    }
+
+    /// Makes the `reports` say that the last holder still holds an address, or while that is awaited that no other node
+    /// offers it. An operator's move does not wait.
+    pub(super) fn prefer_last_holders(
+        &mut self,
+        now: Instant,
+        reports: &mut [(Member, Report)],
+        last_holder: impl Fn(IpAddr) -> Option<Member>,
+    ) {
+        self.due = None;
+        let mut awaited = Addresses::new();
+        for (&address, &(until, had_standby)) in
+            self.waits.iter().filter(|(_, (until, _))| *until != Instant::NEVER)
+        {
+            let holder = reports.iter().find(|(_, report)| report.lists().holds.contains(&address));
+            let Some(last) = holder.map(|(member, _)| *member).or_else(|| last_holder(address)) else {
+                continue;
+            };
+            // A node that clients may not reach is no successor in a switchover.
+            let is_outage = had_standby || !reports.iter().any(|(_, report)| is_eligible(report, address));
+            let report = reports.iter_mut().find(|(member, _)| *member == last).map(|(_, report)| report);
+            let may_return = report.as_ref().is_none_or(|report| may_return(report, address));
+            if let Some(report) = report.filter(|report| is_eligible(report, address)) {
+                report.lists.iter_mut().for_each(|lists| _ = Arc::make_mut(lists).holds.insert(address));
+            } else if now < until && is_outage && may_return {
+                awaited.insert(address);
+                self.due = Some(self.due.map_or(until, |due| due.min(until)));
+            }
+        }
+        let all = reports.iter_mut().filter_map(|(_, report)| report.lists.as_mut());
+        for lists in all.filter(|_| !awaited.is_empty()) {
+            let Lists { offers, failed, refused, wants, .. } = Arc::make_mut(lists);
+            for list in [offers, failed, refused] {
+                list.retain(|address| !awaited.contains(address) || wants.contains(address));
+            }
+        }
+    }
+
+    pub(super) const fn next_deadline(&self) -> Option<Instant> {
+        self.due
+    }
+}
+
+/// Whether a node can serve an address, if only despite a `serve-last` check.
+fn is_eligible(report: &Report, address: IpAddr) -> bool {
+    let Lists { offers, failed, .. } = report.lists();
+    report.leased && (offers.contains(&address) || failed.contains(&address))
+}
+
+/// Whether a node that is not eligible may soon be: no operator has drained it, and the address has not failed there.
+fn may_return(report: &Report, address: IpAddr) -> bool {
+    let is_drained = !(NodeState::decode(report.word, None).flags - NodeFlags::UNHEALTHY).is_empty();
+    !is_drained && !report.lists().refused.contains(&address)
+}
