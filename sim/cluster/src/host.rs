@@ -2,6 +2,7 @@
 
 mod commands;
 mod driver;
+mod routes;
 pub(super) mod systemd;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,8 +15,8 @@ use standin_base::machine::{Datagram, JobId};
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_cluster::{
-    Cluster, Config, Done, Fact, Fence, Job, MoveStage, Request, RequestId, Response, RouteFailure, RouteSet,
-    Startup, Status,
+    Cluster, Config, Done, Fact, Fence, Job, MoveStage, Request, RequestId, Response, RouteSet, Startup,
+    Status,
 };
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
@@ -31,6 +32,7 @@ use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, Translator, World};
 
 use self::commands::{run_check, run_hook};
+use self::routes::sync_routes;
 use self::systemd::Systemd;
 use super::beacons::{self, Dropped};
 use super::clients::{self, Clients};
@@ -579,23 +581,4 @@ fn load_config(world: &World<impl Simulated>, host: HostId) -> Done {
     let mut config = Config::clone(&files.config);
     config.host.node = config.nodes.iter().copied().find(|node| world.host(host).kernel.holds(*node));
     Done::Config(Ok(config.into()))
-}
-
-/// Routes that are installed stay. New ones fail on an interface that is down, and while the kernel refuses them.
-fn sync_routes(world: &mut World<impl Simulated>, host: HostId, sets: Vec<RouteSet>) -> Done {
-    let before = std::mem::take(&mut activity_mut(world, host).routes);
-    let (kernel, refuses) = (&world.host(host).kernel, faults(world, host).refuses_routes);
-    let is_up = |name: &str| kernel.interface(name).is_some_and(|interface| interface.admin_up);
-    let (installed, failed): (Vec<_>, Vec<_>) =
-        sets.into_iter().partition(|set| before.contains(set) || !refuses && is_up(&set.interface));
-    let mut failures = Vec::new();
-    for set in &failed {
-        let failure =
-            |line| RouteFailure::new(Some(set.address), format!("`{line}`: Network is unreachable"));
-        failures.extend(set.routes.iter().chain(&set.rules).map(failure));
-    }
-    let activity = activity_mut(world, host);
-    (activity.routes, activity.unrouted) = (installed, failures.first().and_then(|first| first.address));
-    world.news.push(News::Changed);
-    Done::Routes(failures)
 }

@@ -8,7 +8,7 @@ use standin_base::host::Placed;
 use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
-use standin_leases::lists::{self, Lists};
+use standin_leases::lists::Lists;
 
 use super::Addresses;
 use super::kept_sockets::KeptSockets;
@@ -30,6 +30,10 @@ impl Addresses {
         });
         let mut all: BTreeMap<IpAddr, i64> = unknown.map(|address| (*address, 0)).collect();
         all.extend(left);
+        // An address that has left the file, and is on this host again, is another program's.
+        all.retain(|address, _| {
+            self.local.configured(*address).is_some() || !self.local.may_be_here(*address)
+        });
         for (address, until) in all {
             let configured = self.local.configured(address);
             let interface = configured.and_then(|one| one.interfaces.first()).map_or("", String::as_str);
@@ -118,9 +122,8 @@ impl Addresses {
         self.sockets.resume(address)
     }
 
-    pub(super) fn forget_removed_holders(&mut self, settings: &Settings) {
-        let configured: lists::Addresses = settings.config.addresses.iter().map(|one| one.address).collect();
-        self.last_holders.retain(&configured);
+    pub(super) fn configure_last_holders(&mut self, settings: &Settings) {
+        self.last_holders.configure(settings.config.addresses.iter().map(|one| one.address).collect());
     }
 
     /// The nodes that addresses go back to after an outage. Without sockets there is no reason for that.

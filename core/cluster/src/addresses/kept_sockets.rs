@@ -200,6 +200,10 @@ impl KeptSockets {
         self.kept.contains_key(&address)
     }
 
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.kept.keys().copied()
+    }
+
     /// Whether every destruction that is due has ended.
     pub(crate) fn is_idle(&self) -> bool {
         self.kept.values().all(|kept| !kept.is_stale && kept.destroying.is_none())

@@ -16,16 +16,19 @@ use crate::transport::peers::Peers;
 pub(crate) struct LastHolders {
     /// None if it was assigned to another node afterwards, which may or may not have served it.
     nodes: BTreeMap<IpAddr, Option<IpAddr>>,
+    /// Only these are remembered, whatever peers report.
+    configured: Addresses,
 }
 
 impl LastHolders {
     pub(super) fn resume(stored: &BTreeMap<IpAddr, IpAddr>) -> Self {
-        Self { nodes: stored.iter().map(|(address, node)| (*address, Some(*node))).collect() }
+        let nodes = stored.iter().map(|(address, node)| (*address, Some(*node))).collect();
+        Self { nodes, ..Self::default() }
     }
 
     /// An address is no longer assigned to a node, or that node is out of sight.
     pub(super) fn left(&mut self, address: IpAddr, node: Option<IpAddr>, has_served: bool) {
-        if has_served || self.of(address) != node {
+        if self.configured.contains(&address) && (has_served || self.of(address) != node) {
             self.nodes.insert(address, node.filter(|_| has_served));
         }
     }
@@ -45,8 +48,9 @@ impl LastHolders {
         lists.coming.iter().filter(was_taken).copied().collect()
     }
 
-    /// Forgets the addresses that a reload has removed.
-    pub(super) fn retain(&mut self, configured: &Addresses) {
+    /// Follows the file, and forgets the addresses that a reload has removed.
+    pub(super) fn configure(&mut self, configured: Addresses) {
         self.nodes.retain(|address, _| configured.contains(address));
+        self.configured = configured;
     }
 }

@@ -13,7 +13,7 @@ use core::net::IpAddr;
 use standin_base::host;
 use standin_base::host::{AddressError, Placed};
 use standin_base::sorted::difference;
-use standin_base::time::Instant;
+use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::kernel::{Change, Kernel};
 use standin_leases::addresses::reconcile::{Reconciler, Step, Then};
 use standin_leases::message::Lists;
@@ -204,7 +204,9 @@ impl LocalAddresses {
             return;
         };
         interface.up = up;
-        if !up && interface.load > 0 {
+        // A link that flaps must not delay the offers again and again.
+        let is_repeated = self.link_lost.is_some_and(|at| cx.now.since(at) < Duration::from_secs(1));
+        if !up && interface.load > 0 && !is_repeated {
             self.link_lost = Some(cx.now);
         }
         self.link_revision += 1;

@@ -111,7 +111,7 @@ impl Addresses {
         self.claims.configure(cx.now, &settings.config.addresses, settings.config.claims);
         let counts = self.local.configure(cx, settings.config.addresses_for(settings.endpoint.ip()));
         self.services.configure(cx, &settings.config, |address| self.local.configured(address).is_some());
-        self.forget_removed_holders(settings);
+        self.configure_last_holders(settings);
         (counts, Changed::OFFERS)
     }
 

@@ -39,7 +39,9 @@ impl Clients {
             return self.resets.is_closed(address);
         };
         let is_looked_after = || match peers.can_take(address) {
-            true => peers.iter().all(|(at, peer)| !peer.up || transport.streams().is_ready(at)),
+            true => peers
+                .iter()
+                .all(|(at, peer)| !peer.up || !peer.can_take(address) || transport.streams().is_ready(at)),
             false => may_keep,
         };
         let is_abandoned =

@@ -100,6 +100,11 @@ impl Clients {
         self.resets.suspend_watch(address);
     }
 
+    /// The previous daemon has left sockets. Their destruction lists them, so that the next holder can reset their clients.
+    pub(crate) fn sockets_inherited(&mut self, address: IpAddr) {
+        self.resets.begin_list(address, true);
+    }
+
     #[inline]
     pub(crate) const fn resets(&self) -> &Resets {
         &self.resets

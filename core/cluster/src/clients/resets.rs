@@ -125,11 +125,15 @@ impl Resets {
         if self.watches.contains_key(&place.address) {
             return false;
         }
-        let list = self.new_list(place.address);
-        self.watches
-            .insert(place.address, Watch { list, is_shared: false, is_closed: false, is_suspended: false });
+        self.begin_list(place.address, false);
         cx.run(Job::WatchConnections(place.clone()));
         true
+    }
+
+    /// From now on the host's reports for an address go into a new list.
+    pub(super) fn begin_list(&mut self, address: IpAddr, is_suspended: bool) {
+        let list = self.new_list(address);
+        self.watches.insert(address, Watch { list, is_shared: false, is_closed: false, is_suspended });
     }
 
     fn new_list(&mut self, address: IpAddr) -> ListId {

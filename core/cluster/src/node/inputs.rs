@@ -109,6 +109,9 @@ impl Node {
         self.changes.record(self.pace.follow_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         self.apply_config(cx, &FirstRuns::new());
         self.addresses.resume_sockets(cx.now, startup, &self.host);
+        if self.settings.config.reset_clients {
+            self.addresses.sockets().addresses().for_each(|address| self.clients.sockets_inherited(address));
+        }
         // What an earlier run has left must go before this node reports that it has nothing.
         let left: Vec<IpAddr> = self
             .addresses

@@ -86,7 +86,9 @@ impl Node {
 
     /// Before an address is released: its clients are reset at once, or its sockets are kept until another node has it.
     fn decide_about_sockets(&mut self, cx: &mut Context<'_>, address: IpAddr, is_assigned: bool) {
-        let may_keep = self.settings.keep_connections() > Duration::ZERO;
+        // IPv6 sockets need the packet fence, which ends with the daemon.
+        let may_keep = self.settings.keep_connections() > Duration::ZERO
+            && !(address.is_ipv6() && self.shutdown.has_begun());
         let is_closed = self.clients.before_reconcile(
             cx,
             (address, is_assigned, may_keep),

@@ -274,6 +274,12 @@ impl Peer {
         is_served(&self.lists, address)
     }
 
+    /// Whether the leader could assign it an address.
+    pub(crate) fn can_take(&self, address: IpAddr) -> bool {
+        let offers = self.lists.offers.contains(&address) || self.lists.failed.contains(&address);
+        self.leased && !self.state.stopping && offers
+    }
+
     /// Whether its heartbeats have said for a while that it does not hear this node.
     pub(crate) fn is_deaf(&self) -> bool {
         self.deaf_since.zip(self.heard).is_some_and(|(since, last)| last.since(since) >= RECENT)
@@ -430,8 +436,7 @@ impl Peers {
 
     /// Whether a peer with a lease offers an address, if only as a degraded node.
     pub(crate) fn can_take(&self, address: IpAddr) -> bool {
-        let offers = |lists: &Lists| lists.offers.contains(&address) || lists.failed.contains(&address);
-        self.0.values().any(|peer| peer.leased && !peer.state.stopping && offers(&peer.lists))
+        self.0.values().any(|peer| peer.can_take(address))
     }
 }
 
