@@ -106,11 +106,10 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
             let formats = try_out(root, "formats-trial", &[rpm, &rpm::make(&tree)?, tarball])?;
             let witness = |package| try_out(root, "witness-trial", &[package, package]);
             let witness = witness(rpm)?.max(witness(tarball)?);
-            Ok(formats.max(witness).max(try_out(root, "units-trial", &debs[..1])?).max(try_out(
-                root,
-                "ansible-trial",
-                &debs,
-            )?))
+            let units = try_out(root, "units-trial", &debs[..1])?;
+            let services = try_out(root, "services-trial", &debs[..1])?;
+            let ansible = try_out(root, "ansible-trial", &debs)?;
+            Ok(formats.max(witness).max(units).max(services).max(ansible))
         }
         _ => Ok(status),
     }
