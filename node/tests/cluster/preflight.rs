@@ -100,3 +100,19 @@ fn each_protocol_is_tried_with_and_without_daemons() {
     bed.stop(1).unwrap();
     prints(&bed, &check, &["no daemon runs on it yet", "exit 0"]);
 }
+
+#[test]
+fn leftovers_of_keepalived_are_warnings() {
+    let Some(bed) = hosts("pre-vrrp", 1) else { return };
+    let (address, check) = (bed.addresses()[0], format!("check {FILE}"));
+    shell(
+        &bed,
+        0,
+        &format!("ip link set eth1 address 00:00:5e:00:01:33 && ip address add {address}/32 dev lo"),
+    );
+    write(&bed, &(nodes_line(&[0]) + &section(&address)));
+    prints(&bed, &check, &["eth1 has a VRRP MAC address", "an IPVS real server needs a local route"]);
+    write(&bed, &(nodes_line(&[0]) + "beacons = false\n" + &section(&address)));
+    let output = shell(&bed, 0, &format!("{STANDIN} {check} 2>&1; true"));
+    assert!(!output.contains("VRRP MAC"), "{output}");
+}

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use super::draft::{Section, duration, name, quoted};
+use super::keepalived::notify::State;
 use super::keepalived::tracking::Track;
 use super::notes::{Kind, Notes, Place};
 use super::probe::{Check, Probe, is_one_of};
@@ -26,7 +27,8 @@ struct Planned {
     units: Vec<(usize, i64)>,
 }
 
-/// The sections, and what each unit names. A check that all units require counts for the host.
+/// The sections, and what each unit names. A check that all units require counts for the host, unless it may test a
+/// role, such as that of a primary, which would leave the other hosts unhealthy.
 ///
 /// # Errors
 /// There are too many checks.
@@ -55,6 +57,12 @@ pub(super) fn checks(
     }
     let mut named: Vec<Named> = units.iter().map(|_| Named::default()).collect();
     let (mut sections, mut taken) = (Vec::new(), Vec::new());
+    // FAULT scripts run from the hook `unfit`, which only a check of the whole host triggers.
+    let needs_unfit = units
+        .iter()
+        .flat_map(Unit::instances)
+        .flat_map(|one| &one.notify)
+        .any(|script| script.state == State::Fault);
     for Planned { place, check, units: users } in planned {
         let name = name(&check.name, &mut taken);
         let section = section(&check, &name, place);
@@ -62,7 +70,15 @@ pub(super) fn checks(
             notes.add(Kind::Missing, place, format!("the check is omitted: {why}"));
             continue;
         }
-        if users.len() == units.len() && users.iter().all(|(_, weight)| *weight == 0) {
+        let may_be_role = check.invert || !check.probe.tests_presence();
+        let all_require = users.len() == units.len() && users.iter().all(|(_, weight)| *weight == 0);
+        if all_require && (needs_unfit || !may_be_role) {
+            if may_be_role {
+                let what = "this check counts for the whole host, so that its failure runs the script for FAULT. If it \
+                            passes only on one host, such as a primary, the others are always unhealthy: name it in \
+                            `checks` of the addresses instead";
+                notes.add(Kind::Different, place, what);
+            }
             sections.push(section);
             continue;
         }
@@ -72,10 +88,7 @@ pub(super) fn checks(
         };
         let alarm = if check.is_flag {
             Some("never")
-        } else if !check.invert
-            && check.probe.tests_presence()
-            && users.iter().all(|(at, _)| runs_everywhere(&units[*at]))
-        {
+        } else if !may_be_role && users.iter().all(|(at, _)| runs_everywhere(&units[*at])) {
             Some("any-down")
         } else {
             let what = "if this check should pass on all hosts, add `alarm = \"any-down\"`: otherwise a standby on which \

@@ -9,7 +9,7 @@ use super::checks::checks;
 use super::commands::{address_hooks, commands};
 use super::draft::{Draft, check_nodes, list, name, quoted, table};
 use super::keepalived::host::{Host, Instance};
-use super::keepalived::{real_servers, script_notes};
+use super::keepalived::{mail, real_servers, script_notes};
 use super::nodes::nodes;
 use super::notes::{Kind, Notes, Place, quoted as shown};
 use super::scores::{placement, scores};
@@ -93,8 +93,28 @@ pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -
     }
     sections.extend(placement(&scores, notes));
     sections.extend(checks);
-    sections.push(commands(hosts, &owners, &firsts, notes));
-    Ok(Draft { nodes, timing: timing(hosts, notes), sections })
+    let sends_mail = mail::is_sent(hosts, notes);
+    sections.push(commands(hosts, &owners, &firsts, sends_mail, notes));
+    let timing = timing(hosts, notes);
+    report_general_changes(nodes.len(), timing.is_none(), notes);
+    Ok(Draft { nodes, timing, sections })
+}
+
+/// What changes whatever the files say.
+fn report_general_changes(nodes: usize, has_default_timing: bool, notes: &mut Notes) {
+    let mut what = "in general, the nodes use port 4379 (TCP and UDP) instead of VRRP.".to_owned();
+    if nodes > 2 {
+        what += &format!(
+            " They need a majority: if {} of the {nodes} hosts are lost, no address is served until enough return, or \
+             you run `standin force-quorum`.",
+            nodes.div_ceil(2)
+        );
+    }
+    if has_default_timing {
+        what += " A silent host is replaced after half a second: for hosts that pause, `timing = \"3s\"` is about \
+                 keepalived's default.";
+    }
+    notes.add(Kind::Different, Place::END, what.trim_end_matches('.'));
 }
 
 /// VRRP notices a dead port on every link that has an instance. A pair needs the default gateway there.

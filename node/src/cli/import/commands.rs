@@ -14,6 +14,9 @@ use super::probe::is_one_of;
 use super::units::Shared;
 use crate::cluster::RUN;
 
+/// The packaged script for mail and webhooks.
+const MAILER: &str = "/usr/lib/standin/notify";
+
 /// Adds the hooks of an instance to the section of its first address.
 pub(super) fn address_hooks(section: Section, one: &Shared<'_>) -> Section {
     let [master, backup, fault] =
@@ -37,9 +40,12 @@ pub(super) fn commands(
     hosts: &[Host],
     owners: &[IpAddr],
     instances: &[(&Shared<'_>, bool)],
+    sends_mail: bool,
     notes: &mut Notes,
 ) -> Section {
-    let (marker, mut faults, mut backups) = (marker(), Vec::new(), Vec::new());
+    // Mail comes first in a hook, so that the hook's exit status is that of the notify script.
+    let mail = |event: &str| Vec::from_iter(sends_mail.then(|| format!("{MAILER} {event}")));
+    let (marker, mut faults, mut backups) = (marker(), mail("unfit"), Vec::new());
     for (one, has_own_checks) in instances {
         report(one, *has_own_checks, notes);
         faults.extend(scripts(one, State::Fault, owners));
@@ -48,7 +54,7 @@ pub(super) fn commands(
     let startup: Vec<_> =
         owners.iter().zip(hosts).map(|(node, host)| (*node, host.startup.clone())).collect();
     let mut start: Vec<String> = merged(&startup).into_iter().collect();
-    let mut fit = Vec::new();
+    let mut fit = mail("fit");
     if !backups.is_empty() {
         let backups = backups.join("\n");
         faults.insert(0, format!("touch {marker}"));
@@ -63,6 +69,8 @@ pub(super) fn commands(
     Section::new("[commands]", place)
         // keepalived sets no limit, and this is the longest.
         .optional("timeout", has_scripts.then(|| quoted("1h")))
+        .optional("address-up", for_host(mail("address-up")))
+        .optional("address-down", for_host(mail("address-down")))
         .optional("unfit", for_host(faults))
         .optional("fit", for_host(fit))
         .optional("start", for_host(start))

@@ -27,8 +27,12 @@ pub(super) fn nodes(hosts: &[Host], named: &[IpAddr]) -> Result<(Vec<IpAddr>, Ve
             }
         }
     }
-    if all.len() < 2 && hosts.iter().all(|host| host.instances.is_empty()) {
-        return Err("there is nothing to import (expected a `vrrp_instance`)".to_owned());
+    if hosts.iter().all(|host| host.is_empty() || all.len() < 2 && host.instances.is_empty()) {
+        return Err(
+            "there is nothing to import (expected a `vrrp_instance`); Pacemaker is migrated by hand: see \
+             docs/guides/migrate.md"
+                .to_owned(),
+        );
     }
     if all.len() < 2 {
         return Err(unknown(hosts.len()));

@@ -13,6 +13,11 @@ pub(super) struct Place {
     pub(super) line: usize,
 }
 
+impl Place {
+    /// No line. Its note comes last among those of its kind.
+    pub(super) const END: Self = Self { file: usize::MAX, line: 0 };
+}
+
 /// How much a note matters; the first are told first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]

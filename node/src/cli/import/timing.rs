@@ -31,6 +31,10 @@ pub(super) fn timing(hosts: &[Host], notes: &mut Notes) -> Option<String> {
         }
     };
     for (place, wait) in instances().filter_map(|one| Some((one.advert_place?, one.master_down))) {
+        // The closing note covers keepalived's default.
+        if timing.is_none() && wait == Duration::from_secs(3) {
+            continue;
+        }
         let seconds = wait.as_micros() as f64 / 1e6;
         let what =
             format!("with this `advert_int`, keepalived waits about {seconds} s for a silent host. {ours}");

@@ -333,9 +333,13 @@ fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>
     for public in file.addresses.iter().map(|one| &one.public).filter(|one| !served.contains(&one.address)) {
         if let Some(interface) = host.interface_with(public) {
             let address = public.address;
+            let instead = match interface.as_str() {
+                "lo" => "; an IPVS real server needs a local route instead, as docs/guides/ipvs.md explains",
+                _ => "",
+            };
             findings.warnings.push(format!(
                 "{address} is on {interface} although no daemon runs here: remove it from the host's network \
-                 configuration"
+                 configuration{instead}"
             ));
         }
     }

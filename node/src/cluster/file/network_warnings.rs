@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::IpAddr;
 
+use nix::ifaddrs::getifaddrs;
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::summarise;
 
@@ -54,9 +55,10 @@ impl ClusterFile {
 summarise(addresses.into_iter())?))).collect()
     }
 
-    /// Problems with this host's bridges, routes, proxy ARP and means to reset clients, a line each.
+    /// Problems with this host's bridges, routes, MAC addresses, proxy ARP and means to reset clients, a line each.
     pub(crate) fn network_warnings(&self) -> Vec<String> {
-        let names = self.addresses.iter().flat_map(|one| one.public.interfaces.iter().cloned()).collect();
+        let names: BTreeSet<String> =
+            self.addresses.iter().flat_map(|one| one.public.interfaces.iter().cloned()).collect();
         let mut warnings = uplinks::warnings(&names).unwrap_or_default();
         for (route, address) in routes::conflicts(self.first_addresses().flat_map(|one| {
             one.routes.iter().map(|route| (route, &one.public.interfaces[..], one.public.address))
@@ -65,6 +67,15 @@ summarise(addresses.into_iter())?))).collect()
                 "the route `{route}` of {address} conflicts with a route of this host, which will leave the address to \
                  other nodes (expected another `table` or `metric`)"
             ));
+        }
+        if !self.no_beacons {
+            for name in with_vrrp_mac().iter().filter(|name| names.contains(*name)) {
+                warnings.push(format!(
+                    "{name} has a VRRP MAC address: if other nodes have it too, a standby's beacons make the switch send \
+                     the clients' packets to that standby (expected a MAC address that only this host has, or \
+                     `beacons = false`)"
+                ));
+            }
         }
         if self.reset_clients {
             warnings.extend(socket_diagnostics_warning().map(String::from));
@@ -82,6 +93,18 @@ summarise(addresses.into_iter())?))).collect()
         }
         warnings
     }
+}
+
+/// The interfaces whose MAC address is that of a virtual router, for IPv4 or IPv6 (RFC 9568, section 7.3).
+fn with_vrrp_mac() -> Vec<String> {
+    let mut names = Vec::new();
+    for found in getifaddrs().into_iter().flatten() {
+        let mac = found.address.as_ref().and_then(|address| address.as_link_addr()?.addr());
+        if matches!(mac, Some([0, 0, 0x5e, 0, 1 | 2, _])) {
+            names.push(found.interface_name);
+        }
+    }
+    names
 }
 
 fn is_set(interface: &str, option: &str) -> bool {

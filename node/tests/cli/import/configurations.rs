@@ -39,7 +39,7 @@ fn two_web_hosts_become_a_cluster() {
         "address = \"192.0.2.10/24\"",
         "weights = { \"chk_nginx\" = -20 }",
     ];
-    let notes = ["a.conf:4,8, tests/import/configurations/web-pair/b.conf:4,8: no mail is sent"];
+    let notes = ["a.conf:4,8, tests/import/configurations/web-pair/b.conf:4,8: keepalived sends no mail"];
     becomes(&["web-pair/a.conf", "web-pair/b.conf"], &TWO, &lines, &notes);
 }
 
@@ -84,7 +84,8 @@ fn three_hosts_of_a_control_plane_become_a_cluster() {
         r#"priority = { "10.0.0.1" = 101, "10.0.0.2" = 100, "10.0.0.3" = 99 }"#,
         "down-after = 11",
     ];
-    becomes(&files.each_ref().map(String::as_str), &[], &lines, &["create a cluster key with `standin key`"]);
+    let notes = ["create a cluster key with `standin key`", "if 2 of the 3 hosts are lost"];
+    becomes(&files.each_ref().map(String::as_str), &[], &lines, &notes);
 }
 
 #[test]
@@ -135,8 +136,12 @@ fn addresses_of_several_vlans_keep_their_interfaces() {
 
 #[test]
 fn mails_and_events_have_something_in_their_place() {
-    let lines = ["command = \"bash -c '</dev/tcp/127.0.0.1/25'\"", "every = \"10s\""];
-    let notes = ["`standin status --nagios`", "no SNMP", "a FIFO", "Standin runs this in a shell"];
+    let lines = [
+        "command = \"bash -c '</dev/tcp/127.0.0.1/25'\"",
+        "every = \"10s\"",
+        "address-up = \"/usr/lib/standin/notify address-up\"",
+    ];
+    let notes = ["MAIL_TO (here `noc@example.com`)", "no SNMP", "a FIFO", "Standin runs this in a shell"];
     becomes(&["monitored/keepalived.conf"], &TWO, &lines, &notes);
 }
 

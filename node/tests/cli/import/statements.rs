@@ -159,6 +159,41 @@ fn an_empty_file_is_refused_for_being_empty() {
 }
 
 #[test]
+fn a_file_of_pacemaker_is_refused_even_with_nodes() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(file.path(), "primitive vip IPaddr2 params ip=192.0.2.10\n").unwrap();
+    let nodes = ["10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap()];
+    let refused = import(&[file.path().to_owned()], &nodes).unwrap_err();
+    assert!(refused.contains("Pacemaker is migrated by hand"), "{refused}");
+}
+
+#[test]
+fn a_check_that_may_test_a_role_belongs_to_the_address() {
+    let top = "vrrp_script s { script \"curl -f http://localhost:8008/primary\" }";
+    becomes(top, "track_script { s }", &["checks = [\"s\"]"], &[]);
+    let (toml, said) = imported(top, ["track_script { s }\nnotify_fault /bin/fault"; 2]);
+    assert!(!toml.contains("checks =") && said.contains("counts for the whole host"), "{toml}{said}");
+    let (toml, _) = imported("vrrp_script s { script \"pidof nginx\" }", ["track_script { s }"; 2]);
+    assert!(!toml.contains("checks ="), "{toml}");
+}
+
+#[test]
+fn mail_is_sent_only_if_keepalived_sends_it() {
+    for (global, own, is_sent) in [
+        ("smtp_server 10.0.0.9", "smtp_alert", true),
+        ("smtp_server 10.0.0.9\nsmtp_alert", "", true),
+        ("smtp_server 10.0.0.9\nsmtp_alert", "smtp_alert off", false),
+        ("smtp_server 10.0.0.9\nsmtp_alert_vrrp no\nsmtp_alert", "", false),
+        ("smtp_server 10.0.0.9", "", false),
+        ("", "smtp_alert", false),
+    ] {
+        let top = format!("global_defs {{\nnotification_email {{ a@example.com }}\n{global}\n}}");
+        let (toml, _) = imported(&top, [own; 2]);
+        assert_eq!(toml.contains("/usr/lib/standin/notify unfit"), is_sent, "{global}, {own}:\n{toml}");
+    }
+}
+
+#[test]
 fn a_link_local_address_stays_on_each_of_its_interfaces() {
     let own = "virtual_ipaddress_excluded {\nfe80::1/64 dev eth1\nfe80::1/64 dev eth2\n}";
     let top = "vrrp_instance B {\ninterface eth0\nvirtual_router_id 2\n";
@@ -205,7 +240,9 @@ fn adverts_set_the_timing_and_delay_weights() {
     becomes("", "advert_int 5", &["timing = \"5s\""], &["about 15 s"]);
     becomes("", "advert_int 0.1", &["timing = \"fast\""], &[]);
     becomes("global_defs { vrrp_down_timer_adverts 4 }", "", &["timing = \"4s\""], &[]);
-    assert!(!imported("", ["advert_int 1"; 2]).0.contains("timing"));
+    let (toml, said) = imported("", ["advert_int 1"; 2]);
+    assert!(!toml.contains("timing") && said.contains("after half a second"), "{toml}{said}");
+    assert_eq!(said, imported("", [""; 2]).1);
     let top = "vrrp_script s { script \"pidof haproxy\"\ninterval 2 }";
     becomes(top, "track_script { s weight 60 }", &["down-after = 2", "alarm = \"any-down\""], &[]);
     becomes(top, "track_script { s }", &["down-after = 1"], &[]);

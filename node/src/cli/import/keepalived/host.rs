@@ -29,6 +29,11 @@ pub(in super::super) struct Host {
 }
 
 impl Host {
+    /// Whether no block was read, as from another program's file.
+    pub(in super::super) fn is_empty(&self) -> bool {
+        self.blocks.is_empty()
+    }
+
     /// Each address with its instance.
     pub(in super::super) fn addresses(&self) -> impl Iterator<Item = (&Instance, &Address)> {
         self.instances.iter().flat_map(|one| one.addresses.iter().map(move |address| (one, address)))

@@ -64,7 +64,6 @@ const STRICT: Meaning = Without(
 );
 const PROCESSES: Meaning = needless("settings of keepalived's own processes");
 const FIREWALL: Meaning = needless("settings of the packet filter that keepalived uses for VRRP");
-const MAIL: &str = "no mail is sent: let your monitoring run `standin status --nagios`, or a command under [commands] send it";
 const SNMP: Meaning = instead(
     "there is no SNMP and no D-Bus: `standin status --json` and `standin watch --json` provide the same \
         information",
@@ -73,10 +72,12 @@ const FIFO: Meaning = instead(
     "no events are written to a FIFO: `standin watch --json` prints them, and [commands] are run for them",
 );
 pub(super) const BALANCER: &str = "IPVS load balancing stays with keepalived: keep these blocks in keepalived.conf, remove the \
-    vrrp_instance blocks, and see docs/guides/migrate.md";
+    vrrp_instance blocks, and see docs/guides/ipvs.md. A node that is also a real server needs a local route instead of the \
+    address on `lo`, which Standin would remove";
 const STATIC: &str = "static addresses, routes and rules do not move between hosts: put them into the host's own network configuration";
 pub(super) const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and gratuitous ARP or \
-    neighbour advertisements announce a change: see docs/guides/migrate.md";
+    neighbour advertisements announce a change. Standin has no virtual MAC address, because any frame that a former holder \
+    sent from it would make the switch direct the traffic back there";
 
 const TOP: &[Row] = &[
     (&["global_defs"], Block(Section::Globals)),
@@ -142,8 +143,8 @@ const GLOBALS: &[Row] = &[
         &["shutdown_script"],
         instead("`shutdown_script`: have systemd run it: ExecStopPost= in `systemctl edit standin`"),
     ),
-    (&["notification_email"], Without(Kind::Missing, MAIL, Some(Section::Skipped))),
-    (&["smtp_server", "smtp_alert", "smtp_alert_vrrp"], instead(MAIL)),
+    (&["notification_email"], Block(Section::List)),
+    (&["smtp_server", "smtp_alert", "smtp_alert_vrrp"], Flag),
     (
         &[
             "notification_email_from",
@@ -318,7 +319,7 @@ const GROUP: &[Row] = &[
     (&["notify_master", "notify_backup", "notify_fault", "notify_stop", "notify"], Line),
     (&["notify_deleted"], DELETED),
     (&["notify_priority_changes"], FIFO),
-    (&["smtp_alert"], instead(MAIL)),
+    (&["smtp_alert"], Flag),
     (&["global_tracking", "sync_group_tracking_weight"], Flag),
 ];
 
@@ -379,7 +380,7 @@ const INSTANCE: &[Row] = &[
         instead("`notify_master_rx_lower_pri`: no hook is run when a split brain ends"),
     ),
     (&["notify_priority_changes"], FIFO),
-    (&["smtp_alert"], instead(MAIL)),
+    (&["smtp_alert"], Flag),
     (&["lvs_sync_daemon_interface"], instead(BALANCER)),
     (
         &[

@@ -3,12 +3,13 @@
 //! Reading order: `source` (files → lines, with definitions and conditions), `repeats`, `keywords` (what there is, and what
 //! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `addresses`, `trackers` (what can be
 //! tracked), `tracking` (what an instance tracks), `notify`, `scripts`, `values`. Once the nodes are known: `real_servers`,
-//! `script_notes` and `script_reader`.
+//! `mail`, `script_notes` and `script_reader`.
 
 pub(super) mod addresses;
 mod blocks;
 pub(super) mod host;
 mod keywords;
+pub(super) mod mail;
 pub(super) mod notify;
 pub(super) mod real_servers;
 mod repeats;
