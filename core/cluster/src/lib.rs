@@ -100,7 +100,9 @@ pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
 pub use self::api::risks::Risk;
 pub use self::api::scenario_settings::ScenarioSettings;
-pub use self::api::service_types::{HolderCheckConfig, ServiceState, ServiceStatus, UnitState};
+pub use self::api::service_types::{
+    HolderCheckConfig, ServiceOutage, ServiceState, ServiceStatus, UnitState,
+};
 pub use self::api::startup::Startup;
 pub use self::api::status::{
     AddressStatus, CheckStatus, FailingCheck, HostList, InterfaceStatus, KeyStatus, LastMove, NodeName,

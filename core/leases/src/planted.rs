@@ -204,4 +204,6 @@ plants! {
     UnfencedSocketsAreKept "unfenced-sockets-are-kept",
     /// After an outage of all nodes, the first one to recover gets the addresses.
     LastHolderIsNotPreferred "last-holder-is-not-preferred",
+    /// An address counts as available while its units start.
+    StartCountsAsAvailable "start-counts-as-available",
 }

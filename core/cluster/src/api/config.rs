@@ -330,6 +330,9 @@ pub struct AddressConfig {
     /// The names of the [`Config::holder_checks`] that apply to its group.
     #[cfg_attr(feature = "serde", serde(default))]
     pub holder_checks: Vec<String>,
+    /// How long after its arrival its units must be active. With none, systemd's timeouts decide.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub start_timeout: Option<Duration>,
 }
 
 impl AddressConfig {
@@ -355,6 +358,7 @@ impl AddressConfig {
             units: Vec::new(),
             stop_timeout: Duration::from_secs(10),
             holder_checks: Vec::new(),
+            start_timeout: None,
         }
     }
 

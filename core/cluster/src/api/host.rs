@@ -185,6 +185,9 @@ pub enum Job {
     /// The daemon is about to exit: store this for the next one's
     /// [`Startup::kept_connections`](crate::Startup::kept_connections). It need not survive a reboot.
     StoreKeptConnections(BTreeMap<IpAddr, i64>),
+    /// Store the names of these checks for [`Startup::shared_checks`](crate::Startup::shared_checks). Only a host that sets
+    /// that gets this job. No result.
+    StoreSharedChecks(Vec<String>),
 }
 
 /// The result of a [`Job`].

@@ -375,5 +375,15 @@ problems! {
             addresses: Vec<IpAddr>,
         } => "node {node} has no interface for {}: `standin check` there shows why",
             summarise(addresses.iter().copied()).unwrap_or_default();
+        /// A node serves addresses whose service has failed there, or has been starting for ten seconds.
+        "unavailable" Unavailable {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// The unit or check that is missing.
+            why: String,
+        } => "clients get no service at {}: on node {node}, {why}",
+            summarise(addresses.iter().copied()).unwrap_or_default();
     }
 }

@@ -125,6 +125,7 @@ impl ScenarioSettings {
                 units,
                 stop_timeout,
                 holder_checks,
+                start_timeout,
             } = one;
             self.add("vips", format!("{address}/{prefix}"));
             interface_counts.push(links.first().map_or(interfaces, |first| &first.interfaces).len());
@@ -161,6 +162,9 @@ impl ScenarioSettings {
             }
             if !units.is_empty() {
                 self.add("stop-timeout", format!("{address} {stop_timeout}"));
+            }
+            if let Some(limit) = start_timeout {
+                self.add("start-timeout", format!("{address} {limit}"));
             }
             if claim.is_some() {
                 self.add("claims", address);

@@ -93,6 +93,30 @@ pub struct ServiceStatus {
     pub problem: Option<String>,
 }
 
+/// Why an address is not available although a node serves it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct ServiceOutage {
+    /// The unit or check that is missing there, in words.
+    pub why: String,
+    /// It is known to have failed, and is not only starting.
+    pub failed: bool,
+    /// How long ago the address was last available, on any node.
+    pub seconds: u32,
+}
+
+impl ServiceOutage {
+    /// For so many seconds a start is no problem.
+    pub(crate) const GRACE_SECONDS: u32 = 10;
+
+    /// Whether it is a failure, or a start that has taken ten seconds.
+    #[must_use]
+    pub const fn is_problem(&self) -> bool {
+        self.failed || self.seconds >= Self::GRACE_SECONDS
+    }
+}
+
 /// The state of a unit or a holder's check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]

@@ -1,6 +1,7 @@
 //! What a node knows when it starts, beside its configuration.
 
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -45,6 +46,10 @@ pub struct Startup {
     /// may stay, in microseconds since 1970. With none, every release destroys them, whatever the configuration says.
     #[cfg_attr(feature = "serde", serde(default))]
     pub kept_connections: Option<BTreeMap<IpAddr, i64>>,
+    /// What [`Job::StoreSharedChecks`](crate::Job::StoreSharedChecks) has stored, without the checks whose probe has changed
+    /// since. They have passed on several nodes at once, so they mark no role.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub shared_checks: Option<Vec<String>>,
     /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
     pub stored_serial: Result<Vec<u8>, FileError>,
     /// A bug planted in the leases, to test the simulator's checkers.
@@ -70,6 +75,7 @@ impl Startup {
             last_holders,
             last_servers: BTreeMap::new(),
             kept_connections: None,
+            shared_checks: None,
             stored_serial: Err(FileError::Missing),
             plants,
         }

@@ -12,7 +12,7 @@ use super::beacon_types::BeaconStatus;
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
 use super::host_name::HostName;
-use super::service_types::ServiceStatus;
+use super::service_types::{ServiceOutage, ServiceStatus};
 use super::timing_status::TimingStatus;
 
 pub use super::problems::{Problem, Warning};
@@ -249,6 +249,9 @@ pub struct AddressStatus {
     /// Its units and holder's checks, on each node where they run or have failed.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub services: Vec<ServiceStatus>,
+    /// Why it is not [available](Self::is_available) on the node that serves it.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub service_outage: Option<ServiceOutage>,
 }
 
 /// A check of an address that is down on a node.
@@ -316,7 +319,14 @@ impl AddressStatus {
             recent_failure: None,
             last_move: None,
             services: Vec::new(),
+            service_outage: None,
         }
+    }
+
+    /// Whether a node serves it on which its units are active, its holder's checks have passed, and no required check is down.
+    #[must_use]
+    pub const fn is_available(&self) -> bool {
+        self.node.is_some() && self.service_outage.is_none()
     }
 
     /// Whether its [`nodes`](Self::nodes) leave it to a node.
@@ -462,6 +472,11 @@ impl Status {
     /// The addresses that no node serves.
     pub fn unserved(&self) -> impl Iterator<Item = IpAddr> {
         self.addresses.iter().filter(|one| one.node.is_none()).map(|one| one.address)
+    }
+
+    /// The addresses that are not [available](AddressStatus::is_available), including those that no node serves.
+    pub fn unavailable(&self) -> impl Iterator<Item = IpAddr> {
+        self.addresses.iter().filter(|one| !one.is_available()).map(|one| one.address)
     }
 
     /// The addresses that a node serves or claims, and that no other node could serve.

@@ -10,6 +10,7 @@ use self::checks::{Checks, FirstRuns};
 use self::criteria::Criteria;
 use self::roles::Roles;
 use crate::api::host::CommandEnd;
+use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::settings::Settings;
@@ -26,6 +27,10 @@ pub(crate) struct HealthChecks {
 }
 
 impl HealthChecks {
+    pub(crate) fn new(startup: &Startup) -> Self {
+        Self { roles: Roles::resume(startup.shared_checks.clone()), ..Self::default() }
+    }
+
     /// Follows the configuration. No check is started on a node that `is_exiting`.
     pub(crate) fn configure(
         &mut self,
@@ -86,8 +91,10 @@ impl HealthChecks {
 
     #[inline]
     /// Compares the results of all nodes, to find out which checks mark a role.
-    pub(crate) fn poll_roles(&mut self, cx: &Context<'_>, settings: &Settings, peers: &Peers) -> Changed {
-        self.roles.poll(cx.now, &self.checks, settings, peers)
+    pub(crate) fn poll_roles(&mut self, cx: &mut Context<'_>, settings: &Settings, peers: &Peers) -> Changed {
+        let changed = self.roles.poll(cx.now, &self.checks, settings, peers);
+        self.roles.store(cx);
+        changed
     }
 
     pub(crate) const fn roles(&self) -> &Roles {

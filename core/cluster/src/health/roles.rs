@@ -1,7 +1,7 @@
 //! Tells a check that marks a role, such as a database's primary, from one of a service that runs on several nodes.
 //!
 //! A check marks a role until it has passed on several nodes at once, in a way that no switchover explains. Nodes tell
-//! each other what they have found, so it is forgotten only if the probe changes or all daemons are down together.
+//! each other what they have found, and store it, so it is forgotten only if the probe changes.
 //!
 //! No switchover explains a check that passes on three nodes at once, on two from their start, or on two for longer
 //! than `every` + `timeout` + 5 s.
@@ -16,8 +16,10 @@ use standin_base::time::{Duration, Instant};
 use super::checks::Checks;
 use super::criteria::{Criteria, result_of};
 use crate::api::config::{Alarm, CheckConfig, Config};
+use crate::api::host::Job;
 use crate::api::status::CheckStatus;
 use crate::changes::Changed;
+use crate::context::Context;
 use crate::settings::Settings;
 use crate::transport::peers::Peers;
 
@@ -32,6 +34,8 @@ const STALL: Duration = Duration::from_secs(1);
 pub(crate) struct Roles {
     checks: SortedMap<String, Observed>,
     polled: Instant,
+    /// The shared checks that the host has stored; none if it stores nothing.
+    stored: Option<Vec<String>>,
 }
 
 #[derive(Clone, Debug)]
@@ -99,6 +103,10 @@ impl Observed {
 }
 
 impl Roles {
+    pub(super) fn resume(stored: Option<Vec<String>>) -> Self {
+        Self { stored, ..Self::default() }
+    }
+
     pub(super) fn configure(&mut self, now: Instant, config: &Config, criteria: &Criteria) {
         let mut before = core::mem::take(&mut self.checks);
         for check in config.checks.iter().filter(|check| criteria.names(&check.name)) {
@@ -107,7 +115,10 @@ impl Roles {
                     Observed { config: check.clone(), ..known }
                 }
                 Some(_) => Observed::new(check, now + check.timeout),
-                None => Observed::new(check, now),
+                None => {
+                    let is_shared = self.stored.iter().flatten().any(|name| *name == check.name);
+                    Observed { is_shared, ..Observed::new(check, now) }
+                }
             };
             self.checks.insert(check.name.clone(), observed);
         }
@@ -135,6 +146,15 @@ impl Roles {
         changed
     }
 
+    /// Has the host store the shared checks, if they have changed.
+    pub(super) fn store(&mut self, cx: &mut Context<'_>) {
+        if self.stored.as_ref().is_some_and(|stored| !stored.iter().eq(self.shared())) {
+            let names: Vec<String> = self.shared().cloned().collect();
+            self.stored = Some(names.clone());
+            cx.run(Job::StoreSharedChecks(names));
+        }
+    }
+
     /// The checks that have passed on several nodes at once.
     pub(crate) fn shared(&self) -> impl Iterator<Item = &String> {
         self.checks.iter().filter(|(_, one)| one.is_shared).map(|(name, _)| name)
@@ -145,10 +165,13 @@ impl Roles {
         self.checks.get(check).is_some_and(|one| one.is_shared && one.has_default_alarm())
     }
 
-    /// Whether it is normal that a check is down on the standbys. An explicit `alarm` decides that.
-    pub(crate) fn marks_role(&self, check: &str) -> bool {
-        !self.is_detected_service(check)
-            && self.checks.get(check).is_some_and(|one| one.config.alarm != Alarm::AnyDown)
+    /// Whether it is normal that a check is down on the standbys. An explicit `alarm` decides that. Nothing is guessed for an
+    /// address that `has_units`: a check of those passes on one node at a time too, and prevents every failover.
+    pub(crate) fn marks_role(&self, check: &str, has_units: bool) -> bool {
+        self.checks.get(check).is_some_and(|one| match one.has_default_alarm() {
+            true => !one.is_shared && !has_units,
+            false => one.config.alarm != Alarm::AnyDown,
+        })
     }
 
     /// Whether a node has just gained or lost a role. Its other checks, such as that for a replica, change with that.

@@ -7,7 +7,7 @@ use core::net::IpAddr;
 
 use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
-use standin_leases::addresses::history::{Evidence, History};
+use standin_leases::addresses::history::{Evidence, History, MoveStage};
 use standin_leases::addresses::reason::{Obstacle, Reason};
 use standin_leases::lists::Lists;
 use standin_leases::{Member, Plant};
@@ -319,7 +319,7 @@ impl Moves {
 
     /// Whether any move has yet to be recorded.
     pub(crate) fn has_pending(&self) -> bool {
-        self.history.has_moves()
+        self.history.has_moves() || !self.service_gaps.is_empty()
     }
 
     fn with_history<R>(
@@ -351,7 +351,7 @@ impl Moves {
     /// Logs and stores the moves that have completed; with `hurry` also those that have only just arrived.
     #[inline(never)]
     pub(crate) fn record_moves(&mut self, cx: &mut Context<'_>, hurry: bool, overview: &Overview<'_>) {
-        if !self.history.has_moves() {
+        if !self.has_pending() {
             return;
         }
         let now = cx.now;
@@ -366,12 +366,21 @@ impl Moves {
         }
         let mut entries = Vec::new();
         for one in moves {
+            entries.extend(self.service_gaps.take_waiting(now, one.address));
             let left = one.from.filter(|_| one.from != one.to).and_then(|from| self.host(from));
             let is_switching = left.is_some_and(|(_, node)| overview.health.roles().is_switching(now, node));
             let is_failure = is_failure(&one.reason, is_switching);
             let entry = self.interpret(now, one, overview);
             self.recent.record(now, &entry, is_failure);
+            entries.extend(self.service_gaps.complete(now, entry));
+        }
+        entries.extend(self.service_gaps.take_complete(now, hurry));
+        for entry in self.service_gaps.take_ended(now, self.history.has_moves() && !hurry) {
+            self.recent.record(now, &entry, entry.is_outage);
             entries.push(entry);
+        }
+        for entry in entries.iter().filter(|entry| entry.stage == MoveStage::Final) {
+            self.outages.recorded(entry);
         }
         log_and_store(cx, entries, overview.settings, overview.host);
     }

@@ -1,10 +1,12 @@
 //! The history of moves. `holders` finds out who serves each address, `outages` what a move meant for the clients, and
-//! `records` logs and stores the result. `recent` keeps what the status shows of it.
+//! `records` logs and stores the result. `recent` keeps what the status shows of it. `service_gaps` adds the times
+//! in which a holder had no service.
 
 mod holders;
 mod outages;
 mod recent;
 mod records;
+mod service_gaps;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -21,6 +23,7 @@ use standin_leases::node_list::NodeList;
 
 use self::outages::Outages;
 use self::recent::Recent;
+use self::service_gaps::ServiceGaps;
 use crate::api::config::Config;
 use crate::host_facts::HostFacts;
 use crate::settings::Settings;
@@ -38,6 +41,8 @@ pub(crate) struct Moves {
     outages: Outages,
     #[cfg_attr(feature = "serde", serde(default))]
     recent: Recent,
+    #[cfg_attr(feature = "serde", serde(default))]
+    service_gaps: ServiceGaps,
     /// Where an operator last moved each address, and when this node learnt of it.
     manual: BTreeMap<IpAddr, (Member, Instant)>,
     /// The last holder of each address, and until when others' claims may predate that.
@@ -110,6 +115,7 @@ impl Moves {
         let addresses = config.addresses.iter().map(|one| one.address).collect();
         self.outages.keep_only(&addresses);
         self.recent.keep_only(&addresses);
+        self.service_gaps.keep_only(&addresses);
     }
 
     pub(crate) fn manual_move(&mut self, now: Instant, address: IpAddr, to: Member) {

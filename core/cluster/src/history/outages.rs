@@ -95,6 +95,11 @@ impl Outages {
         self.lapsed.remove(&address).filter(|_| is_recent)
     }
 
+    /// An entry is complete. It may have grown by the start of a service.
+    pub(super) fn recorded(&mut self, entry: &Entry) {
+        self.recorded_until.entry(entry.address).and_modify(|until| *until = entry.ended.max(*until));
+    }
+
     /// Forgets the addresses that are no longer configured.
     pub(super) fn keep_only(&mut self, addresses: &BTreeSet<IpAddr>) {
         self.ongoing.retain(|address, _| addresses.contains(address));
@@ -186,6 +191,9 @@ impl Moves {
                 (passed.max(earliest).min(began), Downtime::SinceCheckPassed);
         }
         date_dead_port(&mut entry, reason, earliest, overview);
+        if let Some(since) = self.service_gaps.take_before(&entry) {
+            entry.down_since = entry.down_since.min(since);
+        }
         let sight = self.sight(&entry, earliest, is_found, overview.peers);
         apply_sight(&mut entry, reason, sight, overview.settings, overview.peers, overview.quorum);
         let config = overview.addresses.local().configured(address);

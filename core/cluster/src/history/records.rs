@@ -18,13 +18,14 @@ use crate::settings::Settings;
 /// The most addresses that one log line names.
 const NAMED_MAX: usize = 10;
 /// Nodes learn of each other's addresses within this time, so shorter downtimes cannot be told apart.
-const RESOLUTION: Duration = Duration::from_millis(100);
+pub(super) const RESOLUTION: Duration = Duration::from_millis(100);
 
 /// A node's number and address.
-type Host = (u32, IpAddr);
+pub(super) type Host = (u32, IpAddr);
 
 /// What has happened to one address.
 #[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Entry {
     pub(super) address: IpAddr,
     pub(super) from: Option<Host>,
@@ -58,6 +59,7 @@ pub(super) enum Downtime {
 
 /// Which log event reports an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Event {
     Moved,
     Outage,

@@ -78,7 +78,7 @@ impl Node {
             transport: Transport::new(listeners, startup.port, incarnation),
             quorum,
             pace,
-            health: HealthChecks::default(),
+            health: HealthChecks::new(startup),
             addresses,
             beacons: Beacons::new(own, incarnation),
             clients: Clients::new(own, incarnation),
@@ -295,7 +295,7 @@ impl Node {
                 self.poll_reload(cx);
             }
             (Purpose::Unit(unit), Done::Command(end, output)) => {
-                self.addresses.services_mut().unit_job_finished(cx, unit, end.failure(&output));
+                self.addresses.services_mut().unit_job_finished(cx.now, &unit, end.failure(&output));
             }
             (Purpose::QueryUnits, Done::Units(states)) => {
                 self.addresses.services_mut().units_observed(cx, states);

@@ -96,6 +96,7 @@ impl Node {
         // A heartbeat may have reported other lists since, and its beacon must agree with it.
         self.poll_pair(cx);
         self.beacons.send(cx, &beacon_parts!(self), &self.quorum);
+        self.moves.follow_services(cx.now, self.status_revision(), &overview!(self), &self.transport);
         if self.moves.has_pending() {
             self.moves.record_handovers(cx, &overview!(self));
         }
@@ -148,6 +149,7 @@ impl Node {
         self.quorum.poll_list_write(cx);
         self.own.poll_ready(cx.now, &self.quorum);
         self.moves.confirm_holders(cx.now, &overview!(self), &self.transport);
+        self.changes.record(self.moves.poll_services(cx.now, &overview!(self), &self.transport));
         if self.moves.has_pending() {
             self.moves.record_moves(cx, false, &overview!(self));
         }

@@ -1,5 +1,6 @@
 //! What operators and peers are told: the status, why a node does not serve an address, and which events are warnings.
 
+mod availability;
 mod check_alarms;
 mod client_links;
 mod connectivity;

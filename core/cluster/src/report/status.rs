@@ -164,7 +164,7 @@ impl Overview<'_> {
         for check in
             group.required.iter().chain(group.weights.keys().filter(|check| !group.required.contains(*check)))
         {
-            if self.health.roles().marks_role(check) {
+            if self.health.roles().marks_role(check, self.addresses.services().has_units(status.address)) {
                 status.follows_role = true;
             } else {
                 let down = views.iter().filter(|view| result_of(&view.lists.checks, check) == Some(false));

@@ -8,6 +8,7 @@ mod holder_checks;
 mod units;
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -18,7 +19,7 @@ use self::holder_checks::HolderChecks;
 use self::units::{Demand, Units};
 use crate::api::config::Config;
 use crate::api::host::CommandEnd;
-use crate::api::service_types::{ServiceStatus, UnitState};
+use crate::api::service_types::{ServiceOutage, ServiceState, ServiceStatus, UnitState};
 use crate::changes::Changed;
 use crate::context::Context;
 
@@ -33,6 +34,7 @@ struct Group {
     addresses: Vec<IpAddr>,
     units: Vec<String>,
     checks: BTreeSet<String>,
+    start_timeout: Option<Duration>,
     stop_timeout: Duration,
 }
 
@@ -41,6 +43,8 @@ struct Group {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Tenure {
     since: Instant,
+    /// Its units have been active since, or `start-timeout` has ended their start.
+    is_start_over: bool,
     incarnation: u64,
     /// It is behind the fence during a lapse, so its units stay as they are.
     is_kept: bool,
@@ -78,6 +82,7 @@ impl Services {
             let group = groups.entry(one.group.as_ref().ok_or(one.address)).or_default();
             group.addresses.push(one.address);
             group.checks.extend(one.holder_checks.iter().cloned());
+            group.start_timeout = group.start_timeout.max(one.start_timeout);
             for unit in &one.units {
                 group.stop_timeout = group.stop_timeout.max(one.stop_timeout);
                 if !group.units.contains(unit) {
@@ -104,13 +109,13 @@ impl Services {
 
     /// An address is served under this `incarnation` of the lease, or kept during a lapse; with none it is neither.
     pub(super) fn follow(&mut self, now: Instant, address: IpAddr, incarnation: Option<u64>, is_kept: bool) {
-        let known = self.here.remove(&address).map(|it| it.since);
+        let known = self.here.remove(&address).map(|it| (it.since, it.is_start_over));
         if let Some((group, incarnation)) = self.group_of(address).zip(incarnation) {
-            let (since, units, stop_timeout) =
-                (known.unwrap_or(now), group.units.clone(), group.stop_timeout);
+            let (since, is_start_over) = known.unwrap_or((now, false));
+            let (units, stop_timeout) = (group.units.clone(), group.stop_timeout);
             self.here.insert(
                 address,
-                Tenure { since, incarnation, is_kept, release_by: None, units, stop_timeout },
+                Tenure { since, is_start_over, incarnation, is_kept, release_by: None, units, stop_timeout },
             );
         } else if known.is_none() {
             return;
@@ -160,7 +165,7 @@ impl Services {
     ) -> (Vec<IpAddr>, Changed) {
         let now = cx.now;
         let (mut demand, mut checks) = (Demand { is_exiting, ..Demand::default() }, BTreeSet::new());
-        let mut due = Instant::NEVER;
+        let mut due = self.limit_starts(cx);
         for group in &self.groups {
             let here = || {
                 group
@@ -205,9 +210,28 @@ impl Services {
         (released, Changed::OFFERS.when(core::mem::replace(&mut self.statuses, statuses) != self.statuses))
     }
 
-    pub(crate) fn unit_job_finished(&mut self, cx: &mut Context<'_>, unit: String, failure: Option<String>) {
-        self.units.finished(cx, unit, failure);
-        self.due = Some(cx.now);
+    /// Applies `start-timeout`, once for each arrival of an address. Returns when to call again.
+    fn limit_starts(&mut self, cx: &mut Context<'_>) -> Instant {
+        let mut due = Instant::NEVER;
+        for (address, tenure) in
+            self.here.iter_mut().filter(|(_, it)| !it.is_start_over && it.release_by.is_none())
+        {
+            let limit = self.indices.get(address).and_then(|at| self.groups[*at].start_timeout);
+            let deadline = limit.map_or(Instant::NEVER, |limit| tenure.since + limit);
+            match tenure.units.iter().find(|unit| !self.units.runs(unit)) {
+                Some(_) if cx.now < deadline => due = due.min(deadline),
+                late => {
+                    late.into_iter().for_each(|unit| self.units.start_timed_out(cx, unit));
+                    tenure.is_start_over = true;
+                }
+            }
+        }
+        due
+    }
+
+    pub(crate) fn unit_job_finished(&mut self, now: Instant, unit: &str, failure: Option<String>) {
+        self.units.finished(now, unit, failure);
+        self.due = Some(now);
     }
 
     pub(crate) fn units_observed(&mut self, cx: &mut Context<'_>, states: Vec<(String, UnitState)>) {
@@ -263,8 +287,46 @@ impl Services {
     pub(crate) fn describe_failure(&self, address: IpAddr, all: &[ServiceStatus]) -> Option<String> {
         self.of_address(address, all).find_map(|one| {
             let kind = if one.is_check { "check" } else { "unit" };
-            Some(alloc::format!("{kind} {} has failed: {}", one.name, one.problem.as_ref()?))
+            Some(format!("{kind} {} has failed: {}", one.name, one.problem.as_ref()?))
         })
+    }
+
+    /// The addresses that have units or holder's checks.
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.indices.keys().copied()
+    }
+
+    pub(crate) fn has_units(&self, address: IpAddr) -> bool {
+        self.group_of(address).is_some_and(|group| !group.units.is_empty())
+    }
+
+    /// The unit or check that keeps an address from being available on a holder with these statuses. A failed one comes first.
+    /// One that has no status is yet to start, if the holder `has_same_file`.
+    pub(crate) fn outage(
+        &self,
+        address: IpAddr,
+        all: &[ServiceStatus],
+        has_same_file: impl Fn() -> bool,
+    ) -> Option<ServiceOutage> {
+        let group = self.group_of(address)?;
+        let needed =
+            group.units.iter().map(|name| (name, false)).chain(group.checks.iter().map(|name| (name, true)));
+        let outages = needed.filter_map(|(name, is_check)| {
+            let status = all.iter().find(|one| one.name == *name && one.is_check == is_check);
+            let state =
+                status.map(|one| one.state).or_else(|| has_same_file().then_some(ServiceState::Starting))?;
+            let failed = status.is_some_and(|one| one.problem.is_some());
+            let why = match state {
+                ServiceState::Up => return None,
+                _ if is_check && failed => format!("check {name} is down"),
+                _ if is_check => format!("check {name} has not passed yet"),
+                _ if failed => format!("unit {name} has failed"),
+                ServiceState::Stopping => format!("unit {name} is stopping"),
+                ServiceState::Starting | ServiceState::Failed => format!("unit {name} is starting"),
+            };
+            Some(ServiceOutage { why, failed, seconds: 0 })
+        });
+        outages.min_by_key(|one| !one.failed)
     }
 
     /// For how long the release of an address may wait.

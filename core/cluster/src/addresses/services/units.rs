@@ -1,4 +1,7 @@
 //! Starts, watches and stops systemd units. Each has one job at a time.
+//!
+//! The state that systemd reports afterwards decides how a job has ended, and not its exit status: `systemctl` may lose its
+//! connection, or return before the units that this one wraps have followed.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -17,8 +20,12 @@ use crate::context::{Context, Purpose};
 /// How often systemd is asked while a unit runs here, and otherwise.
 const QUERY_EVERY: Duration = Duration::from_millis(500);
 const IDLE_QUERY_EVERY: Duration = Duration::from_secs(5);
+/// The same while a release waits for a stop that has outlasted its job.
+const STOP_QUERY_EVERY: Duration = Duration::from_millis(100);
 /// How long a restart by an operator or a package upgrade may take.
 const RESTART_MAX: Duration = Duration::from_secs(10);
+/// How long a release waits for a systemd that does not answer, as while it is executed again.
+const SILENT_STOP_MAX: Duration = Duration::from_secs(2);
 const OVERDUE: &str = "it has not stopped within `stop-timeout`";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,7 +33,7 @@ const OVERDUE: &str = "it has not stopped within `stop-timeout`";
 enum Phase {
     #[default]
     Stopped,
-    Starting(JobId),
+    Starting,
     Running {
         restarts: u32,
         changing_since: Option<Instant>,
@@ -46,8 +53,14 @@ struct Unit {
     phase: Phase,
     /// An address here needs it, so it is no stray if an earlier unit pulls it in.
     is_wanted: bool,
+    /// The start or stop that is running.
+    job: Option<JobId>,
     /// The answer to a query that began before this is outdated.
     job_ended: Instant,
+    /// How the last job has failed, if it has.
+    job_failure: Option<String>,
+    /// When systemd last reported its state.
+    observed: Instant,
     /// Its place in the order of starts.
     rank: u64,
     /// The units before it in any list.
@@ -79,6 +92,8 @@ pub(super) struct Units {
     guarded: Vec<(String, Duration)>,
     queried: Option<Instant>,
     is_querying: bool,
+    /// A job has ended since the last query began.
+    is_query_due: bool,
     /// An operator may be working on the units, so none is restarted, and no stray one is stopped.
     pub(super) is_paused: bool,
 }
@@ -89,7 +104,8 @@ impl Unit {
             cx.notice(Notice::UnitFailed { unit: name.into(), problem: problem.clone() });
         }
         let retry = self.backoff.fail(cx.now, problem);
-        if self.phase != Phase::Stopped {
+        self.cancel_start(cx);
+        if matches!(self.phase, Phase::Starting | Phase::Running { .. } | Phase::Failed { .. }) {
             self.phase = Phase::Failed { retry };
         }
     }
@@ -100,10 +116,14 @@ impl Unit {
         cx.notice(Notice::UnitStarted { unit: name.into() });
     }
 
-    fn request_stop(&mut self, cx: &mut Context<'_>) {
-        if let Phase::Starting(job) = self.phase {
+    fn cancel_start(&mut self, cx: &mut Context<'_>) {
+        if let Some(job) = self.job.take_if(|_| self.phase == Phase::Starting) {
             cx.cancel(job);
         }
+    }
+
+    fn request_stop(&mut self, cx: &mut Context<'_>) {
+        self.cancel_start(cx);
         if !matches!(self.phase, Phase::Stopped | Phase::Stopping(_)) {
             self.phase = Phase::StopPending;
         }
@@ -112,6 +132,43 @@ impl Unit {
     fn stop_failed(&mut self, cx: &mut Context<'_>, name: &str, problem: String) {
         if self.stop_problem.replace(problem.clone()).is_none() {
             cx.notice(Notice::UnitNotStopped { unit: name.into(), problem });
+        }
+    }
+
+    /// Judges a start whose job has ended. If systemd stays silent, only the job's result is left.
+    fn judge_start(&mut self, cx: &mut Context<'_>, name: &str, state: Option<UnitState>) {
+        let reported = self.job_failure.as_ref().map(|why| format!("`systemctl start` {why}"));
+        match (state, reported) {
+            (Some(UnitState::Active(restarts)), _) => self.run(cx, name, restarts),
+            (Some(UnitState::Changing), _) => self.job_failure = None,
+            (
+                Some(UnitState::Failing(why) | UnitState::Inactive(why) | UnitState::Unavailable(why)),
+                reported,
+            ) => {
+                self.fail(cx, name, reported.unwrap_or(why));
+            }
+            (None, _) if cx.now.since(self.job_ended.max(self.observed)) < RESTART_MAX => {}
+            (None, Some(why)) => self.fail(cx, name, why),
+            (None, None) => self.run(cx, name, 0),
+        }
+    }
+
+    /// Judges a stop whose job has ended. A unit that still runs afterwards is a stray, and is stopped again.
+    fn judge_stop(&mut self, cx: &mut Context<'_>, name: &str, state: Option<&UnitState>) {
+        let is_down = matches!(state, Some(UnitState::Inactive(_) | UnitState::Unavailable(_)));
+        let is_unfinished = state.map_or_else(
+            || cx.now.since(self.job_ended.max(self.observed)) < SILENT_STOP_MAX,
+            |state| *state == UnitState::Changing,
+        );
+        if is_unfinished && self.stop_problem.is_none() {
+            return;
+        }
+        self.phase = Phase::Stopped;
+        if let Some(why) = self.job_failure.take().filter(|_| !is_down) {
+            self.stop_failed(cx, name, format!("`systemctl stop` {why}"));
+        } else if is_down || state.is_none() {
+            self.stop_problem = None;
+            cx.notice(Notice::UnitStopped { unit: name.into() });
         }
     }
 
@@ -149,7 +206,7 @@ impl Units {
                 unit.after.extend(list[..at].iter().cloned());
                 match &mut unit.phase {
                     Phase::Failed { retry } => *retry = now,
-                    Phase::Starting(_) => {}
+                    Phase::Starting => {}
                     Phase::Stopped | Phase::Running { .. } | Phase::StopPending | Phase::Stopping(_) => {
                         unit.backoff = Backoff::default();
                     }
@@ -170,7 +227,7 @@ impl Units {
             if matches!(unit.phase, Phase::Stopping(limit) if cx.now >= limit) {
                 unit.stop_failed(cx, name, OVERDUE.into());
             }
-            let is_down = matches!(unit.phase, Phase::Starting(_) | Phase::Failed { .. });
+            let is_down = matches!(unit.phase, Phase::Starting | Phase::Failed { .. });
             due = due.min(unit.backoff.poll(cx.now, is_down));
         }
         self.stop_next(cx, demand.is_exiting);
@@ -198,7 +255,8 @@ impl Units {
             } else {
                 continue;
             }
-            unit.phase = Phase::Starting(cx.start(Purpose::Unit(name.clone()), Job::StartUnit(name.clone())));
+            let job = cx.start(Purpose::Unit(name.clone()), Job::StartUnit(name.clone()));
+            (unit.phase, unit.job) = (Phase::Starting, Some(job));
         }
         self.guard(cx);
         due.min(self.query(cx))
@@ -215,9 +273,9 @@ impl Units {
         let next =
             self.all.iter().filter(|(name, unit)| unit.phase == Phase::StopPending && !waits(name, unit));
         for name in next.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
-            cx.start(Purpose::Unit(name.clone()), Job::StopUnit { unit: name.clone(), is_exiting });
+            let job = cx.start(Purpose::Unit(name.clone()), Job::StopUnit { unit: name.clone(), is_exiting });
             let unit = self.all.entry(name).or_default();
-            unit.phase = Phase::Stopping(cx.now + unit.stop_timeout);
+            (unit.phase, unit.job) = (Phase::Stopping(cx.now + unit.stop_timeout), Some(job));
         }
     }
 
@@ -237,69 +295,82 @@ impl Units {
     }
 
     fn query(&mut self, cx: &mut Context<'_>) -> Instant {
-        if self.is_querying || self.configured.is_empty() {
+        if self.is_querying || self.all.is_empty() {
             return Instant::NEVER;
         }
-        let is_idle = self.all.values().all(|unit| unit.phase == Phase::Stopped);
-        let due =
-            self.queried.map_or(cx.now, |last| last + if is_idle { IDLE_QUERY_EVERY } else { QUERY_EVERY });
+        let interval = |unit: &Unit| match unit.phase {
+            Phase::Stopped => IDLE_QUERY_EVERY,
+            Phase::Stopping(_) if unit.job.is_none() => STOP_QUERY_EVERY,
+            Phase::Starting
+            | Phase::Running { .. }
+            | Phase::Failed { .. }
+            | Phase::StopPending
+            | Phase::Stopping(_) => QUERY_EVERY,
+        };
+        let every = self.all.values().map(interval).min().unwrap_or(IDLE_QUERY_EVERY);
+        let due = self.queried.filter(|_| !self.is_query_due).map_or(cx.now, |last| last + every);
         if cx.now < due {
             return due;
         }
-        (self.queried, self.is_querying) = (Some(cx.now), true);
-        cx.start(Purpose::QueryUnits, Job::QueryUnits(self.configured.clone()));
+        (self.queried, self.is_querying, self.is_query_due) = (Some(cx.now), true, false);
+        cx.start(Purpose::QueryUnits, Job::QueryUnits(self.all.keys().cloned().collect()));
         Instant::NEVER
     }
 
     /// Takes in systemd's answer. A unit without a state keeps its last one.
     pub(super) fn observed(&mut self, cx: &mut Context<'_>, states: Vec<(String, UnitState)>) {
         self.is_querying = false;
-        for (name, state) in states {
-            let Some(unit) = self.all.get_mut(&name).filter(|it| Some(it.job_ended) <= self.queried) else {
+        let mut states: BTreeMap<String, UnitState> = states.into_iter().collect();
+        for (name, unit) in &mut self.all {
+            if unit.job.is_some() || Some(unit.job_ended) > self.queried {
                 continue;
-            };
+            }
+            let state = states.remove(name);
+            if state.is_some() {
+                unit.observed = cx.now;
+            }
             match (unit.phase, state) {
-                (Phase::Stopped, UnitState::Inactive(_)) => unit.stop_problem = None,
-                (Phase::Stopped, UnitState::Unavailable(why)) => {
+                (Phase::Starting, state) => unit.judge_start(cx, name, state),
+                (Phase::Stopping(_), state) => unit.judge_stop(cx, name, state.as_ref()),
+                (_, None) => {}
+                (Phase::Stopped, Some(UnitState::Inactive(_))) => unit.stop_problem = None,
+                (Phase::Stopped, Some(UnitState::Unavailable(why))) => {
                     unit.stop_problem = None;
-                    unit.fail(cx, &name, why);
+                    unit.fail(cx, name, why);
                 }
                 (Phase::Stopped, _) if !self.is_paused && !unit.is_wanted => {
                     self.last_rank += 1;
                     (unit.phase, unit.rank) = (Phase::StopPending, self.last_rank);
                     if unit.stop_problem.is_none() {
-                        cx.notice(Notice::StrayUnit { unit: name });
+                        cx.notice(Notice::StrayUnit { unit: name.clone() });
                     }
                 }
-                (Phase::Failed { .. }, UnitState::Active(restarts)) if self.is_paused => {
-                    unit.run(cx, &name, restarts);
+                (Phase::Failed { .. }, Some(UnitState::Active(restarts))) if self.is_paused => {
+                    unit.run(cx, name, restarts);
                     unit.backoff = Backoff::default();
                 }
-                (_, state) => {
+                (_, Some(state)) => {
                     if let Some(problem) = unit.failure(cx.now, state) {
-                        unit.fail(cx, &name, problem);
+                        unit.fail(cx, name, problem);
                     }
                 }
             }
         }
     }
 
-    /// A start or a stop has ended.
-    pub(super) fn finished(&mut self, cx: &mut Context<'_>, name: String, failure: Option<String>) {
-        let Some(unit) = self.all.get_mut(&name) else { return };
-        unit.job_ended = cx.now;
-        match (unit.phase, failure) {
-            (Phase::Starting(_), None) => unit.run(cx, &name, 0),
-            (Phase::Starting(_), Some(why)) => unit.fail(cx, &name, format!("`systemctl start` {why}")),
-            (_, None) => {
-                (unit.phase, unit.stop_problem) = (Phase::Stopped, None);
-                cx.notice(Notice::UnitStopped { unit: name });
-            }
-            // The next query shows whether it still runs.
-            (_, Some(why)) => {
-                unit.phase = Phase::Stopped;
-                unit.stop_failed(cx, &name, format!("`systemctl stop` {why}"));
-            }
+    /// The job of a start or a stop has ended.
+    pub(super) fn finished(&mut self, now: Instant, name: &str, failure: Option<String>) {
+        if let Some(unit) = self.all.get_mut(name) {
+            (unit.job, unit.job_ended, unit.job_failure) = (None, now, failure);
+            self.is_query_due = true;
+        }
+    }
+
+    /// A unit is not active although `start-timeout` is over. systemd goes on starting it while its address stays.
+    pub(super) fn start_timed_out(&mut self, cx: &mut Context<'_>, name: &str) {
+        if let Some(unit) = self.all.get_mut(name).filter(|unit| !matches!(unit.phase, Phase::Failed { .. }))
+        {
+            unit.fail(cx, name, "it has not started within `start-timeout`".into());
         }
     }
 
@@ -332,7 +403,7 @@ impl Units {
         self.all.iter().filter_map(|(name, unit)| {
             let problem = unit.backoff.problem.clone().or_else(|| unit.stop_problem.clone());
             let state = match unit.phase {
-                Phase::Starting(_) => ServiceState::Starting,
+                Phase::Starting | Phase::Running { changing_since: Some(_), .. } => ServiceState::Starting,
                 Phase::Running { .. } => ServiceState::Up,
                 Phase::StopPending | Phase::Stopping(_) => ServiceState::Stopping,
                 Phase::Stopped | Phase::Failed { .. } => problem.as_ref().map(|_| ServiceState::Failed)?,
