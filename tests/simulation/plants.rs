@@ -69,7 +69,7 @@ const FIRST_CLUSTER_SEED: u64 = 1_000_000;
 
 /// For each of them, the offset of a seed that finds it. `sim --protocol cluster --from 1000000 --seeds 2000 --plant NAME`
 /// names one.
-const CLUSTER_SEEDS: [(&str, u64); 71] = [
+const CLUSTER_SEEDS: [(&str, u64); 73] = [
     ("absent-partner-skips-no-serials", 1216),
     ("added-address-is-not-fenced", 96),
     ("any-two-voters-are-a-pair", 245),
@@ -99,7 +99,7 @@ const CLUSTER_SEEDS: [(&str, u64); 71] = [
     ("incarnation-is-reused", 119),
     ("joining-node-founds", 526),
     ("late-peer-gets-no-connections", 962),
-    ("lease-revives", 7),
+    ("lease-revives", 3),
     ("lease-without-margin", 7),
     ("long-grants-are-forgotten", 208),
     ("long-messages-by-udp-only", 251),
@@ -113,7 +113,7 @@ const CLUSTER_SEEDS: [(&str, u64); 71] = [
     ("other-fence-is-ignored", 1838),
     ("outdated-list-is-revived", 8),
     ("outdated-report-is-a-move", 44),
-    ("pair-does-not-listen", 599),
+    ("pair-does-not-listen", 149),
     ("pair-keeps-its-incarnation", 1586),
     ("pair-leader-keeps-all", 749),
     ("pair-only-broadcasts", 1498),
@@ -123,6 +123,7 @@ const CLUSTER_SEEDS: [(&str, u64); 71] = [
     ("proposal-counts-at-a-start", 197),
     ("reckless-leader-is-obeyed", 1223),
     ("refused-claim-is-kept", 194),
+    ("release-destroys-sockets", 19),
     ("returning-node-revives-pause", 659),
     ("serial-is-used-unconfirmed", 62),
     ("serial-reserve-is-reused", 2),
@@ -132,10 +133,11 @@ const CLUSTER_SEEDS: [(&str, u64); 71] = [
     ("stop-releases-at-once", 85),
     ("stored-drain-is-ignored", 39),
     ("stuck-lists-wait", 1281),
-    ("take-counts-as-verified", 40),
+    ("take-counts-as-verified", 3),
     ("take-outlives-lease", 9),
     ("tentative-address-is-fatal", 152),
     ("unannounced-address-is-kept", 163),
+    ("unfenced-sockets-are-kept", 5),
     ("unknown-counts-as-refusal", 6),
     ("unreachable-address-is-kept", 43),
     ("unrelated-cluster-silences", 187),

@@ -272,17 +272,29 @@ fn hang_service(world: &mut World<impl Simulated>, host: HostId, check: &str) {
     show_services_to_clients(world, host);
 }
 
+fn needs(address: &AddressConfig, service: &String) -> bool {
+    options::names(address, service) || address.units.contains(service)
+}
+
 fn show_services_to_clients(world: &mut World<impl Simulated>, host: HostId) {
     let (faults, config) = (host::faults(world, host), host::active_config(world, host));
-    let failed = || faults.stopped.iter().chain(&faults.hung);
-    let needs = |one: &AddressConfig, name: &String| options::names(one, name) || one.units.contains(name);
-    let is_down = failed().any(|name| !config.addresses.iter().any(|one| needs(one, name)));
-    let served = config.addresses.iter().filter(|one| failed().any(|name| needs(one, name)));
-    let addresses: Vec<_> = served
-        .flat_map(|one| options::members_of_group(config, one.address))
-        .map(|one| one.address)
-        .collect();
+    let mut failed = faults.stopped.iter().chain(&faults.hung);
+    let is_down = failed.any(|name| !config.addresses.iter().any(|one| needs(one, name)));
     world.set_service_down(host, is_down);
+    show_addresses_without_service(world, host);
+}
+
+/// The client gets no answer at an address whose service has stopped or hangs, or whose units are not active.
+pub(super) fn show_addresses_without_service(world: &mut World<impl Simulated>, host: HostId) {
+    let (faults, config) = (host::faults(world, host), host::active_config(world, host));
+    let lacks_service = |one: &&AddressConfig| {
+        faults.stopped.iter().chain(&faults.hung).any(|name| needs(one, name))
+            || !one.units.iter().all(|unit| host::systemd::is_active(world, host, unit))
+    };
+    let groups = config.addresses.iter().filter(lacks_service);
+    let addresses =
+        groups.flat_map(|one| options::members_of_group(config, one.address)).map(|one| one.address);
+    let addresses = addresses.collect();
     world.set_addresses_without_service(host, addresses);
 }
 

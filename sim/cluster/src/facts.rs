@@ -99,7 +99,8 @@ const RISKS: [Named<Risk>; 5] = [
     (|it| matches!(it, Risk::SlowLink { .. }), "slow-link"),
 ];
 
-const WARNINGS: [Named<Warning>; 31] = [
+const WARNINGS: [Named<Warning>; 32] = [
+    (|it| matches!(it, Warning::Unavailable { .. }), "unavailable"),
     (|it| matches!(it, Warning::PermitRefused { .. }), "permit-refused"),
     (|it| matches!(it, Warning::AddressReadded { .. }), "address-readded"),
     (|it| matches!(it, Warning::SplitBrain { .. }), "split-brain"),

@@ -15,8 +15,8 @@ use standin_base::machine::{Datagram, JobId};
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_cluster::{
-    Cluster, Config, Done, Fact, Fence, Job, MoveStage, Request, RequestId, Response, RouteSet, Startup,
-    Status,
+    CheckConfig, Cluster, Config, Done, Fact, Fence, Job, MoveStage, Request, RequestId, Response, RouteSet,
+    Startup, Status,
 };
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
@@ -90,6 +90,7 @@ pub(super) struct Files {
     last_servers: BTreeMap<IpAddr, IpAddr>,
     /// The sockets that the last daemon has left, until the next one has read that.
     kept_connections: BTreeMap<IpAddr, i64>,
+    shared_checks: Vec<CheckConfig>,
 }
 
 /// What is wrong with a host; it survives a reboot.
@@ -325,6 +326,7 @@ impl Translator<Cluster> for Layout {
         startup.last_holders.clone_from(&files.last_holders);
         startup.last_servers.clone_from(&files.last_servers);
         startup.kept_connections = Some(files.kept_connections.clone());
+        startup.shared_checks = Some(commands::unchanged_checks(&files.shared_checks, &startup.config));
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }
@@ -465,6 +467,11 @@ impl<M: Simulated> HostModel<M> for Layout {
             | Job::DestroyConnections { .. }
             | Job::DetachAddress(_)
             | Job::RemoveAddress(_) => return clients::start_job(world, (host, job), what),
+            Job::StoreSharedChecks(names) => {
+                let checks = active_config(world, host).checks.iter().filter(|it| names.contains(&it.name));
+                files_mut(world, host).shared_checks = checks.cloned().collect();
+                None
+            }
             Job::StoreKeptConnections(all) => {
                 files_mut(world, host).kept_connections = all;
                 None
@@ -527,6 +534,7 @@ impl<M: Simulated> HostModel<M> for Layout {
 
     fn turned(&self, world: &mut World<M>, host: HostId, now: Instant) {
         driver::turned(world, host, now, self.plants);
+        systemd::show_to_client(world, host);
     }
 
     fn announced(&self, world: &mut World<M>, host: HostId, address: IpAddr) {

@@ -194,6 +194,7 @@ impl Kit for ClusterKit {
         Plant::RecklessLeader.name(),
         Plant::OldSocketsReturn.name(),
         Plant::LastHolderIsNotPreferred.name(),
+        Plant::StartCountsAsAvailable.name(),
     ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),

@@ -79,6 +79,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
         "units",
         "an address and one of up to 200 units, `10.1.0.10 db.service`, with commas between them, or `none`",
     ),
+    ("start-timeout", "`none`, a time from `1s` to `24h`, or `10.1.0.10 5s` with commas between them"),
     ("stop-timeout", "a time from `1s` to `10m`, or `10.1.0.10 5s` with commas between them"),
     ("holder-checks", "as `checks`, and also `start-within=10s`"),
     ("address-holder-checks", "as `address-checks`, with names from `holder-checks`"),
@@ -222,6 +223,7 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             config.addresses.iter_mut().for_each(|one| one.preempt = !all.contains(&one.address));
         }
         "units" => services::set_units(config, value)?,
+        "start-timeout" => services::set_start_timeouts(config, value)?,
         "stop-timeout" => services::set_stop_timeouts(config, value)?,
         "holder-checks" => services::set_holder_checks(config, value)?,
         "address-holder-checks" => services::assign_holder_checks(config, value)?,

@@ -122,7 +122,8 @@ fn a_scenario_fails_unless_it_catches_its_bug_by_the_named_invariant() {
 
 #[test]
 fn a_failure_shows_the_overlap_the_active_faults_and_the_actual_value() {
-    let split = cluster(&format!("plant lease-revives; at 1s disk-full n2; {STALL}"));
+    let split =
+        cluster(&format!("set keep-connections 0s; plant lease-revives; at 1s disk-full n2; {STALL}"));
     let faults = "active faults:\n      1.000000  disk-full n2\nthe last steps";
     expect(&split, &[], 1, &["; split brain from 4.", faults, " n1   "]);
     expect(&cluster("at 2s look; expect address 10.1.0.10 on n2"), &[], 1, &["false: 10.1.0.10 is on n0"]);

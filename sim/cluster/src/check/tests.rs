@@ -1,5 +1,6 @@
 //! Each promise is shown to break: by a planted bug, or by something that is done behind the checkers' back.
 
+use standin_base::machine::JobId;
 use standin_base::text::{Piece, lines};
 use standin_cluster::{Job, Maintenance, Order, Request, RequestId};
 use standin_sim_engine::kit::Kit;
@@ -12,6 +13,7 @@ use standin_sim_engine::world::fault::{Fault, Target};
 
 use super::super::{ClusterKit, host};
 use super::*;
+use crate::host::systemd::UnitEvent;
 
 /// The promise that breaks in a scenario, without its own expectations.
 fn broken_by(text: &str) -> Option<&'static str> {
@@ -51,7 +53,7 @@ fn a_fault_that_has_not_caused_a_split_brain_does_not_excuse_it() {
         let (early, late) = if fault.contains("18.9s") { ("", fault) } else { (fault, "") };
         let text = format!(
             "nodes 5; set nodes n0 n1 n2; set vips 1; set prefer 10.1.0.10@2+1; plant lease-revives\n\
-             {early}\nat 18s pause n2\n{late}\nat 19s resume n2\nend 21s"
+             set keep-connections 0s\n{early}\nat 18s pause n2\n{late}\nat 19s resume n2\nend 21s"
         );
         assert_eq!(broken_by(&text), Some("no-split-brain"), "{fault}");
     }
@@ -135,7 +137,7 @@ fn a_tickle_that_the_file_forbids_is_found() {
     cluster.act("clients-connect 10.1.0.10 1");
     let connections = host::clients(&cluster.0.world).all.keys().copied().collect();
     let tickle = Job::Tickle { interface: "eth1".into(), connections };
-    super::super::clients::start_job(&mut cluster.0.world, HostId(1), tickle);
+    super::super::clients::start_job(&mut cluster.0.world, (HostId(1), JobId(0)), tickle);
     assert_eq!(cluster.broken_within(1), Some("resets-can-be-disabled"));
 }
 
@@ -271,12 +273,22 @@ fn a_unit_that_does_not_follow_its_address_is_found() {
     early.act("drain n0");
     early.0.world.news.push(News::Notice(HostId(0), Notice::Releasing { address: usual_vip4(0) }));
     assert_eq!(early.broken_within(1), Some("unit-stops-first"));
-    for (host, action, promise) in
-        [(0, "", "holder-runs-units"), (1, "unit n1 web.service start", "unit-needs-address")]
-    {
+    for (host, unit, action, promise) in [
+        (0, None, "", "available-needs-units"),
+        (0, Some("slow.service"), "", "holder-runs-units"),
+        (1, None, "unit n1 web.service start", "unit-needs-address"),
+    ] {
         let (mut cluster, host) = (cluster(), HostId(host));
         let mut config = host::active_config(&cluster.0.world, host).clone();
-        config.addresses[0].units.clear();
+        config.addresses[0].units = unit.into_iter().map(String::from).collect();
+        for unit in &config.addresses[0].units {
+            host::systemd::act(
+                &mut cluster.0.world,
+                host,
+                unit,
+                UnitEvent::SlowStart(Duration::from_secs(60)),
+            );
+        }
         cluster.0.world.order(host, Order::Configure(config.into()));
         if !action.is_empty() {
             cluster.act(action);

@@ -15,10 +15,13 @@ use super::{COMMAND, State, active_config, faults, faults_mut};
 use crate::daemon::{Simulated, daemon};
 
 const GUARD_EVERY: Duration = Duration::from_millis(100);
-const EVENTS: [(UnitEvent, &str); 4] = [
+/// How long a start or a stop goes on after an interrupted `systemctl` has returned.
+const UNATTENDED: Duration = Duration::from_millis(700);
+const EVENTS: [(UnitEvent, &str); 5] = [
     (UnitEvent::Kill, "kill"),
     (UnitEvent::Start, "start"),
     (UnitEvent::Broken, "broken"),
+    (UnitEvent::Interrupted, "interrupted"),
     (UnitEvent::Fine, "fine"),
 ];
 
@@ -32,6 +35,10 @@ pub(crate) enum UnitEvent {
     Broken,
     /// Its starts and stops take so much longer.
     Slow(Duration),
+    /// Only its starts do.
+    SlowStart(Duration),
+    /// `systemctl` fails at once, and systemd goes on.
+    Interrupted,
     Fine,
 }
 
@@ -39,8 +46,20 @@ impl UnitEvent {
     pub(crate) fn read(words: &mut Words<'_, '_>) -> Result<Self, Problem> {
         if words.take_if("slow") {
             words.span().map(Self::Slow)
+        } else if words.take_if("slow-start") {
+            words.span().map(Self::SlowStart)
         } else {
             words.one_of("`slow` or another event of a unit", &EVENTS)
+        }
+    }
+
+    /// What it adds to a start, and to a stop.
+    pub(crate) const fn delays(self) -> [Duration; 2] {
+        match self {
+            Self::Slow(longer) => [longer; 2],
+            Self::SlowStart(longer) => [longer, Duration::ZERO],
+            Self::Interrupted => [UNATTENDED; 2],
+            Self::Kill | Self::Start | Self::Broken | Self::Fine => [Duration::ZERO; 2],
         }
     }
 }
@@ -49,6 +68,8 @@ impl fmt::Display for UnitEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Self::Slow(longer) = self {
             write!(f, "slow {longer}")
+        } else if let Self::SlowStart(longer) = self {
+            write!(f, "slow-start {longer}")
         } else {
             f.write_str(word_of(&EVENTS, self))
         }
@@ -73,6 +94,8 @@ pub(super) struct Systemd {
     life: u32,
     leased: Moment,
     next_poll: Moment,
+    /// The client is kept informed of the units.
+    is_shown: bool,
 }
 
 fn systemd_mut(world: &mut World<impl Simulated>, host: HostId) -> &mut Systemd {
@@ -96,25 +119,40 @@ pub(crate) fn is_active(world: &World<impl Simulated>, host: HostId, unit: &str)
     run_of(world, host, unit).is_some_and(|run| run.up <= world.now() && run.down.is_none())
 }
 
-fn effort(world: &mut World<impl Simulated>, host: HostId, unit: &str) -> Duration {
+/// How long a start takes, and how long a stop.
+fn effort(world: &mut World<impl Simulated>, host: HostId, unit: &str) -> [Duration; 2] {
     let takes = world.draw_effort(COMMAND);
-    if let Some(UnitEvent::Slow(longer)) = faults(world, host).units.get(unit) {
-        takes + *longer
-    } else {
-        takes
+    let delays = faults(world, host).units.get(unit).map(|fault| fault.delays());
+    delays.unwrap_or_default().map(|longer| takes + longer)
+}
+
+/// The end of a `systemctl` whose job takes so long.
+fn answer(world: &World<impl Simulated>, host: HostId, unit: &str, takes: Duration) -> (Duration, Done) {
+    match faults(world, host).units.get(unit) {
+        Some(UnitEvent::Interrupted) => (COMMAND.0, Done::Command(CommandEnd::Exited(1), String::new())),
+        _ => (takes, Done::Command(CommandEnd::Exited(0), String::new())),
+    }
+}
+
+/// Lets the client miss the addresses whose units are not active on a host.
+pub(super) fn show_to_client(world: &mut World<impl Simulated>, host: HostId) {
+    let it = &world.host(host).attachment.get::<State>().systemd;
+    if it.is_shown || !it.guarded.is_empty() {
+        systemd_mut(world, host).is_shown = true;
+        crate::act::show_addresses_without_service(world, host);
     }
 }
 
 pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, unit: String) -> (Duration, Done) {
     poll_guard(world, host);
-    let (now, takes, before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
+    let (now, [takes, _], before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
     if faults(world, host).units.get(&unit) == Some(&UnitEvent::Broken) {
         return (takes, Done::Command(CommandEnd::Exited(1), String::new()));
     }
     let up = before.map_or(now + takes, |run| run.down.map_or(run.up, |at| at + takes));
     let run = Run { up, down: None, by_hand: false, power_losses: world.host(host).power_losses };
-    systemd_mut(world, host).runs.insert(unit, run);
-    (up.max(now).since(now) + COMMAND.0, Done::Command(CommandEnd::Exited(0), String::new()))
+    systemd_mut(world, host).runs.insert(unit.clone(), run);
+    answer(world, host, &unit, up.max(now).since(now) + COMMAND.0)
 }
 
 pub(super) fn stop(
@@ -125,11 +163,11 @@ pub(super) fn stop(
 ) -> (Duration, Done) {
     let (now, mut takes) = (world.now(), COMMAND.0);
     if let Some(run) = run_of(world, host, unit) {
-        let down = run.down.unwrap_or_else(|| now + delay + effort(world, host, unit));
+        let down = run.down.unwrap_or_else(|| now + delay + effort(world, host, unit)[1]);
         systemd_mut(world, host).runs.insert(unit.to_owned(), Run { down: Some(down), ..run });
         takes = takes + down.since(now);
     }
-    (takes, Done::Command(CommandEnd::Exited(0), String::new()))
+    answer(world, host, unit, takes)
 }
 
 pub(super) fn query(world: &mut World<impl Simulated>, host: HostId, units: Vec<String>) -> (Duration, Done) {
@@ -207,9 +245,10 @@ pub(crate) fn act(world: &mut World<impl Simulated>, host: HostId, unit: &str, e
             };
             systemd_mut(world, host).runs.insert(unit.to_owned(), run);
         }
-        UnitEvent::Broken | UnitEvent::Slow(_) => {
+        UnitEvent::Broken | UnitEvent::Slow(_) | UnitEvent::SlowStart(_) | UnitEvent::Interrupted => {
             _ = faults_mut(world, host).units.insert(unit.to_owned(), event);
         }
         UnitEvent::Fine => _ = faults_mut(world, host).units.remove(unit),
     }
+    show_to_client(world, host);
 }

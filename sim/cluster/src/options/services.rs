@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use standin_base::time::Duration;
-use standin_cluster::{Config, FileProbe, HolderCheckConfig, Probe};
+use standin_cluster::{AddressConfig, Config, FileProbe, HolderCheckConfig, Probe};
 
 use super::{CHECKS_MAX, HOUR, SHORTEST, by_address, check, entry, items, set_lines, time};
 
@@ -47,17 +47,35 @@ pub(super) fn set_units(config: &mut Config, value: &str) -> Option<()> {
     set_lines(config, value, |one| &mut one.units)
 }
 
+pub(super) fn set_start_timeouts(config: &mut Config, value: &str) -> Option<()> {
+    if value == "none" {
+        config.addresses.iter_mut().for_each(|one| one.start_timeout = None);
+        return Some(());
+    }
+    set_limits(config, value, HOUR.times(24), |one, limit| one.start_timeout = Some(limit))
+}
+
 pub(super) fn set_stop_timeouts(config: &mut Config, value: &str) -> Option<()> {
-    let limit = |text: &str| time(text.trim(), Duration::from_secs(1)..=Duration::from_secs(600));
+    set_limits(config, value, Duration::from_secs(600), |one, limit| one.stop_timeout = limit)
+}
+
+/// Reads one time for all addresses, or a list of addresses with their times.
+fn set_limits(
+    config: &mut Config,
+    value: &str,
+    most: Duration,
+    set: fn(&mut AddressConfig, Duration),
+) -> Option<()> {
+    let limit = |text: &str| time(text.trim(), Duration::from_secs(1)..=most);
     if let Some(limit) = limit(value) {
-        config.addresses.iter_mut().for_each(|one| one.stop_timeout = limit);
+        config.addresses.iter_mut().for_each(|one| set(one, limit));
         return Some(());
     }
     for item in value.split(',') {
         let (address, text) = item.trim().split_once(' ')?;
         let limit = limit(text)?;
         if let Some(one) = entry(config, address)? {
-            one.stop_timeout = limit;
+            set(one, limit);
         }
     }
     Some(())

@@ -28,15 +28,17 @@ pub(super) fn services(it: &mut Script<'_>) {
         .flat_map(|one| UNITS.map(|unit| format!("{} {unit}", one.address)));
     let mut edits = vec![format!("units {}", joined(pairs.filter(|_| it.chance(55)), ","))];
     edits.extend(it.chance(30).then(|| "stop-timeout 1s".to_owned()));
+    edits.extend(it.chance(30).then(|| format!("start-timeout {}s", it.rng.between(1, 4))));
     edits.extend(it.chance(30).then(|| "holder-checks app".to_owned()));
     it.roll_out(&it.hosts(), &edits);
     for _ in 0..2 {
         it.wait(1_000, 6_000);
         let (host, other, unit) = (it.node(), it.node(), it.pick(&UNITS));
-        let fault = match it.rng.below(6) {
+        let fault = match it.rng.below(7) {
             0 => format!("check-fail {host} app"),
             1 | 2 => format!("unit all {unit} slow {}ms", it.rng.between(100, 2_000)),
-            3 => format!("unit all {unit} {}", it.pick(&["kill", "start", "broken"])),
+            3 => format!("unit all {unit} {}", it.pick(&["kill", "start", "broken", "interrupted"])),
+            4 => format!("unit all {unit} slow-start {}s", it.rng.between(3, 12)),
             _ => format!("unit {host} {unit} broken and unit {host} {unit} kill"),
         };
         it.during(&fault, |it| {

@@ -24,7 +24,6 @@ use super::requests::Requests;
 use super::timeline::{Since, before};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
-use crate::host::systemd::UnitEvent;
 use crate::settings::{Layout, long_timing};
 
 /// How wrong a clock may run, in parts per million.
@@ -279,11 +278,8 @@ impl Observer {
         self.refresh(world);
         (self.stepped, self.steps) = (world.now(), steps);
         for (host, it) in world.members().zip(&mut self.hosts.all) {
-            let slow = host::faults(world, host)
-                .units
-                .values()
-                .map(|fault| if let UnitEvent::Slow(time) = fault { time.0 } else { 0 });
-            self.hosts.unit_delay = self.hosts.unit_delay.max(Duration(slow.sum()).times(2));
+            let delays = host::faults(world, host).units.values().flat_map(|fault| fault.delays());
+            self.hosts.unit_delay = self.hosts.unit_delay.max(Duration(delays.map(|time| time.0).sum()));
             it.disk_fails.set(world.now(), !world.host(host).disk.works());
             it.eligibility.follow_faults(world, host, &it.file.checks_for(self.layout.address(host)));
         }

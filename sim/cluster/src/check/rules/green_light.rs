@@ -198,6 +198,7 @@ impl GreenLight {
             check.alarm == Alarm::Never
                 || check.alarm_is_explicit && check.alarm == Alarm::AllDown
                 || self.shared.get(&check.name).is_none_or(|at| *at < it.loaded)
+                    && members_of_group(&it.file, address).all(|one| one.units.is_empty())
         })
     }
 

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Notice};
+use standin_cluster::{AddressConfig, Cluster, Notice};
 use standin_leases::Member;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
@@ -18,6 +18,7 @@ use crate::check::observe::timeline::before;
 use crate::check::{Rule, Verdict};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
+use crate::options::members_of_group;
 
 /// The longest time between a move and its record.
 const RECORDED_WITHIN: Duration = Duration::from_secs(3);
@@ -153,8 +154,13 @@ impl Rule for History {
             return Err(Violation::safety("recorded-move-happened", what));
         }
         for &address in addresses {
-            // With a claim, a move ends only when that is verified.
-            let recent = recent.filter(|_| !host::provider(world).knows(address));
+            // With a claim, a move ends only when that is verified, and with a service when that works. A service can also be
+            // down on a node that keeps the address.
+            let has_service = |one: &AddressConfig| !one.units.is_empty() || !one.holder_checks.is_empty();
+            let follows_service = members_of_group(&seen.hosts.get(host).file, address).any(has_service)
+                || text.contains("its service was down")
+                    && seen.may_be_paused(seen.hosts.running, Moment::START);
+            let recent = recent.filter(|_| !host::provider(world).knows(address) && !follows_service);
             if recent.is_none() && !seen.membership.counts(host) {
                 continue;
             }

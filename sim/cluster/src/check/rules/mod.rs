@@ -33,6 +33,7 @@ mod reloads;
 mod routed_clients;
 mod serials;
 mod served;
+mod service_status;
 mod sockets;
 mod stability;
 mod status;
@@ -85,6 +86,7 @@ pub(crate) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>>
         RuleChecker::<reloads::Reloads>::boxed(&observer, false),
         RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
         RuleChecker::<units::Units>::boxed(&observer, false),
+        RuleChecker::<service_status::ServiceStatus>::boxed(&observer, false),
         RuleChecker::<overload::Overload>::boxed(&observer, false),
         RuleChecker::<list_changes::ListChanges>::boxed(&observer, false),
         RuleChecker::<list_progress::ListProgress>::boxed(&observer, false),

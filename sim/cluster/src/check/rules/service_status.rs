@@ -1,0 +1,98 @@
+//! A holder calls its address available only while its units are active, reports a long start, and ends one at
+//! `start-timeout`.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use standin_base::time::Duration;
+use standin_cluster::{AddressConfig, Config, Status, Warning};
+use standin_sim_engine::check::Violation;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+
+use crate::check::observe::observer::Observer;
+use crate::check::{Rule, Verdict};
+use crate::daemon::Simulated;
+use crate::host::{self, systemd};
+use crate::options::{members_of_group, units_of};
+
+/// The interval of a daemon's queries, with a margin.
+const NOTICED: Duration = Duration::from_millis(1_500);
+/// For so long a start is no problem.
+const GRACE: Duration = Duration::from_secs(10);
+
+/// A time in which a host has served an address without all of its units.
+#[derive(Clone, Copy)]
+struct Wait {
+    since: Moment,
+    /// It has begun with the address's arrival.
+    is_start: bool,
+}
+
+#[derive(Default)]
+pub(super) struct ServiceStatus {
+    /// The addresses with units that each host served at the last tick.
+    served: BTreeMap<(HostId, IpAddr), Option<Wait>>,
+    looked: u64,
+}
+
+fn judge(status: &Status, file: &Config, address: IpAddr, is_start: bool, waited: Duration) -> Verdict {
+    let Some(one) = status.address(address).filter(|one| one.node == Some(status.this_node)) else {
+        return Ok(());
+    };
+    let what = |claim| {
+        format!("node {} has served {address} without its units for {waited}, but {claim}", status.this_node)
+    };
+    if one.is_available() {
+        return Err(Violation::safety("available-needs-units", what("calls it available")));
+    }
+    let names_it =
+        |it: &Warning| matches!(it, Warning::Unavailable { addresses, .. } if addresses.contains(&address));
+    if waited > GRACE + NOTICED && !status.warnings.iter().any(names_it) {
+        return Err(Violation::safety("long-start-is-a-problem", what("reports no problem")));
+    }
+    let limit = members_of_group(file, address).filter_map(|one| one.start_timeout).max();
+    let has_failed = one.service_outage.as_ref().is_some_and(|outage| outage.failed);
+    if is_start && limit.is_some_and(|limit| waited > limit + NOTICED) && !has_failed {
+        return Err(Violation::liveness("start-is-limited", what("has not applied `start-timeout`")));
+    }
+    Ok(())
+}
+
+impl Rule for ServiceStatus {
+    const NAME: &'static str = "service-status";
+    const PROMISE: &'static str = "An address counts as available only while its units are active.";
+
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let (now, before) = (world.now(), std::mem::take(&mut self.served));
+        for host in seen.hosts.running.iter() {
+            let (it, there) = (seen.hosts.get(host), world.host(host));
+            let is_served = |one: &&AddressConfig| !one.units.is_empty() && there.answers_for(one.address);
+            for address in it.file.addresses.iter().filter(is_served).map(|one| one.address) {
+                let lacks_unit =
+                    !units_of(&it.file, address).all(|unit| systemd::is_active(world, host, unit));
+                let known = before.get(&(host, address)).copied();
+                let mut wait = known.flatten().unwrap_or(Wait { since: now, is_start: known.is_none() });
+                // A daemon that is stalled, or has only just read its file, cannot have noticed.
+                if !there.brisk() || !seen.hosts.steady(wait.since).contains(host) || it.loaded >= wait.since
+                {
+                    wait = Wait { since: now, is_start: false };
+                }
+                self.served.insert((host, address), lacks_unit.then_some(wait));
+                let waited = now.since(wait.since);
+                if let Some(status) =
+                    (lacks_unit && waited > NOTICED).then(|| host::status(world, host)).flatten()
+                {
+                    self.looked += 1;
+                    judge(&status, &it.file, address, wait.is_start, waited)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn looked(&self) -> u64 {
+        self.looked
+    }
+}
