@@ -1,13 +1,15 @@
 //! `standin drain` and `standin undrain`: a node hands its addresses over, and becomes eligible again.
 
 use std::fs;
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_core::cluster::{Maintenance, NodeStatus, Request, Status, rounded_up, summarise};
+use standin_core::cluster::{Maintenance, NodeStatus, Request, Status, Warning, rounded_up, summarise};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL, well_if};
+use super::services::{self, Progress};
 use super::{nodes, table};
 use crate::ctdb::settings::DRAINED;
 use crate::os::instance;
@@ -21,7 +23,7 @@ const FAILBACK_TIMEOUT: Duration = Duration::from_secs(5);
 const PROMPT_FAILBACK: Duration = Duration::from_secs(1);
 
 /// Drains a node for so many seconds, or until it is undrained, with `persist` even across restarts. Without `force` it refuses if that would leave an
-/// address unserved.
+/// address unserved. It waits for the addresses' services, and undoes the drain if one fails on all other nodes.
 pub(crate) fn drain(
     client: &mut Client,
     named: Option<&str>,
@@ -53,15 +55,24 @@ pub(crate) fn drain(
             && now.served_by(number).next().is_none()
             && (acquired || start.elapsed() > ACQUIRE_TIMEOUT && !is_claiming)
     })?;
-    let now = super::services::outwait(client, now, &moved)?;
+    services::outwait(client, now, &moved)?;
+    let left = |seconds: u32| Duration::from_secs(seconds.into()).saturating_sub(start.elapsed());
+    let (now, progress) =
+        services::await_available(client, &before, &moved, seconds.map_or(services::START_MAX, left))?;
+    if progress == Progress::Failed && !force && node.drained().is_none() {
+        return undo(client, &now, node, &moved, as_json);
+    }
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
     let persists = persist || seconds.is_none() && node.drain_persists;
-    let exit_status = well_if(kept.is_empty() && unserved.is_empty());
+    let exit_status = well_if(kept.is_empty() && unserved.is_empty() && progress == Progress::Available);
     if as_json {
         let mut object = json!({
             "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
             "unserved": unserved, "risks": now.risks(),
         });
+        if now.config_file.is_some() {
+            object["unavailable"] = json!(Vec::from_iter(now.unavailable()));
+        }
         if persists {
             object["persists"] = true.into();
         }
@@ -75,18 +86,58 @@ pub(crate) fn drain(
         None => format!("until `standin undrain {short}`"),
     };
     table::say(format_args!("Node {name} is drained {until}."));
-    for address in &moved {
-        match now.holder(*address) {
-            Some(to) => table::say(format_args!("{address} is served by node {}", nodes::name(&now, to))),
-            None => {
-                let claim = now.address(*address).and_then(|one| super::claims::note(&now, one));
-                let why = claim.as_deref().unwrap_or("no other node can serve it");
-                table::say(format_args!("{address} is NOT SERVED: {why}"));
-            }
+    print_holders(&now, &moved);
+    Ok(exit_status)
+}
+
+/// Ends the drain of a node whose `moved` addresses have `failed` elsewhere, and waits until they are back.
+fn undo(client: &mut Client, failed: &Status, node: &NodeStatus, moved: &[IpAddr], as_json: bool) -> Outcome {
+    let (number, name) = (node.number, node.name());
+    let request = Request::Undrain { node: number, state: Maintenance::Drained };
+    client.request(&request, format_args!("undoing the drain of node {name}"))?;
+    let is_offered = |now: &Status| {
+        moved.iter().filter_map(|address| now.address(*address)).all(|one| one.eligible.contains(&number))
+    };
+    client.wait_until(FAILBACK_TIMEOUT, is_offered)?;
+    let (now, _) = services::await_available(client, failed, moved, services::START_MAX)?;
+    if as_json {
+        let kept = Vec::from_iter(now.served_by(number));
+        let object = json!({
+            "node": number, "drained": false, "undone": true, "seconds": null, "moved": moved, "kept": kept,
+            "unserved": Vec::from_iter(now.unserved()), "unavailable": Vec::from_iter(now.unavailable()),
+            "risks": now.risks(),
+        });
+        table::print_json(nodes::with_names(&now, &["node"], object));
+    } else {
+        let lost =
+            summarise(failed.unavailable().filter(|address| moved.contains(address))).unwrap_or_default();
+        table::say(format_args!(
+            "Node {name} is not drained: the drain was undone, because the service of {lost} has failed on every other node."
+        ));
+        let is_cause = |one: &&Warning| {
+            matches!(
+                one,
+                Warning::UnitFailed { .. } | Warning::CheckDown { .. } | Warning::CheckDownEverywhere { .. }
+            )
+        };
+        failed.warnings.iter().filter(is_cause).for_each(|one| table::item(format_args!("Problem: {one}.")));
+        print_holders(&now, moved);
+    }
+    Ok(well_if(false))
+}
+
+fn print_holders(now: &Status, addresses: &[IpAddr]) {
+    for address in addresses {
+        if let Some(to) = now.holder(*address) {
+            let reservation = services::reservation(now, *address);
+            table::say(format_args!("{address} is served by node {}{reservation}", nodes::name(now, to)));
+        } else {
+            let claim = now.address(*address).and_then(|one| super::claims::note(now, one));
+            let why = claim.as_deref().unwrap_or("no other node can serve it");
+            table::say(format_args!("{address} is NOT SERVED: {why}"));
         }
     }
-    nodes::print_risks(&now);
-    Ok(exit_status)
+    nodes::print_risks(now);
 }
 
 /// If this node is drained, makes its daemon start drained the next time.

@@ -4,17 +4,17 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_core::cluster::Request;
+use standin_core::cluster::{AddressStatus, Request, Status};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};
-use super::{nodes, table};
+use super::{nodes, services, table};
 use crate::config::words::joined;
 
 /// How long the status may take to show a move that the daemon has confirmed.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Moves it, and waits until it is there.
+/// Moves it, and waits until it is available there.
 pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as_json: bool) -> Outcome {
     let before = client.status()?;
     let node = nodes::find(&before, named)?;
@@ -37,11 +37,17 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         let start = Instant::now();
         let answer = client.request(&Request::Move { address, node: to }, context);
         super::claims::outwait(client, answer, start, address, to)?;
-        let now = client.wait_until(TIMEOUT, |now| now.holder(address) == Some(to))?;
+        let mut now = client.wait_until(TIMEOUT, |now| now.holder(address) == Some(to))?;
         if now.holder(address) != Some(to) {
             return Err(Failure::refused(format!(
                 "{address} has not arrived on node {name}: see that node's log"
             )));
+        }
+        if !now.address(address).is_some_and(AddressStatus::is_available) {
+            (now, _) = services::await_available(client, &before, &[address], services::START_MAX)?;
+        }
+        if now.holder(address) != Some(to) || now.unavailable().any(|one| one == address) {
+            return Err(Failure::refused(without_service(&now, address, to)));
         }
         after = Some(now);
     }
@@ -53,4 +59,20 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         nodes::print_risks(after.as_ref().unwrap_or(&before));
     }
     Ok(WELL)
+}
+
+/// Why an address that has arrived on node `to` is not available there, and where it is now.
+fn without_service(now: &Status, address: IpAddr, to: u32) -> String {
+    let mut on_target =
+        now.address(address).into_iter().flat_map(|one| &one.services).filter(|it| it.node == to);
+    let failure = on_target.find_map(|it| Some(format!(" ({}: {})", it.name, it.problem.as_ref()?)));
+    let place = now.holder(address).map_or_else(
+        || "not served".to_owned(),
+        |node| format!("served by node {}{}", nodes::name(now, node), services::reservation(now, address)),
+    );
+    format!(
+        "the service of {address} has not come up on node {}{}; the address is {place}",
+        nodes::name(now, to),
+        failure.unwrap_or_default()
+    )
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use standin_core::cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
 
-use super::{beacons, key, nodes};
+use super::{beacons, key, nodes, services};
 use crate::config::words::joined;
 
 /// A sentence for each step. Nodes that need the same step share it.
@@ -30,7 +30,7 @@ pub(super) fn all(status: &Status) -> Vec<String> {
         let names = joined(nodes.iter().map(|node| node.name()), ", ");
         format!("Next step for node{} {names}: {step}.", if nodes.len() == 1 { "" } else { "s" })
     };
-    steps.into_iter().map(sentence).collect()
+    steps.into_iter().map(sentence).chain(services::holder_check_advice(status)).collect()
 }
 
 fn step(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<String> {

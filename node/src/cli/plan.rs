@@ -9,7 +9,7 @@ use standin_core::cluster::{Renumbering, Status};
 
 use super::failure::{Failure, Outcome, WELL};
 use super::preflight::{self, health};
-use super::{beacons, table};
+use super::{beacons, nodes, services, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::{LastReload, planned_restarts};
 use crate::cluster::{self, sources};
@@ -68,6 +68,7 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     }
     let restart = (!restart.is_empty()).then(|| restart.join("; "));
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();
+    let stopping = services::stopping_units(status, &config, |address| held(&then, &address));
     if as_json {
         let one = |address: &IpAddr| {
             let (from, to) = (held(&now, address), held(&then, address));
@@ -91,6 +92,10 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
         }
         if !warnings.is_empty() {
             object["warnings"] = json!(warnings);
+        }
+        if !stopping.is_empty() {
+            let unit = |(node, unit): &(u32, String)| json!({ "node": address_of(*node), "unit": unit });
+            object["units_stopped"] = stopping.iter().map(unit).collect();
         }
         table::print_json(object);
         return Ok(WELL);
@@ -121,6 +126,9 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     }
     if let Some(what) = &restart {
         table::paragraph(&format!("Note: {what}."));
+    }
+    for (node, unit) in &stopping {
+        table::say(format_args!("Unit {unit} would stop on node {}.", nodes::name(status, *node)));
     }
     if moves.is_empty() {
         table::say("No address would move.");

@@ -378,7 +378,7 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
 }
 
 /// Whether some units start only after this check has passed, although it may well test them.
-fn may_need_units(config: &Config, check: &CheckConfig) -> bool {
+pub(super) fn may_need_units(config: &Config, check: &CheckConfig) -> bool {
     if check.serve_last
         || check.invert
         || check.name.contains("gateway")

@@ -4,12 +4,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
-use standin_core::cluster::{CheckStatus, Request, Response, Status};
+use standin_core::cluster::{CheckStatus, Config, Request, Response, Status};
 
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
 use super::read_timeout::read_config;
-use super::{node_lists, nodes, table};
+use super::{node_lists, nodes, services, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::pending_renumbering;
 
@@ -39,6 +39,7 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
     let status = client.status()?;
     let quorum_lost = errors.is_empty() && !leaves && status.quorum_lost;
     let failing = if errors.is_empty() { newly_failing(&before, &status) } else { Vec::new() };
+    let stopping = if errors.is_empty() { stopping_units(&before, &file.to_config()) } else { Vec::new() };
     if as_json {
         let mut object =
             json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed });
@@ -49,12 +50,20 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
             object["failing_checks"] =
                 failing.iter().map(|check| json!({ "name": check.name, "failure": check.failure })).collect();
         }
+        if !stopping.is_empty() {
+            object["units_stopped"] = json!(stopping);
+        }
         table::print_json(object);
     } else if errors.is_empty() {
         table::say(format_args!("The daemon now uses {path}."));
         address_warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
         needs_restart.iter().for_each(|change| table::paragraph(&format!("Note: {change}.")));
         failing.iter().for_each(|check| table::paragraph(&warning(check)));
+        for unit in &stopping {
+            table::say(format_args!(
+                "Unit {unit} stops on this host: no address here has it in `units` any more."
+            ));
+        }
         if leaves {
             table::say(
                 "This host is not in its `nodes`: it hands its addresses over and leaves the cluster.",
@@ -72,6 +81,13 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
         table::say("The reload failed; the daemon keeps its previous configuration.");
     }
     Ok(if errors.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
+}
+
+/// The units that run on this host, and that none of its addresses names in `config`.
+fn stopping_units(before: &Status, config: &Config) -> Vec<String> {
+    let holder = |address| Some(before.node(before.holder(address)?)?.address);
+    let all = services::stopping_units(before, config, holder).into_iter();
+    all.filter(|(node, _)| *node == before.this_node).map(|(_, unit)| unit).collect()
 }
 
 /// The checks that fail on this host, but for checks of addresses that did so before: on a standby that is normal.

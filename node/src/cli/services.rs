@@ -1,9 +1,14 @@
 //! How the commands show the units and holder's checks of an address, and wait for them.
 
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::io::{self, Write as _};
 use std::net::IpAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use standin_core::cluster::{AddressStatus, ServiceState, ServiceStatus, Status};
+use standin_core::cluster::{
+    AddressStatus, CheckStatus, Config, NodeStatus, ServiceState, ServiceStatus, Status,
+};
 
 use super::client::Client;
 use super::failure::Outcome;
@@ -14,6 +19,12 @@ use crate::config::words::joined;
 const STOP_MAX: Duration = Duration::from_secs(600);
 /// The time from a release until the next holder has reported.
 const ARRIVAL: Duration = Duration::from_secs(3);
+/// How long a command waits for services that are still starting.
+pub(super) const START_MAX: Duration = Duration::from_secs(3_600);
+/// How long it waits while nothing starts or stops. After this time it also says what it waits for.
+const IDLE_MAX: Duration = Duration::from_secs(10);
+/// A failure counts once it has been seen for this long: the report of a new start may be on its way.
+const FAILURE_CONFIRMED: Duration = Duration::from_millis(300);
 
 /// Their states, if the address has any.
 pub(super) fn note(status: &Status, address: &AddressStatus) -> Option<String> {
@@ -26,15 +37,182 @@ pub(super) fn note(status: &Status, address: &AddressStatus) -> Option<String> {
     Some(joined(address.services.iter().filter_map(describe), ", ")).filter(|text| !text.is_empty())
 }
 
+/// The end of a sentence that names the holder of an address, if its service is missing there.
+pub(super) fn reservation(status: &Status, address: IpAddr) -> String {
+    let outage = status.address(address).and_then(|one| one.service_outage.as_ref());
+    outage.map(|outage| format!(", but is NOT AVAILABLE: {}", outage.why)).unwrap_or_default()
+}
+
+fn is_stopping(service: &ServiceStatus) -> bool {
+    service.state == ServiceState::Stopping && service.problem.is_none()
+}
+
 /// If the release of one of these addresses waits for a unit, waits until they have moved.
 pub(super) fn outwait(client: &mut Client, now: Status, addresses: &[IpAddr]) -> Outcome<Status> {
     let waits = |now: &Status| {
-        let mut services = addresses.iter().filter_map(|one| now.address(*one)).flat_map(|one| &one.services);
-        services.any(|one| one.state == ServiceState::Stopping && one.problem.is_none())
+        addresses.iter().filter_map(|one| now.address(*one)).flat_map(|one| &one.services).any(is_stopping)
     };
     if addresses.iter().filter_map(|one| now.address(*one)).all(|one| one.services.is_empty()) {
         return Ok(now);
     }
     client.wait_until(STOP_MAX, |now| !waits(now))?;
     client.wait_until(ARRIVAL, |now| addresses.iter().all(|one| now.holder(*one).is_some()))
+}
+
+/// How far the service of an address has come. Of several addresses, the greatest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Progress {
+    Available,
+    /// No node can serve it, for another reason than its service.
+    Unserved,
+    /// Its service has failed on all nodes that could serve it.
+    Failed,
+    /// A node is about to get it.
+    Moving,
+    /// A unit starts or stops, or a check has yet to pass.
+    Working,
+}
+
+/// The nodes on which the service of each address has failed during a command. Their back-off may end before the others have
+/// tried, and the address would then go round for many minutes.
+type Failures = BTreeSet<(IpAddr, u32)>;
+
+impl Progress {
+    fn of(status: &Status, one: &AddressStatus, failures: &Failures) -> Self {
+        let is_starting =
+            |it: &ServiceStatus| it.state == ServiceState::Starting && Some(it.node) == one.node;
+        let has_failed = one.service_outage.as_ref().map(|outage| outage.failed);
+        let has_failed_on = |node: &u32| failures.contains(&(one.address, *node));
+        let is_down = |check: &CheckStatus| {
+            check.makes_unhealthy() || check.up == Some(false) && one.checks.contains(&check.name)
+        };
+        let is_kept_off = |node: &NodeStatus| {
+            one.permits(node.number) && node.drained().is_none() && node.checks.iter().any(is_down)
+        };
+        if one.is_available() {
+            Self::Available
+        } else if one.node.as_ref().is_some_and(has_failed_on) && one.eligible.iter().all(has_failed_on) {
+            Self::Failed
+        } else if has_failed == Some(false)
+            || one.services.iter().any(|it| is_starting(it) || is_stopping(it))
+        {
+            Self::Working
+        } else if one.eligible.iter().any(|node| Some(*node) != one.node) {
+            Self::Moving
+        } else if has_failed.is_some() {
+            Self::Failed
+        } else if !one.last_resort.is_empty()
+            || one.services.iter().any(|it| it.state == ServiceState::Failed)
+        {
+            Self::Moving
+        } else if status.nodes.iter().any(is_kept_off) {
+            Self::Failed
+        } else {
+            Self::Unserved
+        }
+    }
+}
+
+fn failures_in<'a>(addresses: impl Iterator<Item = &'a AddressStatus>) -> Failures {
+    let of_address = |one: &'a AddressStatus| {
+        one.services.iter().filter(|it| it.problem.is_some()).map(|it| (one.address, it.node))
+    };
+    addresses.flat_map(of_address).collect()
+}
+
+/// Waits until these addresses are available, or cannot become so. `before` is the status when the command began.
+pub(super) fn await_available(
+    client: &mut Client,
+    before: &Status,
+    addresses: &[IpAddr],
+    limit: Duration,
+) -> Outcome<(Status, Progress)> {
+    let (start, has_told) = (Instant::now(), Cell::new(false));
+    let last = Cell::new((Progress::Working, start));
+    let (earlier, failures) = (failures_in(before.addresses.iter()), RefCell::new(Failures::new()));
+    let now = client.wait_until(limit, |now| {
+        let all = || addresses.iter().filter_map(|address| now.address(*address));
+        failures.borrow_mut().extend(failures_in(all()).difference(&earlier));
+        let progress =
+            all().map(|one| Progress::of(now, one, &failures.borrow())).max().unwrap_or(Progress::Available);
+        if progress != last.get().0 {
+            last.set((progress, Instant::now()));
+        }
+        if start.elapsed() >= IDLE_MAX && !has_told.replace(true) {
+            for (address, outage) in all().filter_map(|one| Some((one.address, one.service_outage.as_ref()?)))
+            {
+                let _ = writeln!(io::stderr(), "standin: still waiting for {address}: {}", outage.why);
+            }
+        }
+        match progress {
+            Progress::Available | Progress::Unserved => true,
+            Progress::Failed => last.get().1.elapsed() >= FAILURE_CONFIRMED,
+            Progress::Moving => last.get().1.elapsed() >= IDLE_MAX,
+            Progress::Working => false,
+        }
+    })?;
+    Ok((now, last.get().0))
+}
+
+/// The units that run now, each with its node's number, and that no address needs there under `config`. `holder` gives the
+/// node address of each address's holder then.
+pub(super) fn stopping_units(
+    status: &Status,
+    config: &Config,
+    holder: impl Fn(IpAddr) -> Option<IpAddr>,
+) -> BTreeSet<(u32, String)> {
+    let with_units = config.addresses.iter().filter(|one| !one.units.is_empty());
+    let needed: BTreeSet<_> =
+        with_units.flat_map(|one| one.units.iter().map(|unit| (holder(one.address), unit))).collect();
+    let is_stopped = |one: &&ServiceStatus| {
+        let runs = !one.is_check && matches!(one.state, ServiceState::Starting | ServiceState::Up);
+        runs && status.node(one.node).is_some_and(|node| !needed.contains(&(Some(node.address), &one.name)))
+    };
+    let all = status.addresses.iter().flat_map(|one| &one.services);
+    all.filter(is_stopped).map(|one| (one.node, one.name.clone())).collect()
+}
+
+/// Advice for each ordinary check that is down on a standby of an address with units, and up on its holder.
+pub(super) fn holder_check_advice(status: &Status) -> BTreeSet<String> {
+    let mut advice = BTreeSet::new();
+    for one in
+        status.addresses.iter().filter(|one| !one.follows_role && one.services.iter().any(|it| !it.is_check))
+    {
+        let on_holder = one.node.and_then(|node| status.node(node)).into_iter().flat_map(|node| &node.checks);
+        for check in
+            on_holder.filter(|it| it.up == Some(true) && (!it.for_addresses || one.checks.contains(&it.name)))
+        {
+            let mut all = status.nodes.iter().flat_map(|node| &node.checks);
+            if all.any(|it| it.name == check.name && it.up == Some(false)) {
+                advice.insert(format!(
+                    "Next step: if check {} tests a service in `units`, give it `only-on-holder = true`.",
+                    check.name
+                ));
+            }
+        }
+    }
+    advice
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_round_of_starts_is_a_failure() {
+        let mut one: AddressStatus = serde_json::from_value(serde_json::json!({
+            "address": "192.0.2.10", "node": 1, "moved_by_hand": false, "eligible": [1, 2], "last_resort": [],
+            "service_outage": { "why": "unit db.service is starting", "failed": false, "seconds": 90 },
+        }))
+        .unwrap();
+        for (failed, eligible, expected) in [
+            (&[2][..], &[1][..], Progress::Working),
+            (&[1], &[1, 2], Progress::Working),
+            (&[1, 2], &[1, 2], Progress::Failed),
+        ] {
+            one.eligible = eligible.into();
+            let failures = failed.iter().map(|node| (one.address, *node)).collect();
+            assert_eq!(Progress::of(&Status::default(), &one, &failures), expected, "{failed:?}");
+        }
+    }
 }

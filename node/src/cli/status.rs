@@ -1,10 +1,13 @@
 //! `standin status` and `standin addresses`: views of one [`Status`] for people, programs and monitoring systems.
 
+use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Problem, Risk, Status, Warning};
+use standin_core::cluster::{
+    AddressStatus, CheckStatus, NodeStatus, Problem, Risk, ServiceOutage, Status, Warning,
+};
 
 use super::failure::{Outcome, well_if};
 use super::read_timeout::read_within;
@@ -40,6 +43,7 @@ pub(crate) fn status(status: &Status, socket: &Path, as_json: bool) -> u8 {
             object["holders_unknown"] = true.into();
         }
         if status.config_file.is_some() {
+            object["unavailable"] = json!(Vec::from_iter(status.unavailable()));
             object["trouble_kinds"] = status.warnings.iter().map(Warning::kind).collect();
             object["risk_kinds"] = status.typed_risks().iter().map(Risk::kind).collect();
             object["next_steps"] = next_steps::all(status).into();
@@ -176,10 +180,22 @@ pub(super) fn lacking(status: &Status) -> &'static str {
     if status.majority == Some(false) { "quorum" } else { "link" }
 }
 
+/// The served addresses whose service has failed, or has been starting for too long.
+fn without_service(status: &Status) -> impl Iterator<Item = IpAddr> {
+    let all = status.addresses.iter();
+    all.filter(|one| one.service_outage.as_ref().is_some_and(ServiceOutage::is_problem))
+        .map(|one| one.address)
+}
+
 fn nagios_result(status: &Status) -> (u8, &'static str, String) {
     let (unserved, risks) = (joined(status.unserved(), ", "), status.risks());
+    let without_service = joined(without_service(status), ", ");
     let (code, word, headline) = if unserved.is_empty() && risks.is_empty() && status.is_healthy() {
-        (0, "OK", Some(format!("{} served", counted(status.addresses.len(), "address is", "addresses are"))))
+        let starting = if status.unavailable().next().is_some() { "; a service is starting" } else { "" };
+        let all = counted(status.addresses.len(), "address is", "addresses are");
+        (0, "OK", Some(format!("{all} served{starting}")))
+    } else if unserved.is_empty() && !without_service.is_empty() {
+        (2, "CRITICAL", Some(format!("not available: {without_service}")))
     } else if unserved.is_empty() {
         (1, "WARNING", None)
     } else if status.knows_holders() {
@@ -329,6 +345,9 @@ fn address_json(status: &Status, address: &AddressStatus) -> Value {
     if !address.services.is_empty() {
         object["services"] = json!(address.services);
     }
+    if let Some(outage) = &address.service_outage {
+        object["service_outage"] = json!(outage);
+    }
     if let Some(claim) = &address.claim {
         object["claim"] = json!(claim);
     }
@@ -383,6 +402,7 @@ fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::v
         let scores =
             one.scores.iter().map(|one| format!("{} on node {}", one.score, nodes::short(status, one.node)));
         let notes = [
+            one.service_outage.as_ref().map(|_| "NOT AVAILABLE".to_owned()),
             one.node
                 .and_then(|node| status.node(node))
                 .filter(|node| beacons::serves_unheard(status, node))
@@ -420,6 +440,10 @@ fn majority(status: &Status) -> String {
 
 /// The last line.
 fn summary(status: &Status) -> String {
+    let unavailable = status.unavailable().count();
+    if status.is_healthy() && unavailable > 0 {
+        return format!("Addresses whose service is starting: {unavailable} of {}.", status.addresses.len());
+    }
     if status.is_healthy() {
         let is_safe = status.risks().is_empty();
         return if is_safe && status.reload_expected && reload_error(status).is_some() {
@@ -440,11 +464,14 @@ fn summary(status: &Status) -> String {
         count => format!("{count} of {} nodes have problems", status.nodes.len()),
     };
     let addresses = match status.unserved().count() {
-        0 => "All addresses are served".to_owned(),
-        _ if !status.knows_holders() => {
+        0 if unavailable == 0 => "All addresses are served".to_owned(),
+        1.. if !status.knows_holders() => {
             format!("Without a {} this node cannot know who serves the addresses", lacking(status))
         }
-        count => format!("Addresses not served: {count} of {}", status.addresses.len()),
+        count if count == unavailable => {
+            format!("Addresses not served: {count} of {}", status.addresses.len())
+        }
+        _ => format!("Addresses not available: {unavailable} of {}", status.addresses.len()),
     };
     format!("Cluster degraded: {nodes}. {addresses}.")
 }

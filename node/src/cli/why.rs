@@ -11,7 +11,7 @@ use standin_core::cluster::{MoveStage, Status};
 use super::client::{Client, sockets};
 use super::failure::{Failure, Outcome, well_if};
 use super::read_timeout::read_within;
-use super::{nodes, table};
+use super::{nodes, services, table};
 use crate::runtime::moves_file::{Record, read_records};
 
 /// Moves that are shown.
@@ -67,6 +67,9 @@ pub(crate) fn why(address: IpAddr, socket: Option<&Path>, as_json: bool) -> Outc
         let mut object = nodes::with_names(&known, &["node"], object);
         if let Some(claim) = now.and_then(|now| now.claim.as_ref()) {
             object["claim"] = json!(claim);
+        }
+        if let Some(outage) = now.and_then(|now| now.service_outage.as_ref()) {
+            object["service_outage"] = json!(outage);
         }
         table::print_json(object);
     } else {
@@ -151,7 +154,11 @@ fn downtime(one: &Record) -> String {
 fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[Record]) {
     match (cluster, node) {
         (_, Some(_)) => {
-            table::say(format_args!("{address} is served by node {}.", name(cluster, node, None)));
+            let reservation = cluster.map(|now| services::reservation(now, address)).unwrap_or_default();
+            table::say(format_args!(
+                "{address} is served by node {}{reservation}.",
+                name(cluster, node, None)
+            ));
         }
         (Some(cluster), None) if cluster.address(address).is_some() && !cluster.knows_holders() => {
             table::say(format_args!(

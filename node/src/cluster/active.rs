@@ -99,7 +99,9 @@ impl Loaded {
             findings.partition(|(address, _)| is_starting || file.places_alike(active, role.node, *address));
         let unplaced = unplaced.iter().map(|(_, what)| file.located(path, what)).collect();
         let findings = findings.into_iter().map(|(_, what)| what);
-        let units = role.node.map(|own| file.unit_findings(own, launcher).0).unwrap_or_default();
+        // Nor must the state of a unit: the node would lose its vote. A running daemon leaves that address to others.
+        let is_new = |unit: &str| !is_starting && !active.has_unit(unit);
+        let units = role.node.map(|own| file.unit_findings(own, launcher, is_new).0).unwrap_or_default();
         let errors: Vec<_> = findings.chain(units).map(|what| file.located(path, &what)).collect();
         if !errors.is_empty() {
             return Err(errors.join("\n"));

@@ -34,7 +34,7 @@ use super::start::Extension;
 use super::units;
 use super::upkeep::AddressUpkeep;
 use super::views::{Schedule, Views};
-use super::{claims, commands, kept_connections, maintenance_files};
+use super::{claims, commands, kept_connections, maintenance_files, shared_checks};
 use crate::clock::Clock;
 use crate::net::Which;
 use crate::net::gateways::GatewayProbes;
@@ -98,6 +98,7 @@ pub(super) struct Work {
     /// What the next daemon has to know. It is written at the exit, when no heartbeat waits for the disk.
     kept_connections: BTreeMap<IpAddr, i64>,
     gateways: GatewayProbes,
+    units: units::UnitWatch,
     upkeep: AddressUpkeep,
     log: Log,
     /// Limits the time spent on views.
@@ -272,6 +273,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 self.spawn(job, destruction.map(|()| Done::Finished));
             }
             Job::StoreKeptConnections(all) => self.work.kept_connections = all,
+            Job::StoreSharedChecks(names) => self.spawn(job, shared_checks::store(&names, &self.active.file)),
             Job::RemoveCopy(placed) => self.spawn(job, async move {
                 let removed = kernel.net.drop(&placed).await;
                 if is_link_local(placed.address) {
@@ -317,11 +319,17 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let call = claims::run(&self.launcher, (command, action), environment, timeout, calls);
                 self.spawn(job, call);
             }
-            Job::StartUnit(unit) => self.spawn(job, units::start(self.launcher.clone(), unit)),
-            Job::StopUnit { unit, is_exiting } => {
-                self.spawn(job, units::stop(self.launcher.clone(), unit, is_exiting));
+            Job::StartUnit(unit) => {
+                let start = units::start(self.launcher.clone(), unit.clone());
+                self.spawn(job, self.work.units.clone().changing(unit, start));
             }
-            Job::QueryUnits(all) => self.spawn(job, units::query(self.launcher.clone(), all)),
+            Job::StopUnit { unit, is_exiting } => {
+                let stop = units::stop(self.launcher.clone(), unit.clone(), is_exiting);
+                self.spawn(job, self.work.units.clone().changing(unit, stop));
+            }
+            Job::QueryUnits(all) => {
+                self.spawn(job, self.work.units.clone().query(self.launcher.clone(), all));
+            }
             Job::GuardUnits(all) => units::guard(&self.launcher, all),
             Job::FindHolders(places) => self.spawn(job, async move {
                 let found = kernel.net.find_holders(&places).await.map_err(|error| error.to_string());

@@ -38,6 +38,7 @@ mod probes;
 mod programs;
 pub(crate) mod recorder;
 mod restart;
+mod shared_checks;
 pub mod start;
 mod status_access;
 mod units;

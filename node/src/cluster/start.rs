@@ -27,7 +27,8 @@ use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::views::Views;
 use super::{
-    ClusterFile, DRAINED, effective_port, kept_connections, late_network, maintenance_files, upkeep,
+    ClusterFile, DRAINED, effective_port, kept_connections, late_network, maintenance_files, shared_checks,
+    upkeep,
 };
 use crate::clock::Clock;
 use crate::net::fence::Fence;
@@ -109,6 +110,7 @@ fn start(
     startup.port = port;
     maintenance_files::read(&mut startup);
     startup.kept_connections = Some(kept_connections::take());
+    startup.shared_checks = Some(shared_checks::read(&startup.config.checks));
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);
     }

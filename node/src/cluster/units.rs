@@ -1,5 +1,8 @@
 //! Starts, stops and queries systemd units with `systemctl`. Names follow `--`, and no shell is involved.
 
+mod states;
+mod watch;
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
@@ -8,6 +11,8 @@ use std::time::Duration;
 
 use standin_core::cluster::{Done, UnitState};
 
+use self::states::{SHOW, Shown};
+pub(super) use self::watch::UnitWatch;
 use super::ClusterFile;
 use crate::os::launcher::{Launcher, Program};
 
@@ -16,19 +21,22 @@ pub(super) const CLEANUP: &str = "units";
 /// A last limit: systemd has its own timeouts for each unit.
 const JOB_TIMEOUT: Duration = Duration::from_secs(3_600);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
-const SHOW: [&str; 2] =
-    ["show", "--property=LoadState,ActiveState,SubState,Result,NRestarts,Job,UnitFileState"];
+/// Their properties must fit into the output that the launcher keeps.
+const SHOWN_AT_ONCE: usize = 50;
 const RESET: &[&str] = &["reset-failed"];
 const START: &[&str] = &["start"];
 const STOP: &[&str] = &["stop"];
 const BEGIN_STOP: &[&str] = &["stop", "--no-block"];
 const STOP_ALONE: &[&str] = &["stop", "--job-mode=ignore-dependencies"];
 
-/// The units of a program, if it is exactly one of this file's calls.
+/// The units that a program changes, if it is exactly one of this file's calls. Any unit may be shown: the file does not
+/// name those that its own wrap.
 pub(super) fn named_in(program: &Program) -> Option<&[String]> {
     let after = |arguments| program.words.strip_prefix(&systemctl(arguments, &[], Duration::ZERO).words[..]);
-    let units = [RESET, START, STOP, BEGIN_STOP, STOP_ALONE, &SHOW].into_iter().find_map(after)?;
-    (!units.is_empty() && program.environment.is_empty() && program.user.is_none()).then_some(units)
+    let changed = [RESET, START, STOP, BEGIN_STOP, STOP_ALONE].into_iter().find_map(after);
+    let units = changed.or_else(|| after(&SHOW))?;
+    let is_plain = !units.is_empty() && program.environment.is_empty() && program.user.is_none();
+    is_plain.then_some(changed.unwrap_or_default())
 }
 
 fn systemctl(arguments: &[&str], units: &[String], timeout: Duration) -> Program {
@@ -57,10 +65,15 @@ pub(super) async fn stop(launcher: Launcher, unit: String, is_exiting: bool) -> 
     Done::Command(ended.end, ended.line)
 }
 
-pub(super) async fn query(launcher: Launcher, units: Vec<String>) -> Done {
-    let ended = launcher.run(systemctl(&SHOW, &units, QUERY_TIMEOUT).with_output()).await;
-    let states = blocks(&ended.output, units.len()).unwrap_or_default().into_iter().map(state);
-    Done::Units(units.into_iter().zip(states).collect())
+/// What systemd says about these units; nothing if it does not answer.
+async fn show(launcher: &Launcher, units: &[String]) -> Vec<Shown> {
+    let mut all = Vec::new();
+    for batch in units.chunks(SHOWN_AT_ONCE) {
+        let ended = launcher.run(systemctl(&SHOW, batch, QUERY_TIMEOUT).with_output()).await;
+        let Some(shown) = Shown::parse(batch, &ended.output) else { return Vec::new() };
+        all.extend(shown);
+    }
+    all
 }
 
 pub(super) fn guard(launcher: &Launcher, units: Vec<(String, standin_core::time::Duration)>) {
@@ -69,51 +82,29 @@ pub(super) fn guard(launcher: &Launcher, units: Vec<(String, standin_core::time:
     launcher.set_cleanup(CLEANUP, stops.collect());
 }
 
-/// The properties of each unit in the output of `systemctl show`, if that is complete.
-fn blocks(output: &str, count: usize) -> Option<Vec<&str>> {
-    let all: Vec<_> =
-        output.split("\n\n").filter(|block| !property(block, "ActiveState").is_empty()).collect();
-    (all.len() == count).then_some(all)
-}
-
-fn property<'a>(block: &'a str, name: &str) -> &'a str {
-    block.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).unwrap_or_default()
-}
-
-fn state(block: &str) -> UnitState {
-    let [load, active, sub, result, job] =
-        ["LoadState", "ActiveState", "SubState", "Result", "Job"].map(|name| property(block, name));
-    let has_failed = !matches!(result, "" | "success");
-    let has_job = !matches!(job, "" | "0");
-    let ended = || format!("it has ended with the result `{result}`");
-    match active {
-        "active" | "reloading" | "refreshing" => {
-            UnitState::Active(property(block, "NRestarts").parse().unwrap_or(0))
-        }
-        _ if sub.contains("auto-restart") => UnitState::Failing(ended()),
-        "activating" if !matches!(property(block, "NRestarts"), "" | "0") => {
-            UnitState::Failing("it has exited, and systemd is restarting it".into())
-        }
-        _ if has_job => UnitState::Changing,
-        "inactive" | "failed" => match load {
-            "not-found" => UnitState::Unavailable("systemd does not know it".into()),
-            "masked" => UnitState::Unavailable("it is masked".into()),
-            "bad-setting" | "error" => UnitState::Unavailable("its unit file has an error".into()),
-            _ if has_failed => UnitState::Inactive(ended()),
-            _ => UnitState::Inactive("it was stopped, or has exited".into()),
-        },
-        "deactivating" => UnitState::Failing(ended()),
-        _ => UnitState::Changing,
-    }
+fn show_blocking(launcher: Option<&Launcher>, units: &[String]) -> Option<Vec<Shown>> {
+    let show = systemctl(&SHOW, units, QUERY_TIMEOUT);
+    let output = if let Some(launcher) = launcher {
+        launcher.output_of(show)
+    } else {
+        let output = Command::new(&show.words[0]).args(&show.words[1..]).stdin(Stdio::null()).output();
+        String::from_utf8_lossy(&output.ok()?.stdout).into_owned()
+    };
+    Shown::parse(units, &output)
 }
 
 impl ClusterFile {
+    pub(super) fn has_unit(&self, unit: &str) -> bool {
+        self.address_checks.values().flat_map(|it| &it.units).any(|(name, _)| name == unit)
+    }
+
     /// Asks systemd about the units that this node may run. Returns errors and warnings, each with its line. Blocks.
-    /// A daemon that is confined asks through its `launcher`.
+    /// A daemon that is confined asks through its `launcher`. Only the state of a unit that `is_new` can be an error.
     pub(crate) fn unit_findings(
         &self,
         own: IpAddr,
         launcher: Option<&Launcher>,
+        is_new: impl Fn(&str) -> bool,
     ) -> (Vec<String>, Vec<String>) {
         let (mut errors, mut warnings) = (Vec::new(), Vec::new());
         if self.address_checks.values().all(|it| it.units.is_empty()) {
@@ -125,26 +116,22 @@ impl ClusterFile {
         let units: Vec<_> = units.filter(|(name, _)| seen.insert(name)).collect();
         let Some((_, first)) = units.first() else { return (errors, warnings) };
         let names: Vec<_> = units.iter().map(|(name, _)| name.clone()).collect();
-        let show = systemctl(&SHOW, &names, QUERY_TIMEOUT);
-        let output = if let Some(launcher) = launcher {
-            launcher.output_of(show)
-        } else {
-            let output = Command::new(&show.words[0]).args(&show.words[1..]).stdin(Stdio::null()).output();
-            output.map(|it| String::from_utf8_lossy(&it.stdout).into_owned()).unwrap_or_default()
-        };
-        let blocks = blocks(&output, units.len());
-        if blocks.is_none() && Path::new("/run/systemd/system").exists() {
+        let batches = names.chunks(SHOWN_AT_ONCE).map(|batch| show_blocking(launcher, batch));
+        let shown: Option<Vec<_>> = batches.collect();
+        if shown.is_none() && Path::new("/run/systemd/system").exists() {
             warnings.push(format!("{first}: `systemctl show` fails, so the units were not checked"));
-        } else if blocks.is_none() {
+        } else if shown.is_none() {
             errors.push(format!(
                 "{first}: `units` needs systemd, which does not run on this host (expected `address-up` and \
                  `address-down` instead)"
             ));
         }
-        for ((name, line), block) in units.into_iter().zip(blocks.unwrap_or_default()) {
-            if let UnitState::Unavailable(why) = state(block) {
+        for ((name, line), unit) in units.into_iter().zip(shown.into_iter().flatten().flatten()) {
+            if let UnitState::Unavailable(why) = unit.state()
+                && is_new(name)
+            {
                 errors.push(format!("{line}: unit {name} cannot be started: {why} (expected a unit that is installed on this host)"));
-            } else if property(block, "UnitFileState") == "enabled" {
+            } else if unit.is_enabled() {
                 warnings.push(format!(
                     "{line}: unit {name} starts at boot, without its address (run `systemctl disable {name}`)"
                 ));

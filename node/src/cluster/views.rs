@@ -125,6 +125,7 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
             .chain(services(true))
             .collect(),
         units: services(false),
+        available: status.addresses.iter().map(|one| (one.address, one.is_available())).collect(),
         address_checks: address_checks(status),
         claims: status
             .addresses

@@ -65,6 +65,7 @@ pub(super) fn snapshot(
         states: STATES.map(|flag| flags.contains(flag)),
         checks: scripts.checks(),
         address_checks: AddressChecks::default(),
+        available: Vec::new(),
         claims: Vec::new(),
         units: BTreeMap::new(),
         lease_left: machine.leases_in_force().map(|_| left()),

@@ -1,6 +1,9 @@
-//! Units follow their address. A shell script plays `systemctl`: a unit is active while its file exists.
+//! Units follow their address. A shell script plays `systemctl`: a unit is active while its file exists, and does not
+//! start while `/run/broken` does.
 
 use std::fs;
+
+use standin_testbed::Testbed;
 
 use crate::common::bed::{has_words, log, wait};
 use crate::{
@@ -12,9 +15,9 @@ verb=$1
 while [ "$1" != -- ]; do shift; done; shift
 for unit; do
     case $verb in
-        start) : >"/run/$unit" ;;
+        start) [ -e /run/broken ] || : >"/run/$unit" ;;
         stop) rm -f "/run/$unit" ;;
-        show) [ "$unit" != unknown.service ] || echo LoadState=not-found
+        show) [ "$unit" != unknown.service ] && [ ! -e /run/unknown ] || echo LoadState=not-found
             if [ -e "/run/$unit" ]; then echo ActiveState=active; else echo ActiveState=inactive; fi; echo; continue ;;
         *) continue ;;
     esac
@@ -22,9 +25,8 @@ for unit; do
 done
 "#;
 
-#[test]
-fn units_follow_their_address_through_a_crash_and_a_killed_daemon() {
-    let Some(bed) = hosts("units", NODES) else { return };
+fn hosts_with_systemctl(name: &str) -> Option<Testbed> {
+    let bed = hosts(name, NODES)?;
     fs::write(bed.root(0).unwrap().join("run/shared/systemctl"), SYSTEMCTL).unwrap();
     for node in ALL {
         shell(
@@ -34,6 +36,12 @@ fn units_follow_their_address_through_a_crash_and_a_killed_daemon() {
         );
         shell(&bed, node, "test $(command -v systemctl) = /usr/local/sbin/systemctl");
     }
+    Some(bed)
+}
+
+#[test]
+fn units_follow_their_address_through_a_crash_and_a_killed_daemon() {
+    let Some(bed) = hosts_with_systemctl("units") else { return };
     let configure = |unit: &str| {
         let address = format!(
             "[[address]]\naddress = '198.51.100.1/32'\ninterface = 'eth1'\nunits = ['db.service', '{unit}']\n"
@@ -75,4 +83,46 @@ fn units_follow_their_address_through_a_crash_and_a_killed_daemon() {
         configure(unit);
         prints(0, "standin reload", error);
     }
+}
+
+#[test]
+fn a_drain_is_undone_if_the_service_fails_everywhere_else() {
+    let Some(bed) = hosts_with_systemctl("undone") else { return };
+    let address = "[[address]]\naddress = '198.51.100.1/32'\ninterface = 'eth1'\n";
+    let file = format!("{}{LONG_LEASES}{address}{}", nodes_line(&ALL), prefer(0));
+    write(&bed, &format!("{file}units = ['web.service']\n"));
+    // Exit statuses follow the output.
+    let run =
+        |arguments: &str| bed.shell(0, &format!("{STANDIN} {arguments} 2>&1; echo status $?")).unwrap().out;
+    let prints = |arguments: &str, expected: &[&str]| {
+        let output = run(arguments);
+        assert!(
+            expected.iter().all(|words| has_words(&output, words)),
+            "{arguments}: {output}{}",
+            log(&bed, 0)
+        );
+    };
+    shell(&bed, 1, ": >/run/broken");
+    // A daemon starts although systemd does not know its unit.
+    shell(&bed, 2, ": >/run/broken; : >/run/unknown");
+    ALL.iter().for_each(|&node| bed.start(node).unwrap());
+    let is_ready = || {
+        let status = run("status");
+        ["unit web.service up", "systemd does not know it", "3 of 3 nodes are up"]
+            .iter()
+            .all(|it| has_words(&status, it))
+            && !status.contains("only node")
+    };
+    wait(LIMIT, is_ready, || run("status"));
+
+    prints("drain", &["is not drained: the drain was undone", "is served by node 0", "status 1"]);
+    shell(&bed, 0, "test -e /run/web.service");
+    prints("drain --force", &["is drained until", "NOT AVAILABLE: unit web.service has failed", "status 1"]);
+    prints("status --nagios", &["CRITICAL: not available: 198.51.100.1", "status 2"]);
+    prints("undrain", &["status 0"]);
+    wait(LIMIT, || has_words(&run("status"), "unit web.service up"), || run("status"));
+
+    write(&bed, &file);
+    prints("plan", &["Unit web.service would stop on node 0"]);
+    prints("reload", &["Unit web.service stops on this host"]);
 }

@@ -9,6 +9,7 @@ use std::fmt;
 use serde::Serialize;
 use standin_core::cluster::{Alarm, CheckConfig, CheckStatus, Config, Status, summarise};
 
+use crate::cli::rehearsal::may_need_units;
 use crate::cluster::{ClusterFile, Trial, TrialEnd};
 
 /// What is known about one check. Prints as a line.
@@ -69,6 +70,7 @@ pub(crate) fn run(file: &ClusterFile, running: Option<&Status>, run_commands: bo
             }
             TrialEnd::Unknown(why) => (None, true, format!("not run: {why}")),
         };
+        let result = result + holder_advice(&config, check);
         CheckResult { name: check.name.clone(), up, result, is_warning, target_warning }
     };
     let all: Vec<_> =
@@ -119,6 +121,15 @@ fn may_be_down(config: &Config, check: &CheckConfig, running: Option<&Status>) -
     };
     is_for_addresses(config, &check.name)
         && (check.alarm == Alarm::Never || check.alarm != Alarm::AnyDown && running.is_some_and(is_role))
+}
+
+/// A further sentence about an ordinary check that may test units, which start only after it has passed.
+fn holder_advice(config: &Config, check: &CheckConfig) -> &'static str {
+    if config.checks.contains(check) && !check.alarm_is_explicit && may_need_units(config, check) {
+        ". If it tests a service in `units`, give it `only-on-holder = true`, or no standby can take over"
+    } else {
+        ""
+    }
 }
 
 /// A further sentence about the addresses that depend on a check, if any do.

@@ -173,7 +173,7 @@ fn on_this_host(
         // Another user may not be permitted to read what the daemon can.
         let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
         list.extend(unmet.lines().map(str::to_owned));
-        let (errors, warnings) = file.unit_findings(own, None);
+        let (errors, warnings) = file.unit_findings(own, None, |_| true);
         findings.wrong.extend(errors.iter().map(located));
         findings.warnings.extend(warnings.iter().map(located));
         findings.wrong.extend(file.claim_errors().iter().map(located));

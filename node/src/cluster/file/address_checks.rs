@@ -24,6 +24,8 @@ pub struct AddressChecks {
     pub units: Vec<(String, usize)>,
     /// The option `stop-timeout`, if it is set.
     pub stop_timeout: Option<Duration>,
+    /// The option `start-timeout`, if it is set.
+    pub start_timeout: Option<Duration>,
 }
 
 /// How the results of one `[[check]]` count.
@@ -60,12 +62,20 @@ impl ClusterFile {
 
     pub(super) fn add_address_checks(&self, config: &mut Config) {
         for one in &mut config.addresses {
-            if let Some(AddressChecks { required, priority, weights, preempt, units, stop_timeout }) =
-                self.address_checks.get(&one.address).cloned()
+            if let Some(AddressChecks {
+                required,
+                priority,
+                weights,
+                preempt,
+                units,
+                stop_timeout,
+                start_timeout,
+            }) = self.address_checks.get(&one.address).cloned()
             {
                 (one.checks, one.priority, one.weights) = (required, priority, weights);
                 one.preempt = preempt.unwrap_or(true);
                 one.units = units.into_iter().map(|(name, _)| name).collect();
+                one.start_timeout = start_timeout;
                 one.stop_timeout = stop_timeout.unwrap_or(one.stop_timeout);
             }
         }

@@ -104,6 +104,8 @@ pub(crate) struct Snapshot {
     pub(crate) address_checks: AddressChecks,
     /// The units that should run on this node or have failed there, each with whether it runs.
     pub(crate) units: BTreeMap<String, bool>,
+    /// Whether each address is served, and its service works; empty by CTDB's rules.
+    pub(crate) available: Vec<(IpAddr, bool)>,
     /// The addresses that have a claim.
     pub(crate) claims: Vec<(IpAddr, standin_core::cluster::ClaimState)>,
     /// The time left of this node's lease, zero without one; none by CTDB's rules.
@@ -286,6 +288,10 @@ impl State for NodeState {
                 family.sample(&[("unit", unit)], u8::from(*up));
             }
         }
+        if !self.snapshot.available.is_empty() {
+            let help = "Whether a node serves the address, and its units and required checks are up there.";
+            page.flags("standin_address_available", help, "address", self.snapshot.available.iter().copied());
+        }
         claims::write(page, &self.snapshot.claims, &self.claim_calls);
         if let Some(margin) = self.margin {
             let help = "Minimum remaining time of this node's lease during the last minute; 0 without one.";
@@ -442,6 +448,7 @@ mod tests {
                 standby: vec![(first, true)],
                 scores: vec![(first, 100)],
             },
+            available: vec![(first, true)],
             claims: vec![(first, ClaimState::Verified)],
             units: BTreeMap::from([check]),
             lease_left: None,

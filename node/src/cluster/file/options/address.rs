@@ -85,6 +85,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         ])
         .read(address_places::limit),
     super::services::UNITS,
+    super::services::START_TIMEOUT,
     super::services::STOP_TIMEOUT,
     Spec::new("claim")
         .takes("a command for `/bin/sh`, or a list of a program and its arguments")

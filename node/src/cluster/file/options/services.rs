@@ -21,6 +21,16 @@ pub(super) const UNITS: Spec = Spec::new("units")
     ])
     .read(unit);
 
+pub(super) const START_TIMEOUT: Spec = Spec::new("start-timeout")
+    .takes("a duration from \"1s\" to \"24h\"")
+    .unset("the timeouts of the units themselves", "\"2m\"")
+    .says(&["If its `units` are not all active this long after the address has arrived, it moves on, as after a failure."])
+    .read(|value, parsed| {
+        let time = duration(value, Duration::from_secs(1)..=Duration::from_secs(86_400))?;
+        parsed.address_checks().start_timeout = Some(time);
+        Ok(())
+    });
+
 pub(super) const STOP_TIMEOUT: Spec = Spec::new("stop-timeout")
     .takes("a duration from \"1s\" to \"10m\"")
     .default("\"10s\"")

@@ -1,0 +1,55 @@
+//! The file that remembers which checks have passed on several nodes at once, and so mark no role.
+//!
+//! Each line has a hexadecimal digest of a check's name and of what it tests. A line that fits no check is ignored, so a changed
+//! check is observed anew.
+
+use std::path::PathBuf;
+
+use standin_core::cluster::{CheckConfig, Done};
+use standin_core::leases::lists::digest;
+
+use super::ClusterFile;
+use crate::os::instance;
+use crate::runtime::jobs::files;
+
+fn path() -> PathBuf {
+    instance::state_directory().join("shared-checks")
+}
+
+fn line(check: &CheckConfig) -> String {
+    let identity = serde_json::to_vec(&(&check.name, &check.probe, check.invert)).unwrap_or_default();
+    format!("{:016x}", digest(&identity))
+}
+
+/// The names of the checks that the file has. Blocks.
+pub(super) fn read(checks: &[CheckConfig]) -> Vec<String> {
+    named_in(&String::from_utf8_lossy(&files::read_now(&path()).unwrap_or_default()), checks)
+}
+
+fn named_in(text: &str, checks: &[CheckConfig]) -> Vec<String> {
+    let stored = checks.iter().filter(|check| text.split_whitespace().any(|word| word == line(check)));
+    stored.map(|check| check.name.clone()).collect()
+}
+
+/// Replaces the file.
+pub(super) fn store(names: &[String], file: &ClusterFile) -> impl Future<Output = Done> + use<> {
+    let checks = file.to_config().checks;
+    let text: String =
+        checks.iter().filter(|check| names.contains(&check.name)).map(|check| line(check) + "\n").collect();
+    async move { Done::Written(files::write(&path(), text.as_bytes()).await) }
+}
+
+#[cfg(test)]
+mod tests {
+    use standin_core::cluster::Probe;
+
+    use super::*;
+
+    #[test]
+    fn a_check_is_remembered_until_its_probe_changes() {
+        let check = |server: &str| CheckConfig::new("web".into(), Probe::Tcp(server.into()));
+        let text = format!("damaged\r\n{}\r\n", line(&check("127.0.0.1:80")));
+        assert_eq!(named_in(&text, &[check("127.0.0.1:80")]), ["web"]);
+        assert!(named_in(&text, &[check("127.0.0.1:81")]).is_empty());
+    }
+}
