@@ -12,6 +12,13 @@ groups:
         annotations:
           summary: "No host serves {{ $labels.address }}"
           description: "Run `standin status` on any host of {{ $labels.job }} for the cause, and `standin why {{ $labels.address }}` for the history."
+      - alert: StandinServiceUnavailable
+        expr: max by (job) (standin_problem{kind="unavailable"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "An address of {{ $labels.job }} is on a host where its service does not work"
+          description: "`standin status` names the address, the host, and the unit or check."
       - alert: StandinClusterSilent
         expr: sum by (job) (up{job=~"standin.*"}) == 0
         for: 1m
