@@ -36,6 +36,8 @@ struct Tenure {
     is_known: bool,
     /// When its daemon last logged the release, and the start of that daemon.
     released: Option<(Moment, u32)>,
+    /// That was only a lapse, which `keep-connections` does not limit.
+    is_lapse: bool,
     /// The manual lets the daemon destroy them.
     may_end: bool,
     /// The host that has served the address since the release, and from when on.
@@ -158,7 +160,8 @@ impl Sockets {
         }
         let (is_known, may_end) = old.map_or((false, false), |old| (old.is_known, old.may_end));
         let acquired = old.map_or(now, |old| old.acquired);
-        let tenure = Tenure { losses, acquired, is_known, released: None, may_end, successor: None };
+        let tenure =
+            Tenure { losses, acquired, is_known, released: None, is_lapse: false, may_end, successor: None };
         self.tenures.insert(key, tenure);
         self.assigned(address, host);
         for (_, other) in self.tenures.range_mut(on_any_host(address)) {
@@ -194,15 +197,20 @@ impl Sockets {
             return Err(Violation::safety("kept-sockets-are-silent", what));
         }
         let holder = seen.addresses(world).find(|(one, _)| *one == address).map(|(_, holders)| holders);
+        // A restarted daemon may be a clone, so it is ignored until the grants of its predecessor have ended.
+        let is_believed = |other| {
+            before(from, seen.hosts.reaction()).is_some_and(|at| seen.hosts.steady(at).contains(other))
+        };
         let is_taken = holder.zip(it.successor).is_some_and(|(holders, successor)| {
             holders.was(Holders::One(successor.0), from)
                 && seen.hosts.link(host, successor.0).was(Link::Clear, from)
+                && is_believed(successor.0)
                 && informant(seen, world, host, successor).is_some()
         });
         let time = host::active_config(world, host).keep_connections;
         let is_over =
             now.since(released.max(seen.hosts.get(host).loaded)) > time + Duration(time.0 / 50) + REACTION;
-        if is_steady && (is_taken || is_over && seen.hosts.steady(released).contains(host)) {
+        if is_steady && (is_taken || is_over && !it.is_lapse && seen.hosts.steady(released).contains(host)) {
             let why = if is_taken { "another node serves it" } else { "`keep-connections` has passed" };
             let what = format!("{host} still has sockets of {address}, although {why}");
             return Err(Violation::liveness("kept-sockets-go", what));
@@ -249,6 +257,7 @@ impl Rule for Sockets {
             && let Some(it) = self.tenures.get_mut(&(*address, host))
         {
             it.released.get_or_insert((world.now(), world.host(host).lives));
+            it.is_lapse = matches!(notice, Notice::AddressFenced { .. });
         }
         Ok(())
     }
