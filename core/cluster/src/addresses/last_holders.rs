@@ -26,7 +26,7 @@ impl LastHolders {
         Self { nodes, ..Self::default() }
     }
 
-    /// An address is no longer assigned to a node, or that node is out of sight.
+    /// An address is no longer assigned to a node, or that node is unreachable.
     pub(super) fn left(&mut self, address: IpAddr, node: Option<IpAddr>, has_served: bool) {
         if self.configured.contains(&address) && (has_served || self.of(address) != node) {
             self.nodes.insert(address, node.filter(|_| has_served));

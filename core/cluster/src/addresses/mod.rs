@@ -168,7 +168,7 @@ impl Addresses {
             self.local.reconcile(cx, address, false, sockets)
         };
         if self.sockets.has(address) && !self.local.may_be_here(address) {
-            // The fence is told before any peer learns of the release.
+            // The fence blocks the address before any peer learns of the release.
             self.blocked_revision += u64::from(self.blocked.insert(address));
             self.sockets.destroy_due(cx, address);
         }
