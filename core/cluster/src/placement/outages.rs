@@ -32,17 +32,37 @@ pub(super) struct Outages {
     waits: BTreeMap<IpAddr, (Instant, bool)>,
     /// Since when each assigned address has had no standby.
     alone_since: BTreeMap<IpAddr, Instant>,
-    /// The revision of all offers and whether this node had a lease, as last followed.
-    followed: Option<(u64, bool)>,
+    /// The revision of all offers and this node's lease, as last followed.
+    followed: Option<(u64, OwnLease)>,
     /// When the first wait ends that the last placement has heeded.
     due: Option<Instant>,
+}
+
+/// This node's lease, as far as outages depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum OwnLease {
+    /// None since the daemon started.
+    NotYet,
+    Held,
+    /// In a partition the lease may end before the peers count as dead, and no offer changes when they do.
+    Lost {
+        live_peers: usize,
+    },
 }
 
 impl Outages {
     /// Follows the nodes' offers. Returns whether a wait has ended, so that the addresses have to be placed again.
     #[inline]
     pub(super) fn poll(&mut self, now: Instant, config: &Config, leases: &Leases, is_enabled: bool) -> bool {
-        let inputs = (leases.offers_changed(), leases.lease_end().is_some());
+        let lease = match self.followed {
+            _ if leases.lease_end().is_some() => OwnLease::Held,
+            None | Some((_, OwnLease::NotYet)) => OwnLease::NotYet,
+            Some(_) => OwnLease::Lost {
+                live_peers: leases.others().filter(|other| leases.is_live(now, *other)).count(),
+            },
+        };
+        let inputs = (leases.offers_changed(), lease);
         if is_enabled && self.followed.replace(inputs) != Some(inputs) {
             self.follow(now, config, leases);
         }
