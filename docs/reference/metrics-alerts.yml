@@ -84,6 +84,14 @@ groups:
         annotations:
           summary: "{{ $labels.job }} loses its quorum if one more host fails"
           description: "No address would be served then. `standin status` shows which votes are missing."
+      - alert: StandinHostCannotRestart
+        expr: max by (job) (standin_problem{kind="cannot_restart"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A host of {{ $labels.job }} would not come back after a reboot"
+          description: "Its configuration or key on disk is broken, or its service is not enabled. `standin status` names the host and the remedy."
       - alert: StandinHostCannotVote
         expr: max by (job) (standin_problem{kind=~"cannot_vote|nothing_arrives"}) > 0
         for: 1m

@@ -27,6 +27,8 @@ pub(crate) struct HostFacts {
     pub(crate) lacks_guard: bool,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) failed_hook: Option<FailedHook>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) cannot_restart: Option<String>,
 }
 
 impl HostFacts {
@@ -34,7 +36,11 @@ impl HostFacts {
     pub(crate) fn note(&mut self, cx: &mut Context<'_>, fact: Fact) -> Changed {
         let changed = Changed::STATE.when(matches!(
             fact,
-            Fact::OtherHolders(_) | Fact::Key(_) | Fact::PacketFence(_) | Fact::GuardMissing(_)
+            Fact::OtherHolders(_)
+                | Fact::Key(_)
+                | Fact::PacketFence(_)
+                | Fact::GuardMissing(_)
+                | Fact::CannotRestart(_)
         ));
         match fact {
             Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
@@ -42,6 +48,7 @@ impl HostFacts {
             Fact::OtherHolders(all) => self.other_holders = all,
             Fact::Key(key) => self.key = Some(key),
             Fact::GuardMissing(is_missing) => self.lacks_guard = is_missing,
+            Fact::CannotRestart(why) => self.cannot_restart = why,
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::PacketFence(state) => self.fence_failure = state.err(),
             Fact::Host(_)

@@ -8,6 +8,9 @@ use crate::config::words::joined;
 /// What keeps a pair from split brain, or that nothing does.
 pub(super) fn pair_rule(status: &Status, both_are_up: bool) -> &'static str {
     match (status.protected == Some(true), both_are_up) {
+        (_, false) if status.nodes.iter().any(|node| node.votes && node.shut_down_unix_micros.is_some()) => {
+            "the other has been shut down, so this node serves alone"
+        }
         (true, true) => "the pair is protected by beacons, even if heartbeats fail",
         (true, false) => {
             "heartbeats do not pass, but the pair is protected by beacons, so an address has one holder"
@@ -70,6 +73,10 @@ mod tests {
             let warns = [true, false].map(|both| pair_rule(&status, both).contains("split brain"));
             assert_eq!(warns, [protected != Some(true); 2]);
         }
+        status.protected = Some(false);
+        status.nodes.push(NodeStatus::new(1, [10, 0, 0, 2].into()));
+        status.nodes[0].shut_down_unix_micros = Some(1);
+        assert!(!pair_rule(&status, false).contains("split brain"));
     }
 
     #[test]

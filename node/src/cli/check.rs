@@ -21,7 +21,7 @@ pub(crate) struct Check {
     /// Also run the health checks that are commands, which may have side effects
     #[arg(long, conflicts_with = "no_host")]
     run_checks: bool,
-    /// Exit with 78 after a warning, except those about a two-node cluster and nodes that are not started yet
+    /// Exit with 78 after a warning, except those about a pair's beacons, a disabled service and nodes that are not started yet
     #[arg(long)]
     strict: bool,
 }

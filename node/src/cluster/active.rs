@@ -106,7 +106,8 @@ impl Loaded {
         if !errors.is_empty() {
             return Err(errors.join("\n"));
         }
-        if !role.is_witness {
+        // A host that leaves may have been a witness.
+        if !role.is_witness && role.node.is_some() {
             sources.check_requirements(&file.own_part(role.node))?;
         }
         let (node, is_witness) = (role.node, role.is_witness);
@@ -156,7 +157,7 @@ impl Active {
     pub(super) fn new(path: &Path, loaded: Loaded, kernel: &Kernel, read_only_sockets: Vec<PathBuf>) -> Self {
         let (last_reload, (file, key, metrics)) = (LastReload::none(path, &loaded.file), Default::default());
         let (net, interfaces) = (kernel.net.clone(), kernel.watch_uplinks());
-        let edits = Edits::start();
+        let edits = Edits::start(kernel.facts.clone());
         let mut active = Self {
             file,
             addresses: Arc::default(),
@@ -235,6 +236,7 @@ impl Active {
         Loaded { file, sources, sections, host, unplaced, keys, node, is_witness, .. }: Loaded,
     ) {
         unplaced.iter().for_each(|why| tracing::warn!("{why}"));
+        let labels = keys.iter().map(|key| key.label).collect();
         let all = keys.into_iter().map(Rc::new).collect();
         self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
         // A reload repeats no warning, and `accept-without-key` is a step in adding a key.
@@ -272,7 +274,7 @@ impl Active {
         self.addresses = Arc::new(ClusterAddresses { floating, nodes });
         self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
         self.metrics.name_nodes(file.names.clone());
-        self.edits.activated(&file, &sources);
+        self.edits.activated(&file, &sources, labels);
         self.last_reload.activated(&file, sources, sections);
         self.file = file;
     }

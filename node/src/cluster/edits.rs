@@ -1,4 +1,4 @@
-//! Notices a configuration that was changed on disk and not reloaded.
+//! Notices a configuration that was changed on disk and not reloaded, and tells the machine if the next start would fail.
 //!
 //! The files are read on another thread, by one task at a time. While their disk hangs, the last result stands.
 
@@ -10,68 +10,79 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use standin_core::cluster::{Status, Warning};
+use standin_core::cluster::{Fact, Status, Warning};
+use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::ClusterFile;
 use super::file::reader::parse_sources;
 use super::file::sources::{self, Source, Sources};
+use super::{ClusterFile, next_start};
 use crate::os::blocking::on_file;
 use crate::os::mutex::lock;
+use crate::runtime::cluster_key::Label;
 
-/// How often the files are read for the metrics.
+/// How often the files are read, for the metrics and for the other nodes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// How often the users and certificates that checks need are looked up.
+const HOST_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a status waits for the files.
 const READ_TIMEOUT: Duration = Duration::from_millis(300);
 /// How long a valid edit may wait for its reload before the cluster counts as degraded.
 const GRACE_PERIOD: Duration = Duration::from_secs(60);
 
 /// Compares the files with the active configuration. Clones share their state.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct Edits(Rc<State>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct State {
     active: RefCell<Option<Arc<Baseline>>>,
     edit: RefCell<Option<Edit>>,
     turn: tokio::sync::Mutex<()>,
-    activated: tokio::sync::Notify,
+    /// What the machine has last been told as [`Fact::CannotRestart`].
+    obstacle: RefCell<Option<String>>,
+    facts: UnboundedSender<Fact>,
     /// When the comparison that is under way began.
     began: Cell<Option<Instant>>,
 }
 
 impl Edits {
-    /// Starts to poll whenever the active configuration has `metrics`. Otherwise only a status has the files read.
-    pub(super) fn start() -> Self {
-        let edits = Self::default();
+    /// Starts to poll.
+    pub(super) fn start(facts: UnboundedSender<Fact>) -> Self {
+        let (active, edit, turn, obstacle, began) = Default::default();
+        let edits = Self(Rc::new(State { active, edit, turn, obstacle, facts, began }));
         let polled = edits.clone();
         spawn_local(async move {
             loop {
                 sleep(POLL_INTERVAL).await;
-                if polled.0.active.borrow().as_ref().is_some_and(|active| active.file.metrics.is_some()) {
-                    polled.refresh().await;
-                } else {
-                    polled.0.activated.notified().await;
-                }
+                polled.refresh().await;
             }
         });
         edits
     }
 
     /// This configuration is active from now on.
-    pub(super) fn activated(&self, file: &Arc<ClusterFile>, sources: &Arc<Sources>) {
-        let baseline =
-            Baseline { file: Arc::clone(file), sources: Arc::clone(sources), last: Mutex::default() };
+    pub(super) fn activated(&self, file: &Arc<ClusterFile>, sources: &Arc<Sources>, keys: Vec<Label>) {
+        let baseline = Baseline {
+            file: Arc::clone(file),
+            sources: Arc::clone(sources),
+            keys,
+            last: Mutex::default(),
+            on_host: Mutex::default(),
+        };
         self.0.active.replace(Some(Arc::new(baseline)));
         self.0.edit.take();
-        self.0.activated.notify_one();
     }
 
     /// Adds the result of the last comparison to a status.
     pub(super) fn add_to(&self, status: &mut Status) {
         if let Some(edit) = &*self.0.edit.borrow() {
             edit.add_to(status, SystemTime::now());
+        }
+        // The machine may not have got the fact yet.
+        if let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) {
+            own.cannot_restart.clone_from(&self.0.obstacle.borrow());
         }
     }
 
@@ -87,11 +98,15 @@ impl Edits {
         let Some(baseline) = self.0.active.borrow().clone() else { return };
         self.0.began.set(Some(Instant::now()));
         let moved = Arc::clone(&baseline);
-        let found = on_file(&baseline.sources.main.path, move |_| moved.compare()).await;
+        let found = on_file(&baseline.sources.main.path, move |_| (moved.compare(), moved.obstacle())).await;
         self.0.began.set(None);
         // A reload in the meantime makes the result obsolete.
         if self.0.active.borrow().as_ref().is_some_and(|active| Arc::ptr_eq(active, &baseline)) {
-            self.0.edit.replace(found.unwrap_or_default());
+            let (edit, obstacle) = found.unwrap_or_default();
+            self.0.edit.replace(edit);
+            if self.0.obstacle.replace(obstacle.clone()) != obstacle {
+                let _ = self.0.facts.send(Fact::CannotRestart(obstacle));
+            }
         }
     }
 }
@@ -118,8 +133,21 @@ impl Edit {
 struct Baseline {
     file: Arc<ClusterFile>,
     sources: Arc<Sources>,
-    /// The edited files that were parsed last, and the result. Only the comparing thread locks it.
-    last: Mutex<Option<(Sources, Option<Warning>)>>,
+    keys: Vec<Label>,
+    /// None while the files are the active ones. Only the comparing thread locks it.
+    last: Mutex<Option<Edited>>,
+    /// When the files were last checked against this host, and the result.
+    on_host: Mutex<Option<(Instant, Option<String>)>>,
+}
+
+/// What the files on disk amount to.
+#[derive(Debug)]
+struct Edited {
+    /// None if they cannot be read.
+    sources: Option<Sources>,
+    /// None if they are invalid.
+    file: Option<ClusterFile>,
+    warning: Option<Warning>,
 }
 
 impl Baseline {
@@ -131,22 +159,47 @@ impl Baseline {
         if fs::metadata(main).is_ok_and(|it| !it.is_file() && !it.is_dir()) {
             return None;
         }
+        let mut last = lock(&self.last);
         let Ok(now) = Sources::read(main) else {
-            return Some(Edit { warning: warning(&self.unreadable(), false), at: None });
+            let warning = warning(&self.unreadable(), false);
+            *last = Some(Edited { sources: None, file: None, warning: Some(warning.clone()) });
+            return Some(Edit { warning, at: None });
         };
         let at = changes(&self.sources, &now).filter_map(changed_at).max();
-        let edit = |warning| Edit { warning, at };
-        let mut last = lock(&self.last);
-        if let Some((_, found)) = last.as_ref().filter(|(sources, _)| *sources == now) {
-            return found.clone().map(edit);
+        if last.as_ref().is_none_or(|last| last.sources.as_ref() != Some(&now)) {
+            let changed = changes(&self.sources, &now).next().map(Path::to_owned);
+            if last.is_some() || changed.is_some() {
+                lock(&self.on_host).take();
+            }
+            *last = changed.map(|changed| {
+                let file = parse_sources(&now).ok();
+                let differs = file.as_ref().is_none_or(|file| meaning(file) != meaning(&self.file));
+                Edited {
+                    warning: differs.then(|| warning(&changed, file.is_some())),
+                    file,
+                    sources: Some(now),
+                }
+            });
         }
-        let changed = changes(&self.sources, &now).next()?;
-        let found = match parse_sources(&now) {
-            Ok(file) if meaning(&file) == meaning(&self.file) => None,
-            parsed => Some(warning(changed, parsed.is_ok())),
+        Some(Edit { warning: last.as_ref()?.warning.clone()?, at })
+    }
+
+    /// Why the next start would fail, given the last comparison. Blocks.
+    fn obstacle(&self) -> Option<String> {
+        let last = lock(&self.last);
+        let (sources, file) = match &*last {
+            None => (&*self.sources, &*self.file),
+            Some(Edited { sources: Some(sources), file: Some(file), .. }) => (sources, file),
+            Some(_) => return Some(next_start::invalid_files()),
         };
-        *last = Some((now, found.clone()));
-        found.map(edit)
+        let mut on_host = lock(&self.on_host);
+        on_host.take_if(|(checked, _)| checked.elapsed() >= HOST_INTERVAL);
+        let (_, of_host) =
+            on_host.get_or_insert_with(|| (Instant::now(), next_start::of_host(sources, file, &self.file)));
+        of_host
+            .clone()
+            .or_else(|| next_start::of_key(file.key_file.as_ref()?, &self.keys))
+            .or_else(next_start::of_service)
     }
 
     /// The main file if that is what cannot be read, or else the directory of fragments.
@@ -198,7 +251,13 @@ mod tests {
         fs::write(&main, MAIN).unwrap();
         fs::write(&fragment, "port = 4000").unwrap();
         let (file, sources) = read_with_sources(&main).unwrap();
-        let baseline = Baseline { file: file.into(), sources: sources.into(), last: Mutex::default() };
+        let baseline = Baseline {
+            file: file.into(),
+            sources: sources.into(),
+            keys: Vec::new(),
+            last: Mutex::default(),
+            on_host: Mutex::default(),
+        };
         let changed =
             |path: &Path, valid| Some(Warning::NotReloaded { file: path.display().to_string(), valid });
         for (path, text, expected) in [
@@ -216,6 +275,8 @@ mod tests {
             text.as_ref().map_or_else(|| fs::remove_file(path), |text| fs::write(path, text)).unwrap();
             let compare = || baseline.compare().map(|edit| edit.warning);
             assert_eq!([compare(), compare()], [expected.clone(), expected.clone()], "{text:?}");
+
+            assert_eq!(baseline.obstacle().is_some(), expected == changed(path, false), "{text:?}");
 
             // An old modification time, as `cp -p` leaves it, does not shorten the grace period.
             let _ = fs::File::open(path).and_then(|file| file.set_modified(UNIX_EPOCH));

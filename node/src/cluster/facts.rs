@@ -22,7 +22,7 @@ use crate::runtime::cluster_key::peers::{Has, Peers};
 pub(super) struct Kernel {
     pub(super) net: Net,
     reports: Rc<RefCell<UnboundedReceiver<host::Fact>>>,
-    facts: UnboundedSender<Fact>,
+    pub(super) facts: UnboundedSender<Fact>,
 }
 
 impl Kernel {

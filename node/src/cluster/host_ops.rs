@@ -28,6 +28,7 @@ use super::facts::{self, DuplicateWatch, Kernel};
 use super::fencing::Fencing;
 use super::log::Log;
 use super::probes::Probes;
+use super::protection::ProtectionWatch;
 use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::start::Extension;
@@ -100,6 +101,7 @@ pub(super) struct Work {
     gateways: GatewayProbes,
     units: units::UnitWatch,
     upkeep: AddressUpkeep,
+    protection: ProtectionWatch,
     log: Log,
     /// Limits the time spent on views.
     pace: Pace,
@@ -483,6 +485,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             self.work.upkeep.poll(cluster, &self.active, &self.kernel.net, self.clock);
             if cluster.node_list().is_some() {
                 self.active.look_for_interfaces(&self.facts);
+                self.work.protection.poll(cluster, &self.active.file, self.clock.now());
             }
             if std::mem::replace(&mut self.work.lacks_guard, self.fencing.lacks_guard())
                 != self.work.lacks_guard

@@ -9,9 +9,10 @@
 //! | `active`, `restart`, `status_access`, [`last_reload`] | loading and activating a configuration |
 //! | `probes`, `commands`, `claims`, `programs` | running checks, hooks and claims |
 //! | `launch_policy` | what the launcher may run |
-//! | `edits` | noticing files that were changed and not reloaded |
+//! | `edits`, `next_start` | noticing files that were changed and not reloaded, and what would fail the next start |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
 //! | `upkeep` | restoring files and address options that other programs have changed |
+//! | `protection` | warning of a pair whose beacons do not pass |
 //! | `recorder` | the flight recorder |
 //! | `control` | the control protocol's server |
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
@@ -34,8 +35,10 @@ pub(crate) mod late_network;
 pub(crate) mod launch_policy;
 pub(crate) mod log;
 mod maintenance_files;
+pub(crate) mod next_start;
 mod probes;
 mod programs;
+pub(crate) mod protection;
 pub(crate) mod recorder;
 mod restart;
 mod shared_checks;

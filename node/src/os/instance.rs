@@ -50,6 +50,11 @@ impl Instance {
         })
     }
 
+    /// Its configuration file.
+    pub(crate) fn config_file(&self) -> &Path {
+        &self.config
+    }
+
     /// Makes it this process's instance. To be called once, before any path is used.
     pub(crate) fn select(&self) {
         SELECTED.get_or_init(|| self.clone());
@@ -73,6 +78,11 @@ impl Instance {
 /// The selected instance's name; none for the default instance.
 pub(crate) fn name() -> Option<&'static str> {
     SELECTED.get().map(|instance| instance.name.as_str())
+}
+
+/// The name of its systemd service, without `.service`.
+pub(crate) fn unit() -> String {
+    name().map_or_else(|| "standin".into(), |name| format!("standin@{name}"))
 }
 
 /// Its configuration file, unless the command line names another.

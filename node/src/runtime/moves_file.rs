@@ -85,6 +85,7 @@ impl From<MoveRecord> for Record {
         let time = UNIX_EPOCH + Duration::from_micros(u64::try_from(one.unix_micros).unwrap_or(0));
         let moved = Move { time: humantime::format_rfc3339_micros(time).to_string(), address, from, to, why };
         let down_seconds = one.downtime.map(|time| time.as_micros().div_ceil(1_000) as f64 / 1e3);
+        let at_most = at_most && down_seconds.is_some();
         Self { moved, from_address, to_address, down_seconds, at_most, stage }
     }
 }

@@ -229,7 +229,7 @@ fn ask(world: &mut World<impl Simulated>, host: HostId, request: Request) {
 
 fn edit(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, edit: &Edit) {
     let (files, original) = (host::files_mut(world, host), &layout.files[host.index()]);
-    files.broken = false;
+    let was_broken = std::mem::take(&mut files.broken);
     match edit {
         Edit::Broken => files.broken = true,
         Edit::Original => files.config = original.clone(),
@@ -247,6 +247,10 @@ fn edit(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, edit: 
         }
     }
     provider::follow_files(world);
+    let is_broken = host::files(world, host).broken;
+    if is_broken != was_broken {
+        world.report(host, Fact::CannotRestart(is_broken.then(|| "the configuration is invalid".into())));
+    }
 }
 
 fn service(world: &mut World<impl Simulated>, host: HostId, check: &str, runs: bool) {

@@ -333,6 +333,9 @@ pub enum Fact {
     OtherVrfs(BTreeMap<String, u32>),
     /// The host has found the interfaces of addresses that have none in the configuration.
     InterfacesChosen(BTreeMap<IpAddr, Vec<String>>),
+    /// Why the daemon would not return to the cluster after a restart or a reboot, such as a broken file; none if it would.
+    /// Other nodes get this text, so it must not quote a file.
+    CannotRestart(Option<String>),
 }
 
 /// What the operator asks for.
@@ -436,7 +439,7 @@ pub struct MoveRecord {
     pub cause: String,
     /// The downtime that has ended with this entry, if this node knows it.
     pub downtime: Option<Duration>,
-    /// The downtime is an upper bound.
+    /// The downtime is an upper bound. While it lasts: it may have begun later than `unix_micros`.
     pub at_most: bool,
     /// Whether the entry is provisional, or settles one that was.
     pub stage: MoveStage,

@@ -66,9 +66,9 @@ notices! {
     "lease-lost" Warn LeaseLost [] => "quorum lost, no majority of nodes is reachable: this node stops serving";
     /// This node has been elected leader.
     "leases-led" Info Elected [] => "this node now assigns the addresses";
-    /// A majority has confirmed that a node's lease has expired, so its addresses fail over.
-    "lease-ended" Warn LeaseEnded { node: u32, at: IpAddr } [node] =>
-        "the lease of node {at} has ended: its addresses fail over";
+    /// A majority has confirmed that a node's lease has expired. Its addresses fail over, unless it is the partner in a pair
+    /// and its beacons keep them.
+    "lease-ended" Warn LeaseEnded { node: u32, at: IpAddr } [node] => "the lease of node {at} has ended";
     /// A node's heartbeats arrive by TCP only, where one lost packet can delay them long enough to cause a failover.
     /// Open UDP port 4379 between all nodes.
     "heartbeats-missing" Warn HeartbeatsMissing { node: u32, at: SocketAddr } [node] =>

@@ -141,10 +141,10 @@ problems! {
         "not_voting" NotVoting {
             /// That node.
             node: NodeName,
-            /// The two voters are still a pair, of which each serves alone during a partition.
+            /// The two voters are still a pair, of which each may serve without a majority.
             pair: bool,
         } => "node {node} has no vote yet: it gets one once it runs and a majority has stored the node list{}",
-            if *pair { "; until then a partition between the other two causes split brain" } else { "" };
+            if *pair { "; until then the other two are a pair" } else { "" };
         /// A node cannot write the node list.
         "node_list_not_stored" NodeListNotStored {
             /// That node.
@@ -337,7 +337,8 @@ problems! {
             unit: String,
             /// How it has failed.
             problem: String,
-        } => "unit {unit} has failed on node {node} ({problem}): see `systemctl status {unit}` there";
+        } => "unit {unit} has failed on node {node} ({problem}): see `systemctl status {unit}` there, repair it, \
+            then run `standin reload` there";
         /// Another host's beacons say that it serves addresses which this node serves too.
         "split_brain" SplitBrain {
             /// Its node address.

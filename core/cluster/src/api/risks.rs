@@ -66,6 +66,13 @@ problems! {
             tolerated_ms: u32,
         } => "a round trip to another node takes {measured_ms} ms, but `timing` tolerates {tolerated_ms} ms: \
             if the leader is lost, the failover takes seconds; choose a longer `timing`";
+        /// Daemons run, but would not return to the cluster after a restart or a reboot.
+        "cannot_restart" CannotRestart {
+            /// Their nodes.
+            nodes: Vec<NodeName>,
+            /// The cause and its remedy.
+            why: String,
+        } => "{} would not come back after a reboot: {why}", name_nodes(nodes);
     }
 }
 
@@ -97,7 +104,19 @@ impl Status {
             risks.extend(self.nodes.iter().flat_map(|node| self.standby_risks(node)));
         }
         risks.extend(self.flapping());
+        risks.extend(self.restart_risks());
         risks
+    }
+
+    /// One risk for each cause.
+    fn restart_risks(&self) -> impl Iterator<Item = Risk> {
+        let mut by_cause: BTreeMap<&String, Vec<NodeName>> = BTreeMap::new();
+        for node in &self.nodes {
+            if let Some(why) = &node.cannot_restart {
+                by_cause.entry(why).or_default().push(node.name());
+            }
+        }
+        by_cause.into_iter().map(|(why, nodes)| Risk::CannotRestart { nodes, why: why.clone() })
     }
 
     fn quorum_risks(&self) -> Vec<Risk> {

@@ -128,6 +128,9 @@ pub struct NodeStatus {
     /// If it is down after a graceful shutdown: when it was last heard, in microseconds since 1970.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub shut_down_unix_micros: Option<i64>,
+    /// Why its daemon would not return to the cluster after a restart or a reboot.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub cannot_restart: Option<String>,
 }
 
 impl NodeStatus {
@@ -150,6 +153,7 @@ impl NodeStatus {
             paths: Vec::new(),
             drain_persists: false,
             shut_down_unix_micros: None,
+            cannot_restart: None,
         }
     }
 

@@ -82,7 +82,8 @@ impl Commands {
             _ if !is_ready && transport.blocked_streams().iter().any(|stream| stream.to == to) => NO_STREAM,
             Release::Current | Release::Unknown => {
                 if is_ready {
-                    transport.send(cx, to, &Message::Command { id, command });
+                    let expires = Some((cx.now + timeout).0);
+                    transport.send(cx, to, &Message::Command { id, command, expires });
                 } else {
                     self.unsent.insert(id, command);
                 }
@@ -94,11 +95,11 @@ impl Commands {
         Err(format!("node {node} ({to}) {problem}"))
     }
 
-    /// Keeps another node's command until its result can be sent.
-    pub(crate) fn defer(&mut self, now: Instant, from: IpAddr, id: u64, command: Command) {
+    /// Keeps another node's command until its result can be sent, or it `expires`.
+    pub(crate) fn defer(&mut self, now: Instant, from: IpAddr, id: u64, command: Command, expires: Instant) {
         self.deferred.retain(|(.., deadline)| now < *deadline);
         if self.deferred.len() < WAITING_MAX {
-            self.deferred.push((from, id, command, now + DEFERRED_FOR));
+            self.deferred.push((from, id, command, expires.min(now + DEFERRED_FOR)));
         }
     }
 
@@ -110,11 +111,11 @@ impl Commands {
         transport: &mut Transport,
     ) -> Vec<(Requester, Command)> {
         let now = cx.now;
-        for (&id, _) in
+        for (&id, (.., deadline)) in
             self.forwarded.iter().filter(|(_, (_, to, _, deadline))| *to == peer && now < *deadline)
         {
             if let Some(command) = self.unsent.remove(&id) {
-                transport.send(cx, peer, &Message::Command { id, command });
+                transport.send(cx, peer, &Message::Command { id, command, expires: Some(deadline.0) });
             }
         }
         self.deferred.retain(|(.., deadline)| now < *deadline);

@@ -64,6 +64,9 @@ struct Gap {
     until: Instant,
     /// The incarnation of each peer that had a lease at its beginning. A lease that ends takes its incarnation along.
     leases: Vec<(IpAddr, u64)>,
+    /// This daemon did not run at its beginning, and has not seen what the peers did meanwhile.
+    #[cfg_attr(feature = "serde", serde(default))]
+    was_stalled: bool,
 }
 
 /// How much this node has seen of a move.
@@ -125,7 +128,8 @@ impl Moves {
             } else {
                 let leased = peers.iter().filter(|(_, peer)| peer.leased);
                 let leases = leased.map(|(at, peer)| (at, peer.incarnation())).collect();
-                *gap = Some(Gap { since, until: Instant::NEVER, leases });
+                *gap =
+                    Some(Gap { since, until: Instant::NEVER, leases, was_stalled: now.since(since) > BRIEF });
             }
         }
         if let Some(gap) = gap.as_mut().filter(|_| changes.acquired) {
@@ -207,7 +211,8 @@ impl Moves {
             let (holder, cause) = (entry.from.map(|(_, from)| from), entry.cause.clone());
             let ongoing = Ongoing { since: entry.down_since, downtime: entry.downtime, holder, cause };
             self.outages.ongoing.insert(address, ongoing);
-            entry.downtime = Downtime::Unknown;
+            let is_bound = matches!(entry.downtime, Downtime::AtMost | Downtime::SinceCheckPassed);
+            entry.downtime = if is_bound { Downtime::UnfinishedBound } else { Downtime::Unknown };
         }
         entry
     }
@@ -237,13 +242,14 @@ impl Moves {
     fn sight(&self, entry: &Entry, earliest: Instant, is_found: bool, peers: &Peers) -> Sight {
         let gap = self.outages.gap.as_ref().filter(|gap| gap.since <= entry.ended && earliest < gap.until);
         let others = if entry.stage == MoveStage::Resolved { Sight::Partial } else { Sight::Full };
-        let Some(Gap { since, until, leases }) = gap else { return others };
+        let Some(Gap { since, until, leases, was_stalled }) = gap else { return others };
         let has_kept = |(at, incarnation): &(IpAddr, u64)| {
             peers.get(*at).is_some_and(|peer| peer.leased && peer.incarnation() == *incarnation)
         };
         let (is_brief, later) = (until.since(*since) <= BRIEF, entry.down_since.since(*until));
         let since = earliest.max(*since);
-        match leases.iter().any(has_kept) || is_found && !is_brief {
+        let may_have_served = *was_stalled && !leases.is_empty();
+        match leases.iter().any(has_kept) || is_found && !is_brief || may_have_served {
             _ if later >= REPORTED_WITHIN => others,
             false => Sight::NoQuorum(since),
             true if later > Duration::ZERO && !is_found => others,

@@ -55,6 +55,8 @@ pub(super) enum Downtime {
     /// The service failed at some time after its check last passed.
     SinceCheckPassed,
     Unknown,
+    /// Unknown, because it lasts. It may have begun later than recorded.
+    UnfinishedBound,
 }
 
 /// Which log event reports an entry.
@@ -88,6 +90,8 @@ pub(super) fn log_and_store(
     let mut records = Vec::new();
     for entry in entries {
         let Entry { address, from, to, why, event, downtime, has_left, .. } = entry;
+        let at_most = !matches!(downtime, Downtime::Measured | Downtime::Unknown);
+        let downtime = if downtime == Downtime::UnfinishedBound { Downtime::Unknown } else { downtime };
         let time = (downtime != Downtime::Unknown).then(|| entry.ended.since(entry.down_since));
         let (addresses, longest) =
             lines.entry(Line { from, to, why: why.clone(), event, downtime, has_left }).or_default();
@@ -104,7 +108,7 @@ pub(super) fn log_and_store(
             why,
             cause: entry.cause,
             downtime: time,
-            at_most: matches!(downtime, Downtime::AtMost | Downtime::SinceCheckPassed),
+            at_most,
             stage: entry.stage,
             is_move: entry.is_move,
             is_outage: entry.is_outage,
@@ -160,7 +164,7 @@ fn list(addresses: &[IpAddr]) -> String {
 fn describe_downtime(downtime: Downtime, time: Duration) -> String {
     let tenths = time.0.saturating_add(50_000) / 100_000;
     let bound = match downtime {
-        Downtime::Unknown => return String::new(),
+        Downtime::Unknown | Downtime::UnfinishedBound => return String::new(),
         _ if time < RESOLUTION => return "; down for less than 0.1 s".into(),
         Downtime::Measured => "",
         Downtime::AtMost => " at most",

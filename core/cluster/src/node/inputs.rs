@@ -192,7 +192,9 @@ impl Node {
             }
             Input::Fact(Fact::ProvisionalClaimed) => self.addresses.partner_answered(cx),
             Input::Fact(Fact::AddressCleanedUp(address)) => self.hooks.cleaned_up(address),
-            Input::Fact(fact @ (Fact::GuardMissing(_) | Fact::OtherVrfs(_))) => self.note_fact(cx, fact),
+            Input::Fact(fact @ (Fact::GuardMissing(_) | Fact::CannotRestart(_) | Fact::OtherVrfs(_))) => {
+                self.note_fact(cx, fact);
+            }
             Input::Fact(Fact::InterfacesChosen(all)) => self.interfaces_chosen(cx, all),
             Input::Fact(Fact::RoutesChanged) => self.addresses.mark_routes(),
             Input::Fact(fact @ (Fact::Host(_) | Fact::InterfaceProblems(_) | Fact::LogLinesDropped(_))) => {

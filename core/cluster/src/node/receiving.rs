@@ -18,7 +18,6 @@ use crate::context::Context;
 use crate::transport::datagram::Counter;
 use crate::transport::heartbeat::{Advertised, Trailer, advertisement};
 use crate::transport::peers::Peer;
-use crate::transport::replies::Requester;
 use crate::transport::streams::{Event, Release};
 use crate::transport::{clones, datagram, wire};
 
@@ -56,10 +55,9 @@ impl Node {
             wire::Message::Lease { misses_udp, datagram } => {
                 self.lease_by_stream(cx, remote, misses_udp, &datagram);
             }
-            wire::Message::Command { id, command } if !self.transport.streams().is_ready(from) => {
-                self.commands.defer(cx.now, from, id, command);
+            wire::Message::Command { id, command, expires } => {
+                self.command_received(cx, (from, id), command, expires);
             }
-            wire::Message::Command { id, command } => self.execute(cx, Requester::Peer(from, id), command),
             wire::Message::CommandResult { id, error } => {
                 self.commands.result_received(cx, from, id, error, &mut self.transport);
             }

@@ -6,6 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::time::Instant;
 use standin_leases::Member;
 
 use super::Node;
@@ -75,6 +76,29 @@ impl Node {
             &self.addresses,
         ) {
             self.transport.reply(cx, Requester::Client(id), Err(reason));
+        }
+    }
+
+    /// Carries out another node's command, unless that node has reported a timeout by now: TCP may deliver it much later.
+    pub(super) fn command_received(
+        &mut self,
+        cx: &mut Context<'_>,
+        (from, id): (IpAddr, u64),
+        command: Command,
+        expires: Option<u64>,
+    ) {
+        let local_time = |micros| self.peers.get(from)?.clock_lead.local_time(micros);
+        let expires = expires.and_then(local_time).unwrap_or(Instant::NEVER);
+        if cx.now >= expires {
+            self.transport.reply(
+                cx,
+                Requester::Peer(from, id),
+                Err("the request has arrived too late".into()),
+            );
+        } else if self.transport.streams().is_ready(from) {
+            self.execute(cx, Requester::Peer(from, id), command);
+        } else {
+            self.commands.defer(cx.now, from, id, command, expires);
         }
     }
 

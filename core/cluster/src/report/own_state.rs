@@ -52,6 +52,7 @@ impl Overview<'_> {
             timing_misfit: self.pace.misfit(),
             failed_hook: self.host.failed_hook.clone(),
             lacks_guard: self.host.lacks_guard,
+            cannot_restart: self.host.cannot_restart.clone(),
             blocked_streams: transport.blocked_streams().into(),
             shared_checks: self.health.roles().shared().cloned().collect(),
             redials: true,

@@ -108,6 +108,7 @@ impl<'a> View<'a> {
             fence: self.details().and_then(|details| details.fence),
             fence_fallback: self.details().and_then(|details| details.fence_fallback.clone()),
             drain_persists: self.state.drain_persists,
+            cannot_restart: self.details().and_then(|details| details.cannot_restart.clone()),
             ..NodeStatus::new(self.name.number, self.name.address)
         }
     }

@@ -18,6 +18,12 @@ pub(crate) struct ClockLead {
 }
 
 impl ClockLead {
+    /// A reading of the peer's clock as one of this node's. Heartbeats that have waited in a queue hardly shift it.
+    pub(crate) fn local_time(&self, micros: u64) -> Option<Instant> {
+        let (_, lead) = self.estimate?;
+        Some(Instant(micros.saturating_add_signed(lead.saturating_neg())))
+    }
+
     /// A heartbeat has arrived that was `sent` then by the peer's clock.
     pub(super) fn sample(&mut self, now: Instant, sent: u64) {
         let sample = sent.wrapping_sub(now.0).cast_signed();

@@ -90,6 +90,8 @@ pub(crate) struct Details {
     /// Those that another program keeps adding there.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) readded: Vec<IpAddr>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) cannot_restart: Option<String>,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.
@@ -178,6 +180,8 @@ pub(crate) enum Message {
     Command {
         id: u64,
         command: Command,
+        /// When the sender stops waiting, in microseconds by the clock in its heartbeats. Release 0.4.0 does not send it.
+        expires: Option<u64>,
     },
     /// Answers the command with this id.
     CommandResult {
@@ -274,7 +278,7 @@ layouts! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
-        + unplaced + readded }
+        + unplaced + readded + cannot_restart }
     FailedHook { hook, address, problem, others }
     BlockedStream { from, to }
     ServiceStatus { name, is_check, state, problem; node }
@@ -296,7 +300,7 @@ variants! {
     impl OnStream for Message by "variant" as u8, fields OnStream;
     1 => Details { details };
     2 => Lease { misses_udp, datagram: BYTES };
-    3 => Command { id, command };
+    3 => Command { id, command, expires: LAST_NUMBER };
     4 => CommandResult { id, error };
     5 => Connections { open, connections };
     6 => Repaired { address, from, to, downtime };
@@ -437,6 +441,10 @@ const BYTES: By<Vec<u8>> = By(
         from.bytes(count).map(<[u8]>::to_vec).or(Err(DecodeError::Short { wanted: 1, left: 0 }))
     },
 );
+
+/// A number at the end of a frame, where earlier releases have none.
+const LAST_NUMBER: By<Option<u64>> =
+    By(|out, number| number.iter().for_each(|number| out.u64_le(*number)), |from| Ok(from.u64_le().ok()));
 
 impl Form<BTreeMap<String, String>> for OnStream {
     fn put(&self, out: &mut Writer<'_>, map: &BTreeMap<String, String>) {

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::other_programs::{self, OtherProgram};
 use crate::cluster::host::{Host, Role};
 use crate::cluster::sources::Sources;
-use crate::cluster::{self, ClusterFile, Tolerance};
+use crate::cluster::{self, ClusterFile, Tolerance, next_start, protection};
 use crate::config::words::joined;
 use crate::net::fence::Fence;
 use crate::os::instance;
@@ -71,9 +71,7 @@ impl Findings {
     /// What the file alone tells.
     fn of(file: &ClusterFile) -> Self {
         let fragments = file.fragments.values().map(|path| path.display().to_string()).collect();
-        let pair = file.pair_warning().filter(|_| !file.no_beacons);
-        let (expected, warnings) = file.warnings().into_iter().partition(|one| Some(one) == pair.as_ref());
-        Self { warnings, expected, key: file.key_file.clone(), fragments, ..Self::default() }
+        Self { warnings: file.warnings(), key: file.key_file.clone(), fragments, ..Self::default() }
     }
 
     /// Adds what the timing means with the fence that was found.
@@ -133,6 +131,9 @@ fn on_this_host(
         findings.wrong.extend(file.keys().err());
     }
     findings.warnings.extend(file.status_group_problem());
+    if let Some(status) = running {
+        add_daemon_findings(file, status, &mut findings);
+    }
     cluster::late_network::wait_for_tentative(file);
     let host = match Host::read() {
         Ok(host) => host,
@@ -206,6 +207,20 @@ fn on_this_host(
     findings.warnings.extend(peers.warnings);
     findings.expected.extend(peers.not_started);
     findings
+}
+
+/// Adds what only the running daemon can know. Neither a disabled service nor a pair without protection fails `--strict`.
+fn add_daemon_findings(file: &ClusterFile, status: &Status, findings: &mut Findings) {
+    if !file.no_beacons && protection::lacks_beacons(status) {
+        findings.expected.extend(file.pair_warning());
+    }
+    let Some(why) = status.node(status.this_node).and_then(|own| own.cannot_restart.as_ref()) else { return };
+    let finding = format!("this host would not come back after a reboot: {}", why.trim_end_matches(" there"));
+    if why.contains(next_start::NOT_ENABLED) {
+        findings.expected.push(finding);
+    } else if why.contains(next_start::KEY_REPLACED) {
+        findings.warnings.push(finding);
+    }
 }
 
 /// The file with the interfaces that this host would use.

@@ -312,19 +312,17 @@ impl ClusterFile {
         config
     }
 
-    /// The warning that every two-node cluster gets.
+    /// The warning for a pair that beacons do not protect.
     pub(crate) fn pair_warning(&self) -> Option<String> {
         let paths = if self.additional_addresses.len() == 2 { "all heartbeat paths" } else { "heartbeats" };
-        let beacons = match self.no_beacons {
-            true => ", because of `beacons = false` (expected beacons,",
-            false => {
-                ", unless beacons pass on the clients' link (expected `standin status` to call the pair protected,"
-            }
+        let cause = match self.no_beacons {
+            true => "of `beacons = false` (expected beacons,",
+            false => "no beacons pass on the clients' link (expected a link that passes EtherType 0x88B5,",
         };
         (self.nodes.len() == 2).then(|| format!(
-                "a two-node cluster permits split brain if {paths} fail{beacons} or a third node, which may be one of \
-                 `witnesses`)"
-            ))
+            "a two-node cluster permits split brain if {paths} fail, because {cause} or a third node, which may be one of \
+             `witnesses`)"
+        ))
     }
 
     /// What is odd and no mistake, a line each.
@@ -340,7 +338,8 @@ impl ClusterFile {
                  number in each entry of `nodes`: a path joins the addresses at one position)"
             ));
         }
-        warnings.extend(self.pair_warning());
+        // With beacons, only the running daemons can tell.
+        warnings.extend(self.pair_warning().filter(|_| self.no_beacons));
         warnings.extend(self.floating_target_warnings());
         if self.key_file.is_some() && self.accept_without_key {
             warnings.push(

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use standin_core::text::Problems;
 
 use super::ClusterFile;
+use super::reader::parse_sources;
 use crate::config::toml_value::text_of;
 use crate::os::instance;
 use crate::os::launcher::Files;
@@ -86,6 +87,13 @@ impl Sources {
             sources.fragments.push(Source { path, bytes });
         }
         Ok(sources)
+    }
+
+    /// Parses files that are not on disk, the main one first. The paths serve for messages.
+    pub(crate) fn parse_texts<'a>(
+        files: impl Iterator<Item = (PathBuf, &'a str)>,
+    ) -> Result<ClusterFile, String> {
+        parse_sources(&Self::from_files(files.map(|(path, text)| (path.into(), text.into())).collect())?)
     }
 
     /// The form in which the daemon and its launcher exchange them.

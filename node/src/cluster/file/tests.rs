@@ -192,6 +192,8 @@ fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
 #[test]
 fn two_nodes_and_a_file_without_addresses_are_told() {
     let two = reads(&SMALL.replace(", \"10.0.0.3\"", "")).unwrap();
+    assert_eq!(two.warnings(), [""; 0]);
+    let two = ClusterFile { no_beacons: true, ..two };
     assert!(
         matches!(&two.warnings()[..], [one] if one.starts_with("a two-node cluster permits split brain"))
     );

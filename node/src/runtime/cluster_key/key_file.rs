@@ -125,12 +125,17 @@ pub fn make(path: &Path, existing: Existing) -> Result<(), String> {
             "{shown} already exists and was not changed (`--next` adds a new key before it, `--replace` overwrites it)"
         ));
     }
+    kept.insert(0, generate()?);
+    store(path, &kept)
+}
+
+/// A new secret.
+pub(crate) fn generate() -> Result<[u8; 32], String> {
     let mut secret = [0; 32];
     SystemRandom::new()
         .fill(&mut secret)
         .map_err(|_| "cannot get random numbers from the system".to_owned())?;
-    kept.insert(0, secret);
-    store(path, &kept)
+    Ok(secret)
 }
 
 /// Replaces the file with one that has these keys.

@@ -13,7 +13,8 @@ pub mod sealed_datagrams;
 use std::cell::RefCell;
 use std::fmt;
 use std::path::PathBuf;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
+use std::task::Waker;
 
 use ring::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
 use ring::hmac;
@@ -97,17 +98,34 @@ impl Keys {
 
 /// The keys that count now, for all that ask: a reload replaces them.
 #[derive(Clone, Debug, Default)]
-pub struct ClusterKey(Rc<RefCell<Rc<Keys>>>);
+pub struct ClusterKey(Rc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    keys: RefCell<Rc<Keys>>,
+    readers: RefCell<Vec<Weak<RefCell<Waker>>>>,
+}
 
 impl ClusterKey {
     /// From now on these keys count.
     pub fn replace(&self, keys: Keys) {
-        self.0.replace(Rc::new(keys));
+        self.0.keys.replace(Rc::new(keys));
+        let readers: Vec<_> = self.0.readers.borrow().iter().filter_map(Weak::upgrade).collect();
+        readers.iter().for_each(|reader| reader.borrow().wake_by_ref());
+    }
+
+    /// A place for the waker of a stream's reader. It is woken when the keys change, so that an idle stream ends with its key.
+    pub(crate) fn watch(&self) -> Rc<RefCell<Waker>> {
+        let reader = Rc::new(RefCell::new(Waker::noop().clone()));
+        let mut readers = self.0.readers.borrow_mut();
+        readers.retain(|other| other.strong_count() > 0);
+        readers.push(Rc::downgrade(&reader));
+        reader
     }
 
     /// The keys that count now.
     #[must_use]
     pub fn get(&self) -> Rc<Keys> {
-        Rc::clone(&self.0.borrow())
+        Rc::clone(&self.0.keys.borrow())
     }
 }

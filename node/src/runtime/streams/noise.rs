@@ -5,11 +5,13 @@
 //! and is sure of the other end once it has read an empty frame. The addresses of both ends are part of it, so a connection
 //! that is led elsewhere fails. Then each frame is a u16, big-endian, and so many bytes.
 
+use std::cell::RefCell;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use snow::resolvers::{DefaultResolver, FallbackResolver, RingResolver};
@@ -49,6 +51,7 @@ pub enum End {
 pub struct NodeStream {
     pub(super) plain: Plain,
     keys: ClusterKey,
+    reader: Rc<RefCell<Waker>>,
     /// The key that it began with.
     label: Option<Label>,
     cipher: Option<Cipher>,
@@ -99,7 +102,13 @@ pub(super) async fn secure(plain: Plain, cluster: &ClusterKey, end: End) -> io::
     // Heartbeats take this way where UDP does not pass.
     plain.prioritise();
     let (label, cipher) = secured.unzip();
-    Ok(Stream::Node(Box::new(NodeStream { plain, keys: cluster.clone(), label, cipher })))
+    Ok(Stream::Node(Box::new(NodeStream {
+        plain,
+        keys: cluster.clone(),
+        reader: cluster.watch(),
+        label,
+        cipher,
+    })))
 }
 
 type Secured = (Plain, Option<(Label, Cipher)>);
@@ -259,6 +268,7 @@ impl AsyncRead for NodeStream {
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         this.check()?;
+        this.reader.borrow_mut().clone_from(cx.waker());
         let Some(cipher) = &mut this.cipher else { return Pin::new(&mut this.plain).poll_read(cx, buffer) };
         loop {
             let left = &cipher.opened[cipher.taken..];
@@ -313,8 +323,6 @@ impl AsyncWrite for NodeStream {
 
 #[cfg(test)]
 mod tests {
-    use std::rc::Rc;
-
     use standin_core::machine::Endpoint;
 
     use super::*;
@@ -373,7 +381,14 @@ mod tests {
         let (one, other) = (cluster(&[1], false), cluster(&[1], false));
         let (mut dialled, _accepted) = connect(&one, &other).await.unwrap();
         dialled.write_all(b"here").await.unwrap();
+        let (reading, mut byte) = (tokio::task::LocalSet::new(), [0]);
+        // A task of its own, which only the change of keys can wake.
+        let read = reading.spawn_local(async move { (dialled.read(&mut byte).await, dialled) });
+        reading.run_until(sleep(Duration::from_millis(10))).await;
         one.replace(Keys { all: vec![Rc::new(Key::new(&[2; 32]))], or_none: true, ..Keys::default() });
+        let ended = reading.run_until(tokio::time::timeout(Duration::from_secs(30), read)).await;
+        let (read, mut dialled) = ended.expect("an idle stream ends too").unwrap();
+        assert_eq!(read.unwrap_err().kind(), io::ErrorKind::ConnectionAborted);
         assert_eq!(dialled.write_all(b"here").await.unwrap_err().kind(), io::ErrorKind::ConnectionAborted);
     }
 

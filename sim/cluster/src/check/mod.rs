@@ -69,6 +69,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("pause-lasts-as-ordered", "maintenance", "docs/guides/maintenance.md, Pause automatic moves"),
     ("drain-survives-restart", "maintenance", "docs/guides/maintenance.md, Work on a host"),
     ("no-false-alarm", "status", "docs/reference/standin-command.md, `status`"),
+    ("broken-file-is-a-risk", "status", "docs/reference/standin-command.md, `status`"),
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("healthy-means-served", "green-light", "docs/reference/leases.md, A healthy status"),
     ("no-risk-means-redundant", "green-light", "docs/reference/leases.md, A healthy status"),

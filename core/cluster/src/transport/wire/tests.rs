@@ -42,16 +42,20 @@ fn samples() -> Vec<Message> {
         Message::ClientsReset { list },
         Message::Details { details: details.into() },
         Message::Lease { misses_udp: true, datagram: [1, 2].into() },
-        Message::Command { id: 1, command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) } },
-        Message::Command { id: 2, command: Command::MoveHere { address } },
-        Message::Command { id: 3, command: Command::DrainPersistently },
+        Message::Command {
+            id: 1,
+            command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) },
+            expires: Some(5),
+        },
+        Message::Command { id: 2, command: Command::MoveHere { address }, expires: None },
+        Message::Command { id: 3, command: Command::DrainPersistently, expires: None },
         Message::CommandResult { id: 2, error: Some(text()) },
         Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
         Message::Repaired { address, from: text(), to: text(), downtime: 5 },
         Message::Serials { serials: [AddressSerial { address, serial: 6 }].into() },
         Message::Tunnel { bytes: [0].into() },
         Message::Copy { run: 3, number: 4, frame: [0].into() },
-        Message::Command { id: 4, command: Command::Undrain { state: Maintenance::Stopped } },
+        Message::Command { id: 4, command: Command::Undrain { state: Maintenance::Stopped }, expires: None },
         Message::Relay { bytes: [5, 6].into() },
     ])
 }
@@ -114,8 +118,8 @@ fn messages_round_trip_and_may_grow() {
 fn details_of_an_earlier_release_end_before_the_timing() {
     let message = Message::Details { details: Details::default().into() };
     let mut bytes = frame(&message);
-    // `readded`, `unplaced` and `lacks_guard`.
-    for length in [4, 4, 1] {
+    // `cannot_restart`, `readded`, `unplaced` and `lacks_guard`.
+    for length in [1, 4, 4, 1] {
         bytes.truncate(bytes.len() - usize::from(length));
         // The lengths of the frame and of the record.
         bytes[4] -= length;

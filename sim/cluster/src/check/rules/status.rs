@@ -2,7 +2,8 @@
 //! it.
 //!
 //! While faults last a node is held only to what it can know: the addresses of itself, and of the nodes that it reports as
-//! up and can talk to. In a calm cluster it shows no network problem, and only risks that are real.
+//! up and can talk to. In a calm cluster it shows no network problem, and only risks that are real. Every node
+//! then also names the hosts whose file is broken.
 
 use std::net::IpAddr;
 
@@ -127,6 +128,22 @@ fn false_alarm(
         .or_else(|| Some(risk?.to_string()))
 }
 
+/// A calm node of which a status is wrong about whether its daemon could start again.
+fn misjudged_restart(
+    seen: &Observer,
+    world: &World<impl Simulated>,
+    status: &Status,
+    nodes: HostSet,
+) -> Option<HostId> {
+    let mut named = Vec::new();
+    for risk in status.typed_risks() {
+        if let Risk::CannotRestart { nodes, .. } = risk {
+            named.extend(nodes.iter().map(|node| node.address));
+        }
+    }
+    nodes.iter().find(|host| named.contains(&seen.layout.address(*host)) != host::files(world, *host).broken)
+}
+
 impl TrueStatus {
     fn check_alarms(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let is_quiet = |from: &Moment| self.searched < seen.changed && seen.changed <= *from;
@@ -134,9 +151,14 @@ impl TrueStatus {
         let Some((from, calm)) = from.and_then(|from| Some((from, seen.calm(from)?))) else { return Ok(()) };
         self.searched = seen.changed;
         for at in calm.0.iter() {
-            if let Some(alarm) =
-                host::status(world, at).and_then(|status| false_alarm(seen, &status, calm, from))
-            {
+            let Some(status) = host::status(world, at) else { continue };
+            if let Some(host) = misjudged_restart(seen, world, &status, calm.0) {
+                let what = format!(
+                    "the status on {at} is wrong about whether the daemon of {host} could start again"
+                );
+                return Err(Violation::safety("broken-file-is-a-risk", what));
+            }
+            if let Some(alarm) = false_alarm(seen, &status, calm, from) {
                 return Err(Violation::safety(
                     "no-false-alarm",
                     format!("the status on {at} wrongly says: {alarm}"),

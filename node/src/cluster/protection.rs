@@ -1,0 +1,35 @@
+//! Warns of a pair whose beacons do not pass.
+
+use standin_core::cluster::{Cluster, Status};
+use standin_core::time::{Duration, Instant};
+
+use super::ClusterFile;
+
+/// The time between two checks. A pair gets a warning if it is unprotected in both.
+const INTERVAL: Duration = Duration::from_secs(10);
+
+/// Whether both nodes of a pair run, and its beacons fail nevertheless.
+pub(crate) fn lacks_beacons(status: &Status) -> bool {
+    status.protected == Some(false) && !status.beacons.is_empty() && status.nodes.iter().all(|node| node.up)
+}
+
+/// Logs one warning each time that protection has been missing for a while.
+#[derive(Debug, Default)]
+pub(super) struct ProtectionWatch {
+    due: Option<Instant>,
+    /// How many checks in a row have found the pair unprotected.
+    failures: u32,
+}
+
+impl ProtectionWatch {
+    pub(super) fn poll(&mut self, cluster: &Cluster, file: &ClusterFile, now: Instant) {
+        if file.nodes.len() != 2 || self.due > Some(now) {
+            return;
+        }
+        self.due = Some(now + INTERVAL);
+        self.failures = if lacks_beacons(&cluster.status(now)) { self.failures.saturating_add(1) } else { 0 };
+        if self.failures == 2 {
+            file.pair_warning().iter().for_each(|warning| tracing::warn!("{warning}"));
+        }
+    }
+}
