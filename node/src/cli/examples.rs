@@ -15,7 +15,9 @@ pub(super) const WATCH: &str = "Examples:
   standin watch";
 
 pub(super) const WHY: &str = "Examples:
-  # List the moves of an address, with their causes and downtime
+  # List the latest moves of all addresses
+  standin why
+  # List the moves of one address, with their causes and downtime
   standin why 192.0.2.10";
 
 pub(super) const CHECK: &str = "Examples:

@@ -1,7 +1,7 @@
 //! `standin force-quorum`: serves from the surviving nodes after a majority was lost.
 
 use std::collections::BTreeMap;
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, Write as _};
 use std::time::Duration;
 
 use serde_json::json;
@@ -9,6 +9,7 @@ use standin_core::cluster::{NodeStatus, Request, Status, Warning};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, well_if};
+use super::terminal::confirm;
 use super::{nodes, table};
 use crate::config::words::joined;
 
@@ -50,7 +51,7 @@ pub(crate) fn force_quorum(
         if !yes {
             client.request(&Request::ForceQuorum { dry_run: true, no_probe }, REFUSED)?;
             explain(&client.status()?);
-            confirm()?;
+            confirm("Force the quorum?", REFUSED)?;
             client = connect()?;
         }
         client.request(&Request::ForceQuorum { dry_run: false, no_probe }, REFUSED)?;
@@ -91,21 +92,6 @@ fn explain(status: &Status) {
             joined(lost.iter().map(|node| node.name()), ", ")
         },
     );
-}
-
-fn confirm() -> Outcome<()> {
-    if !io::stdin().is_terminal() {
-        return Err(Failure::refused(format!(
-            "{REFUSED}: there is no terminal to ask on; confirm with `--yes`"
-        )));
-    }
-    let _ = write!(io::stderr(), "Force the quorum? [y/N] ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).map_err(|error| Failure::refused(format!("{REFUSED}: {error}")))?;
-    match answer.trim().to_lowercase().as_str() {
-        "y" | "yes" => Ok(()),
-        _ => Err(Failure::refused(format!("{REFUSED}: not confirmed"))),
-    }
 }
 
 fn report(status: &Status, was_forced: bool, as_json: bool) {

@@ -76,8 +76,8 @@ pub(super) fn find(status: &Status, socket: &Path) -> BTreeMap<IpAddr, ShownMove
     all
 }
 
-/// Prints them, oldest first. Addresses that moved together share an entry.
-pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) {
+/// Prints them, oldest first. Addresses that moved together share an entry. Returns whether there were any.
+pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) -> bool {
     let mut groups: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
     for (address, one) in moves {
         // A move is recorded two seconds after it. Until then the one before would contradict the table.
@@ -92,7 +92,5 @@ pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) {
         let ago = seconds().map(|seconds| format!(" ({} ago)", rounded_up(seconds))).unwrap_or_default();
         table::item(format_args!("Last move of {}: {time} UTC{ago}, {what}.", joined(addresses, ", ")));
     }
-    if !groups.is_empty() {
-        table::say("");
-    }
+    !groups.is_empty()
 }

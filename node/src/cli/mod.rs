@@ -3,6 +3,7 @@
 //! `import` converts keepalived and CTDB configurations, `rehearsal` runs the simulator on a configuration, and
 //! `other_programs` detects other address managers on this host.
 
+mod apply;
 mod beacons;
 mod check;
 mod claims;
@@ -12,6 +13,7 @@ mod drain;
 mod examples;
 mod failure;
 mod force_quorum;
+mod help;
 pub mod import;
 mod import_command;
 mod incident;
@@ -26,6 +28,7 @@ mod next_steps;
 mod node_lists;
 mod nodes;
 pub mod other_programs;
+mod overview;
 mod pause;
 mod plan;
 mod preflight;
@@ -39,6 +42,8 @@ pub mod standin;
 pub mod standind;
 mod status;
 mod table;
+mod terminal;
+mod verdict;
 mod watch;
 mod why;
 mod wrap;

@@ -7,22 +7,17 @@ use standin_core::cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Sta
 use super::{beacons, key, nodes, services};
 use crate::config::words::joined;
 
+const REPAIR_CHECK: &str = "repair the service that the check tests, or correct the check and reload";
+
 /// A sentence for each step. Nodes that need the same step share it.
 pub(super) fn all(status: &Status) -> Vec<String> {
-    let has_other_key = |node: &&NodeStatus| {
-        status.key.as_ref().is_some_and(|key| key.peers.get(&node.address) == Some(&PeerKey::Other))
-    };
-    // If most nodes have another key, it is this host's that needs replacing.
-    let is_odd_one = 2 * status.nodes.iter().filter(has_other_key).count() > status.nodes.len();
     let mut steps: BTreeMap<String, Vec<&NodeStatus>> = BTreeMap::new();
     for node in status.nodes.iter().filter(|_| status.config_file.is_some()) {
         for step in node.problems.iter().filter_map(|problem| step(status, node, problem)) {
-            let own = status.node(status.this_node).filter(|_| is_odd_one && has_other_key(&node));
-            steps.entry(step).or_default().push(own.unwrap_or(node));
+            steps.entry(step).or_default().push(place_of_step(status, node));
         }
         for interface in node.interfaces.iter().filter(|one| one.problem.is_some()) {
-            let step = format!("check the configuration of {}, its switch port and its VLAN", interface.name);
-            steps.entry(step).or_default().push(node);
+            steps.entry(for_interface(&interface.name)).or_default().push(node);
         }
     }
     let sentence = |(step, mut nodes): (String, Vec<&NodeStatus>)| {
@@ -31,6 +26,41 @@ pub(super) fn all(status: &Status) -> Vec<String> {
         format!("Next step for node{} {names}: {step}.", if nodes.len() == 1 { "" } else { "s" })
     };
     steps.into_iter().map(sentence).chain(services::holder_check_advice(status)).collect()
+}
+
+/// The steps for one node's problems.
+pub(super) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String> {
+    if status.config_file.is_none() {
+        return Vec::new();
+    }
+    let place = if place_of_step(status, node).number == node.number { "" } else { "for this host, " };
+    let steps = node.problems.iter().filter_map(|problem| step(status, node, problem));
+    steps.map(|step| format!("{place}{step}")).collect()
+}
+
+/// The step for a warning whose text has none.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the text of a warning includes its remedy")]
+pub(super) fn for_warning(warning: &Warning) -> Option<String> {
+    match warning {
+        Warning::InterfaceUnreachable { interface, .. } => Some(for_interface(interface)),
+        Warning::CheckDown { .. } => Some(REPAIR_CHECK.into()),
+        Warning::Unavailable { .. } => Some("repair the service there, or drain that node".into()),
+        _ => None,
+    }
+}
+
+/// The node to work on for a problem of `node`. If most nodes have another key, it is this host's that needs replacing.
+fn place_of_step<'a>(status: &'a Status, node: &'a NodeStatus) -> &'a NodeStatus {
+    let has_other_key = |node: &&NodeStatus| {
+        status.key.as_ref().is_some_and(|key| key.peers.get(&node.address) == Some(&PeerKey::Other))
+    };
+    let is_odd_one =
+        has_other_key(&node) && 2 * status.nodes.iter().filter(has_other_key).count() > status.nodes.len();
+    if is_odd_one { status.node(status.this_node).unwrap_or(node) } else { node }
+}
+
+fn for_interface(name: &str) -> String {
+    format!("check the configuration of {name}, its switch port and its VLAN")
 }
 
 fn step(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<String> {
@@ -78,7 +108,7 @@ fn for_lost(status: &Status, node: &NodeStatus, port: u16) -> Option<String> {
 fn for_unhealthy(node: &NodeStatus) -> String {
     let down = joined(node.interfaces.iter().filter(|one| !one.up).map(|one| &one.name), ", ");
     if node.checks.iter().any(CheckStatus::makes_unhealthy) {
-        "repair the service that the check tests, or correct the check and reload".into()
+        REPAIR_CHECK.into()
     } else if down.is_empty() {
         "run `standin status` there for the cause".into()
     } else {

@@ -10,15 +10,15 @@ use std::process::ExitCode;
 use crate::cli::manual;
 use crate::os::instance::{self, Instance};
 use crate::runtime::cluster_key::key_file::Existing;
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use standin_core::text::parse_duration;
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
 use super::{
-    check, demo, drain, examples, import_command, incident, init, key, move_address, pause, plan, rehearse,
-    reload, replay, status, watch, why,
+    apply, check, demo, drain, examples, help, import_command, incident, init, key, move_address, pause,
+    plan, rehearse, reload, replay, status, watch, why,
 };
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
@@ -36,6 +36,8 @@ use super::{
   standin demo
   # Set up the first of two hosts that share an address
   standin init --nodes 192.0.2.1,192.0.2.2 --address 192.0.2.10/24
+  # Copy the configuration to all hosts, and start or reload them
+  standin apply
   # Inspect the running cluster
   standin status
 
@@ -72,13 +74,20 @@ struct Arguments {
 enum Command {
     Demo(demo::Demo),
     Init(init::Init),
-    /// Show nodes, addresses, problems, and what would be down if one more node were lost
+    Apply(apply::Apply),
+    /// Do the work of `standin apply` on this host
+    #[command(hide = true)]
+    ApplyHost,
+    /// Show the cluster's health, its problems, nodes and addresses
     #[command(after_help = examples::STATUS)]
     Status {
         /// Print one line and exit like a Nagios plugin: 0 healthy, 1 degraded or at risk, 2 an address is not
         /// served, 3 unknown (no daemon, or only other nodes have a quorum)
         #[arg(long, conflicts_with = "json")]
         nagios: bool,
+        /// Also show all addresses and checks, the quorum, beacons and the fence
+        #[arg(long, short, conflicts_with_all = ["json", "nagios"])]
+        verbose: bool,
     },
     /// Show which node serves which address
     #[command(after_help = examples::ADDRESSES)]
@@ -86,12 +95,12 @@ enum Command {
     /// Print changes as they happen, until interrupted
     #[command(after_help = examples::WATCH)]
     Watch,
-    /// Show when and why an address moved, as seen by this node
+    /// Show when and why addresses moved, as seen by this node
     #[command(after_help = examples::WHY)]
     Why {
-        /// The address, with or without its prefix length
+        /// The address, with or without its prefix length [default: all]
         #[arg(value_parser = address)]
-        address: IpAddr,
+        address: Option<IpAddr>,
     },
     /// Validate the configuration file, and test this host, its health checks and the way to the other nodes
     #[command(after_help = examples::CHECK)]
@@ -230,19 +239,20 @@ const MONTH: u32 = 30 * 24 * 3600;
 #[must_use]
 #[doc(hidden, alias = "internal")]
 pub fn command() -> clap::Command {
-    Arguments::command()
+    help::with_groups(Arguments::command())
 }
 
 /// Runs the command with the arguments of this process.
 #[must_use]
 pub fn main() -> ExitCode {
-    let arguments = match Arguments::try_parse() {
-        Ok(arguments) => arguments,
-        Err(error) => {
-            let _ = error.print();
-            return ExitCode::from(if error.use_stderr() { USAGE } else { 0 });
-        }
-    };
+    let arguments =
+        match command().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
+            Ok(arguments) => arguments,
+            Err(error) => {
+                let _ = error.print();
+                return ExitCode::from(if error.use_stderr() { USAGE } else { 0 });
+            }
+        };
     arguments.instance.iter().for_each(Instance::select);
     match run(&arguments) {
         Ok(status) => ExitCode::from(status),
@@ -263,13 +273,15 @@ fn run(arguments: &Arguments) -> Outcome {
     let Some(command) = &arguments.command else { return Ok(WELL) };
     match command {
         Command::Init(args) => init::init(args, arguments.socket.as_deref(), json),
+        Command::Apply(args) => apply::apply(args, json || arguments.socket.is_some()),
+        Command::ApplyHost => apply::serve(),
         Command::Demo(args) => {
             demo::demo(args, json || arguments.socket.is_some() || arguments.instance.is_some())
         }
-        Command::Status { nagios: true } => Ok(status::nagios(snapshot())),
-        Command::Status { nagios: false } => {
+        Command::Status { nagios: true, .. } => Ok(status::nagios(snapshot())),
+        Command::Status { nagios: false, verbose } => {
             let mut client = client()?;
-            Ok(status::status(&client.status()?, &client.socket, json))
+            Ok(status::status(&client.status()?, &client.socket, *verbose, json))
         }
         Command::Addresses => Ok(status::addresses(&snapshot()?, json)),
         Command::Watch => watch::watch(arguments.socket.as_deref(), json),

@@ -11,18 +11,23 @@ use standin_core::cluster::{
 
 use super::failure::{Outcome, well_if};
 use super::read_timeout::read_within;
-use super::{beacons, force_quorum, key, last_moves, next_steps, node_lists, nodes, pause, table};
+use super::{
+    beacons, force_quorum, key, last_moves, next_steps, node_lists, nodes, overview, pause, table, terminal,
+};
 use crate::cluster::last_reload::{self, LastReload, pending_renumbering};
 use crate::cluster::sources;
 use crate::config::words::{counted, joined};
 use crate::os::instance;
 
 /// Advice for a cluster that follows CTDB's rules. It does not affect the exit status.
-const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run standind with --quorum, the addresses of \
+pub(super) const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run standind with --quorum, the addresses of \
     a lost host are down for about 27 s (with default tunables), and a partition can cause split brain.";
 
-/// Prints all nodes and addresses, and what is wrong.
-pub(crate) fn status(status: &Status, socket: &Path, as_json: bool) -> u8 {
+pub(super) const NODE_NUMBERS: &str =
+    "Node numbers start at 0. Commands also accept a node's address or name.";
+
+/// Prints all nodes and addresses, and what is wrong. A pipe gets the lines that scripts may rely on, unless `is_verbose`.
+pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: bool) -> u8 {
     let moves = last_moves::find(status, socket);
     let mut advice = node_lists::advice(status);
     advice.extend(pending_renumbering(status).map(|change| format!("Note: {change}.")));
@@ -85,39 +90,46 @@ pub(crate) fn status(status: &Status, socket: &Path, as_json: bool) -> u8 {
             object["advice"] = advice.into();
         }
         table::print_json(object);
+    } else if is_verbose || terminal::is_terminal() {
+        overview::print(status, moves, &advice, is_verbose);
     } else {
         print_nodes(status);
         table::say("");
         print_addresses(status, table::print_wrapped);
         table::say("");
-        last_moves::print(status, &moves);
+        if last_moves::print(status, &moves) {
+            table::say("");
+        }
         print_address_checks(status);
         node_lists::print(status);
-        table::say("Node numbers start at 0. Commands also accept a node's address or name.");
+        table::say(NODE_NUMBERS);
         table::item(majority(status));
         if status.majority.is_none() {
             table::item(WITHOUT_QUORUM);
         }
         advice.iter().for_each(|advice| table::paragraph(advice));
         beacons::lines(status).iter().for_each(table::item);
-        print_fences(status);
-        print_timing(status);
+        fences(status).iter().for_each(table::item);
+        timing_advice(status).iter().for_each(table::item);
         troubles(status).iter().for_each(|trouble| table::item(format_args!("Problem: {trouble}.")));
         nodes::print_risks(status);
         next_steps::all(status).iter().for_each(table::item);
         key::advice(status).iter().for_each(table::item);
-        if let lines @ 1.. = status.log_lines_dropped {
-            table::item(format_args!(
-                "This node has dropped {lines} log lines: its log was not read, or could not be written."
-            ));
-        }
+        dropped_lines(status).iter().for_each(table::item);
         table::item(summary(status));
     }
     well_if(status.is_healthy())
 }
 
+pub(super) fn dropped_lines(status: &Status) -> Option<String> {
+    let lines = status.log_lines_dropped;
+    (lines > 0).then(|| {
+        format!("This node has dropped {lines} log lines: its log was not read, or could not be written.")
+    })
+}
+
 /// The warnings as text. A renumbered host needs a restart rather than another reload.
-fn troubles(status: &Status) -> Vec<String> {
+pub(super) fn troubles(status: &Status) -> Vec<String> {
     let describe = |warning: &Warning| {
         if *warning == Warning::NodesPending && pending_renumbering(status).is_some() {
             "the `nodes` of standin.toml are not active yet: this host needs a restart".into()
@@ -187,7 +199,7 @@ fn without_service(status: &Status) -> impl Iterator<Item = IpAddr> {
         .map(|one| one.address)
 }
 
-fn nagios_result(status: &Status) -> (u8, &'static str, String) {
+pub(super) fn nagios_result(status: &Status) -> (u8, &'static str, String) {
     let (unserved, risks) = (joined(status.unserved(), ", "), status.risks());
     let without_service = joined(without_service(status), ", ");
     let (code, word, headline) = if unserved.is_empty() && risks.is_empty() && status.is_healthy() {
@@ -246,6 +258,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     if let Some(at) = node.shut_down_unix_micros {
         object["shut_down_at"] = table::timestamp_of(at).into();
     }
+    if let Some(why) = &node.cannot_restart {
+        object["cannot_restart"] = json!(why);
+    }
     if node.drain_persists {
         object["drain_persists"] = true.into();
     }
@@ -274,7 +289,7 @@ pub(super) fn address_checks(node: &NodeStatus) -> impl Iterator<Item = &CheckSt
 }
 
 /// Where each check that addresses name is up, and why it is down elsewhere.
-fn print_address_checks(status: &Status) {
+pub(super) fn print_address_checks(status: &Status) {
     let mut rows = Vec::new();
     for node in &status.nodes {
         let row = |check: &CheckStatus| {
@@ -295,37 +310,35 @@ fn fence_json(node: &NodeStatus) -> Value {
 }
 
 /// The fence of this node, and of each node that has fallen back or uses another.
-fn print_fences(status: &Status) {
-    let Some(own) = status.fence else { return };
+pub(super) fn fences(status: &Status) -> Vec<String> {
+    let Some(own) = status.fence else { return Vec::new() };
     let is_witness = status.node(status.this_node).is_some_and(|node| node.witness);
-    table::item(format_args!("Fence: {}.", if is_witness { "none needed on a witness" } else { own.name() }));
+    let mut lines =
+        vec![format!("Fence: {}.", if is_witness { "none needed on a witness" } else { own.name() })];
     for node in &status.nodes {
         if let Some(why) = &node.fence_fallback {
-            table::item(format_args!(
-                "Fence of node {}: guard; packets cannot be dropped: {why}.",
-                node.name()
-            ));
+            lines.push(format!("Fence of node {}: guard; packets cannot be dropped: {why}.", node.name()));
         } else if let Some(other) = node.fence.filter(|fence| *fence != own) {
-            table::item(format_args!("Fence of node {}: {}.", node.name(), other.name()));
+            lines.push(format!("Fence of node {}: {}.", node.name(), other.name()));
         }
     }
+    lines
 }
 
 /// A timing that is given as a duration has a warning instead.
-fn print_timing(status: &Status) {
+pub(super) fn timing_advice(status: &Status) -> Option<String> {
     let is_own = |warning: &Warning| matches!(warning, Warning::TimingTooShort { node, .. } if node.number == status.this_node);
-    if let Some(timing) = status.timing.as_ref().filter(|timing| !timing.fits())
-        && !status.warnings.iter().any(is_own)
-    {
-        table::item(format_args!(
+    let timing = status.timing.as_ref()?;
+    (!timing.fits() && !status.warnings.iter().any(is_own)).then(|| {
+        format!(
             "This node has lately stalled for {} ms, and its longest round trip is {} ms, but its `timing` \
              tolerates {} ms and {} ms. If that recurs, choose a longer one.",
             timing.longest_stall_ms,
             timing.round_trip_ms,
             timing.tolerated_stall_ms,
             timing.tolerated_round_trip_ms
-        ));
-    }
+        )
+    })
 }
 
 fn address_json(status: &Status, address: &AddressStatus) -> Value {
@@ -357,7 +370,7 @@ fn address_json(status: &Status, address: &AddressStatus) -> Value {
     nodes::with_names(status, &["node"], object)
 }
 
-fn print_nodes(status: &Status) {
+pub(super) fn print_nodes(status: &Status) {
     let row = |node: &NodeStatus| {
         let is_known = status.knows_holders() || node.witness || node.answers();
         let served = if is_known { status.served_by(node.number).count().to_string() } else { "?".into() };
@@ -391,7 +404,10 @@ fn print_nodes(status: &Status) {
     }
 }
 
-fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::vec::IntoIter<[String; 3]>)) {
+pub(super) fn print_addresses(
+    status: &Status,
+    print: impl FnOnce([&'static str; 3], std::vec::IntoIter<[String; 3]>),
+) {
     if status.addresses.is_empty() {
         return table::say("No addresses are configured.");
     }
@@ -422,7 +438,7 @@ fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::v
     print(["ADDRESS", "SERVED BY NODE", ""], Vec::from_iter(status.addresses.iter().map(row)).into_iter());
 }
 
-fn majority(status: &Status) -> String {
+pub(super) fn majority(status: &Status) -> String {
     let voters = || status.nodes.iter().filter(|node| node.votes);
     let (up, all) = (voters().filter(|node| node.answers()).count(), voters().count());
     let is_pair = status.pair.unwrap_or(all == 2);

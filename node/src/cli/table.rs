@@ -6,11 +6,15 @@ use std::iter::once;
 use std::process::exit;
 use std::time::{Duration, UNIX_EPOCH};
 
+use super::terminal::{self, Colour};
 use super::wrap::{self, Break};
 use crate::os::instance;
 
-/// Rows of words below their titles, as wide as they have to be.
+/// Rows of words below their titles, as wide as they have to be. Only a terminal gets wrapped lines.
 pub(crate) fn print<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
+    if terminal::is_terminal() {
+        return print_wrapped(titles, rows);
+    }
     let rows: Vec<_> = once(titles.map(str::to_owned)).chain(rows).collect();
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let widths: [usize; N] = std::array::from_fn(width);
@@ -20,7 +24,7 @@ pub(crate) fn print<const N: usize>(titles: [&str; N], rows: impl Iterator<Item 
     }
 }
 
-/// The same in lines of at most 100 columns.
+/// The same in wrapped lines.
 pub(crate) fn print_wrapped<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
     let rows = once(titles.map(str::to_owned)).chain(rows.map(|row| row.map(instance::in_commands)));
     write_lines(&wrap::table(&Vec::from_iter(rows)));
@@ -44,14 +48,26 @@ pub(crate) fn moment(timestamp: &str) -> String {
     timestamp.get(..19).unwrap_or(timestamp).replace('T', " ")
 }
 
-/// Prints text in lines of at most 100 columns. A command in backticks stays on one line.
+/// Prints wrapped text. A command in backticks stays on one line.
 pub(crate) fn paragraph(text: &str) {
     write_lines(&wrap::lines(&instance::in_commands(text.into()), 0, Break::Word));
 }
 
-/// Prints one of several statements in lines of at most 100 columns. Its further lines are indented.
+/// Prints one of several statements in wrapped lines. Its further lines are indented.
 pub(crate) fn item(text: impl Display) {
     write_lines(&wrap::lines(&instance::in_commands(text.to_string()), 2, Break::Clause));
+}
+
+/// An [`item`] that begins with a coloured label and a colon.
+pub(super) fn labelled(label: &str, colour: Colour, text: impl Display) {
+    let mut lines = wrap::lines(&instance::in_commands(format!("{label}: {text}")), 2, Break::Word);
+    lines[0] = lines[0].replacen(label, &terminal::paint(label, colour), 1);
+    write_lines(&lines);
+}
+
+/// A sentence that is wrapped on a terminal, and stays one line in a pipe.
+pub(super) fn sentence(text: impl Display) {
+    if terminal::is_terminal() { item(text) } else { say(text) }
 }
 
 /// A line. Its reader may go away (`| head`): that is the end, and no error.

@@ -1,6 +1,8 @@
-//! Fits text and tables into lines of 100 columns.
+//! Fits text and tables into the terminal's width, or into 100 columns for a pipe.
 
-const COLUMNS: usize = 100;
+use super::terminal;
+
+const PIPE_COLUMNS: usize = 100;
 /// A line ends at a clause only if it is at least this long.
 const CLAUSE_MIN: usize = 35;
 /// A cell is wrapped within its column only if that is at least this wide.
@@ -17,7 +19,11 @@ pub(super) enum Break {
 
 /// Wraps text, and indents all lines but the first. A command in backticks stays on one line if it can.
 pub(super) fn lines(text: &str, indent: usize, at: Break) -> Vec<String> {
-    within(text, COLUMNS, indent, at)
+    within(text, columns(), indent, at)
+}
+
+fn columns() -> usize {
+    terminal::width().unwrap_or(PIPE_COLUMNS)
 }
 
 /// The same for another width.
@@ -59,15 +65,19 @@ fn line_end(text: &str, room: usize, at: Break) -> usize {
 
 /// A table whose first row has the titles. Its last two columns may be long, and continue on further lines.
 pub(super) fn table<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
+    table_within(rows, columns())
+}
+
+fn table_within<const N: usize>(rows: &[[String; N]], columns: usize) -> Vec<String> {
     let mut starts = [0; N];
     for column in 1..N {
         let ends = rows.iter().map(|row| starts[column - 1] + width(&row[column - 1]) + 2);
         // One long text does not push the notes of all rows aside.
-        let end = ends.filter(|end| column + 1 < N || *end <= COLUMNS - 20).max();
+        let end = ends.filter(|end| column + 1 < N || *end <= columns - 20).max();
         starts[column] = end.unwrap_or_default();
     }
-    if starts[N - 2] > COLUMNS - 20 {
-        return rows[1..].iter().flat_map(|row| labelled(&rows[0], row)).collect();
+    if starts[N - 2] > columns - 20 {
+        return rows[1..].iter().flat_map(|row| labelled(&rows[0], row, columns)).collect();
     }
     let aligned = |row: &[String; N]| {
         let (mut line, mut indent) = (String::new(), 4);
@@ -76,19 +86,19 @@ pub(super) fn table<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
             line += &" ".repeat(if used == 0 { start } else { start.saturating_sub(used).max(2) });
             line += cell;
             if used < start {
-                indent = if start + CELL_MIN <= COLUMNS { start } else { 4 };
+                indent = if start + CELL_MIN <= columns { start } else { 4 };
             }
         }
-        lines(&line, indent, Break::Clause)
+        within(&line, columns, indent, Break::Clause)
     };
     rows.iter().flat_map(aligned).collect()
 }
 
 /// A row of a table that is too wide for columns.
-fn labelled(titles: &[String], row: &[String]) -> Vec<String> {
+fn labelled(titles: &[String], row: &[String], columns: usize) -> Vec<String> {
     let cells = titles.iter().zip(row).filter(|(_, cell)| !cell.is_empty());
     let cells: Vec<_> = cells.map(|(title, cell)| format!("{title} {cell}").trim().to_owned()).collect();
-    lines(&cells.join(", "), 4, Break::Clause)
+    within(&cells.join(", "), columns, 4, Break::Clause)
 }
 
 fn width(text: &str) -> usize {
@@ -111,9 +121,17 @@ mod tests {
         for (length, state) in (1..=63).flat_map(|length| states.iter().map(move |state| (length, state))) {
             let address = "2001:db8:aaaa:bbbb:cccc:dddd:eeee:ffff";
             let row = [&"n".repeat(length), address, state, "leads, this host"].map(str::to_owned);
-            let lines = table(&[["NAME", "ADDRESS", "STATE", ""].map(str::to_owned), row.clone()]);
-            assert!(lines.iter().all(|line| width(line) <= COLUMNS), "{lines:#?}");
-            assert!(row.iter().all(|cell| squeezed(&lines.concat()).contains(&squeezed(cell))), "{lines:#?}");
+            for columns in [40, 80, PIPE_COLUMNS] {
+                let lines = table_within(
+                    &[["NAME", "ADDRESS", "STATE", ""].map(str::to_owned), row.clone()],
+                    columns,
+                );
+                assert!(lines.iter().all(|line| width(line) <= columns), "{lines:#?}");
+                assert!(
+                    row.iter().all(|cell| squeezed(&lines.concat()).contains(&squeezed(cell))),
+                    "{lines:#?}"
+                );
+            }
         }
     }
 
@@ -121,7 +139,10 @@ mod tests {
     fn clauses_and_commands_stay_together() {
         let start = "x".repeat(85);
         let text = format!("{start}: run `standin reload` there");
-        assert_eq!(lines(&text, 2, Break::Clause), [&format!("{start}:"), "  run `standin reload` there"]);
-        assert_eq!(lines(&text, 0, Break::Word), [&format!("{start}: run"), "`standin reload` there"]);
+        assert_eq!(
+            within(&text, 100, 2, Break::Clause),
+            [&format!("{start}:"), "  run `standin reload` there"]
+        );
+        assert_eq!(within(&text, 100, 0, Break::Word), [&format!("{start}: run"), "`standin reload` there"]);
     }
 }

@@ -12,6 +12,7 @@
 //!
 //! Commands with expected output are repeated until they print it, and their exit status is ignored.
 
+mod apply;
 mod clouds;
 mod haproxy;
 mod init;

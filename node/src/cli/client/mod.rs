@@ -176,14 +176,11 @@ fn not_running() -> String {
 
 /// The next step when no daemon runs, on lines of its own.
 fn how_to_start() -> String {
-    let unit = match instance::name() {
-        Some(name) => format!("standin@{name}"),
-        None if cluster::sources::is_unconfigured(instance::config_file()) => {
-            let file = instance::config_file().display();
-            return format!("\nNext step: run `standin init` to set up {file}.");
-        }
-        None => "standin".to_owned(),
-    };
+    if instance::name().is_none() && cluster::sources::is_unconfigured(instance::config_file()) {
+        let file = instance::config_file().display();
+        return format!("\nNext step: run `standin init` to set up {file}.");
+    }
+    let unit = instance::unit();
     format!(
         "\nNext step: run `systemctl start {unit}`.\n  If it has failed, `journalctl -u {unit}` shows why."
     )

@@ -165,6 +165,11 @@ fn print_next_steps(Draft { file, own, .. }: &Draft, commands: &Commands) {
         say(title, 0);
         command.lines().for_each(|line| table::say(format_args!("  {line}")));
     };
+    if file.nodes.len() > 1 {
+        step("Install Standin on the other hosts. Then set up and start all over ssh:", "standin apply");
+        table::say("");
+        say("Or do that by hand.", 0);
+    }
     step("On this host, run:", &commands.start);
     if file.nodes.len() > 1 {
         let others = file.nodes.iter().filter(|node| *node != own).map(|node| file.describe_node(*node));

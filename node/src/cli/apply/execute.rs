@@ -1,0 +1,173 @@
+//! Carries out the steps of a plan, and restores the hosts after an early refusal.
+
+use std::net::IpAddr;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use standin_core::cluster::{PeerKey, Status};
+
+use super::hosts::Hosts;
+use super::plan::{Goal, Plan, Step};
+use super::preview::describe;
+use super::protocol::{Reload, Request};
+use super::session::catch_interruptions;
+use crate::cli::failure::{Failure, Outcome};
+use crate::cli::{nodes, table};
+
+/// How long the cluster may take to change its nodes or its key.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+pub(super) struct Execution<'a> {
+    pub(super) goal: &'a Goal,
+    pub(super) plan: &'a Plan,
+    pub(super) hosts: &'a mut Hosts,
+    pub(super) is_private: bool,
+    pub(super) is_forced: bool,
+}
+
+enum Stop {
+    /// A daemon has kept its previous configuration.
+    Refused(String),
+    /// The step may or may not have happened.
+    Failed(String),
+}
+
+impl Execution<'_> {
+    pub(super) fn run(&mut self) -> Outcome<()> {
+        let (steps, local) = (&self.plan.steps, self.hosts.survey.local);
+        let store =
+            |hosts: &mut Hosts, unfinished| hosts.session(local).ask::<()>(&Request::Store(unfinished));
+        let earlier = self.hosts.survey.own().unfinished.clone();
+        store(self.hosts, self.plan.unfinished.clone())
+            .map_err(|why| Failure::refused(format!("{why}\nNothing was changed.")))?;
+        catch_interruptions();
+        for (done, step) in steps.iter().enumerate() {
+            let line = format!("[{}/{}] {}", done + 1, steps.len(), describe(step, self.hosts));
+            table::sentence(&line);
+            let why = match self.take(step) {
+                Ok(()) => continue,
+                Err(Stop::Refused(why)) if self.can_restore(&steps[..done]) => {
+                    match self.restore(&steps[..=done]) {
+                        Ok(()) => {
+                            let _ = store(self.hosts, earlier);
+                            return Err(Failure::config(format!(
+                                "{why}\nAll daemons have their previous configuration again. Your own file is unchanged."
+                            )));
+                        }
+                        Err(failure) => format!("{why}\nThe hosts could not be restored: {failure}"),
+                    }
+                }
+                Err(Stop::Refused(why) | Stop::Failed(why)) => why,
+            };
+            return Err(Failure::refused(format!(
+                "{why}\nStopped at {line}.\nThe steps before it are done. Run the same command again to continue."
+            )));
+        }
+        store(self.hosts, None).map_err(Failure::refused)
+    }
+
+    fn take(&mut self, step: &Step) -> Result<(), Stop> {
+        match step {
+            Step::Install { node, content, reloads, .. } => {
+                let reload = match (reloads, self.is_forced) {
+                    (false, _) => Reload::No,
+                    (true, false) => Reload::Yes,
+                    (true, true) => Reload::Forced,
+                };
+                let (files, keys) = (content.files.clone(), content.keys.clone());
+                let refusal: Option<String> = self
+                    .ask(*node, &Request::Install { files, is_private: self.is_private, keys, reload })
+                    .map_err(Stop::Failed)?;
+                let with_flag =
+                    |why: String| why.replace("`standin reload --force`", "`standin apply --force`");
+                return refusal.map_or(Ok(()), |why| {
+                    Err(Stop::Refused(format!("{}: {}", self.hosts.name(*node), with_flag(why))))
+                });
+            }
+            Step::Start { node, forgets_list } => {
+                self.ask(*node, &Request::Start { forget_list: *forgets_list })
+            }
+            Step::Stop(node) => self.ask(*node, &Request::Stop),
+            Step::AwaitNodes(running) => {
+                let wanted = &self.goal.file.nodes;
+                self.await_all(running, |status| {
+                    let all_vote =
+                        status.nodes.iter().all(|node| node.votes || !running.contains(&node.address));
+                    status.majority == Some(true) && nodes::are_exactly(status, wanted) && all_vote
+                })
+            }
+            Step::AwaitKey(running) => self.await_all(running, |status| {
+                let mut peers = status
+                    .nodes
+                    .iter()
+                    .filter(|node| node.number != status.this_node && running.contains(&node.address));
+                peers.all(|node| {
+                    status
+                        .key
+                        .as_ref()
+                        .is_some_and(|key| key.peers.get(&node.address) == Some(&PeerKey::This))
+                })
+            }),
+        }
+        .map_err(Stop::Failed)
+    }
+
+    fn ask<T: serde::de::DeserializeOwned>(&mut self, node: IpAddr, request: &Request) -> Result<T, String> {
+        self.hosts.session(node).ask(request).map_err(|why| format!("{}: {why}", self.hosts.name(node)))
+    }
+
+    fn await_all(&mut self, nodes: &[IpAddr], condition: impl Fn(&Status) -> bool) -> Result<(), String> {
+        let start = Instant::now();
+        for node in nodes {
+            while !self
+                .ask::<Option<Status>>(*node, &Request::Status)?
+                .is_some_and(|status| condition(&status))
+            {
+                if start.elapsed() >= CHANGE_TIMEOUT {
+                    let (name, seconds) = (self.hosts.name(*node), CHANGE_TIMEOUT.as_secs());
+                    return Err(format!(
+                        "{name} is not that far after {seconds} s: `standin status` there shows why"
+                    ));
+                }
+                sleep(POLL_INTERVAL);
+            }
+        }
+        Ok(())
+    }
+
+    /// New `nodes` or a new key may take effect with the first host that loads them. From then on the only way is forward.
+    fn can_restore(&self, done: &[Step]) -> bool {
+        let has_loaded =
+            done.iter().any(|step| matches!(step, Step::Install { reloads: true, .. } | Step::Start { .. }));
+        self.hosts.survey.own().unfinished.is_none() && (self.plan.unfinished.is_none() || !has_loaded)
+    }
+
+    /// Undoes steps, of which the last was refused.
+    fn restore(&mut self, steps: &[Step]) -> Result<(), String> {
+        for (at, step) in steps.iter().enumerate().rev() {
+            if let Step::Stop(node) = step {
+                table::sentence(format_args!("Starting {} again", self.hosts.name(*node)));
+                self.ask::<()>(*node, &Request::Start { forget_list: false })?;
+            } else if let Step::Install { node, reloads, .. } = step {
+                table::sentence(format_args!("Restoring {}", self.hosts.name(*node)));
+                let host = self.hosts.survey.hosts[node].clone();
+                let active = host
+                    .active
+                    .filter(|_| *reloads && at + 1 < steps.len())
+                    .map(|files| (files, Reload::Forced));
+                // The disk may have had an edit that was not loaded.
+                for (files, reload) in active.into_iter().chain([(host.on_disk, Reload::No)]) {
+                    let request = Request::Install {
+                        files,
+                        is_private: host.is_private,
+                        keys: host.keys.clone(),
+                        reload,
+                    };
+                    self.ask::<Option<String>>(*node, &request)?.map_or(Ok(()), Err)?;
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,280 @@
+//! `standin apply-host`: does the work of `apply` on one host, as root. It decides nothing.
+//!
+//! It completes a request even if the connection breaks, so an interruption falls between two steps.
+
+use std::io::{self, BufRead as _, ErrorKind, Write as _};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+use std::{env, fs};
+
+use nix::sys::signal::{SigSet, Signal};
+use serde_json::{Value, json};
+use standin_core::cluster::{self as machine, Response, Status};
+use standin_core::leases::node_list_file;
+
+use super::disk::{self, Disk, at};
+use super::files::Files;
+use super::protocol::{Findings, GREETING, HostState, Reload, Request};
+use crate::cli::client::Client;
+use crate::cli::failure::{OUT, Outcome, WELL};
+use crate::cli::preflight::{self, Scope};
+use crate::cluster::control::SOCKET;
+use crate::cluster::host::Host;
+use crate::cluster::last_reload::{IN_FORCE, LastReload, planned_restarts};
+use crate::cluster::{self, effective_port};
+use crate::os::instance::{self, Instance};
+use crate::os::{lockfile, privileges};
+use crate::runtime::jobs::files::read_json;
+
+const UNFINISHED: &str = "apply.json";
+/// How long a daemon may take to answer after its start.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a daemon may lack a quorum just after a start, or while the nodes change.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Answers the requests on standard input until that ends.
+#[expect(clippy::unnecessary_wraps, reason = "like every command")]
+pub(crate) fn serve() -> Outcome {
+    privileges::forbid_core_dumps();
+    let _ = SigSet::from_iter([Signal::SIGHUP, Signal::SIGINT]).thread_block();
+    let mut disk = None;
+    // A login script may have left its last line unfinished.
+    let _ = writeln!(io::stdout(), "\n{GREETING}");
+    for line in io::stdin().lock().lines().map_while(Result::ok) {
+        // The parser's message could quote a key.
+        let request = serde_json::from_str(&line).map_err(|_| "it runs another release".to_owned());
+        let reply = request.and_then(|request| carry_out(request, &mut disk));
+        let _ = writeln!(io::stdout(), "{}", json!(reply));
+    }
+    Ok(WELL)
+}
+
+fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String> {
+    match (request, disk) {
+        (Request::Open { addresses, instance, port }, disk @ None) => {
+            require_address(&addresses)?;
+            select_instance(instance.as_deref(), port)?;
+            let (opened, state) = open()?;
+            *disk = Some(opened);
+            serde_json::to_value(state).map_err(|error| error.to_string())
+        }
+        (Request::Open { .. }, Some(_)) | (_, None) => Err("the requests are out of order".into()),
+        (Request::Check { files, with_moves }, Some(disk)) => Ok(json!(check(disk, &files, with_moves)?)),
+        (Request::Install { files, is_private, keys, reload: how }, Some(disk)) => {
+            disk.install(&files, is_private, &keys)?;
+            Ok(json!(reload(how)?))
+        }
+        (Request::Start { forget_list }, Some(disk)) => {
+            if forget_list {
+                disk.put_aside(&node_list())?;
+            }
+            start().map(|()| Value::Null)
+        }
+        (Request::Stop, Some(_)) => stop().map(|()| Value::Null),
+        (Request::Status, Some(_)) => Ok(json!(status()?)),
+        (Request::Store(unfinished), Some(_)) => {
+            let path = instance::state_directory().join(UNFINISHED);
+            match unfinished {
+                Some(unfinished) => disk::replace(&path, &json!(unfinished).to_string(), true)?,
+                None => drop(fs::remove_file(path)),
+            }
+            Ok(Value::Null)
+        }
+    }
+}
+
+fn require_address(addresses: &[IpAddr]) -> Result<(), String> {
+    let host = Host::read().map_err(|error| format!("cannot list its addresses: {error}"))?;
+    match addresses.first() {
+        Some(first) if !addresses.iter().any(|one| host.addresses.contains_key(one)) => {
+            Err(format!("ssh leads to a host that does not have {first} (expected another `--ssh`)"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn select_instance(name: Option<&str>, port: Option<u16>) -> Result<(), String> {
+    let has_port = |one: &Instance| {
+        cluster::read(one.config_file()).is_ok_and(|file| Some(effective_port(file.port)) == port)
+    };
+    let found = || instance::configured().iter().flat_map(|name| Instance::parse(name)).find(has_port);
+    name.map(Instance::parse).transpose()?.or_else(found).iter().for_each(Instance::select);
+    Ok(())
+}
+
+fn socket() -> PathBuf {
+    instance::run_directory().join(SOCKET)
+}
+
+fn node_list() -> PathBuf {
+    instance::state_directory().join("nodes")
+}
+
+/// Fails if a daemon runs and does not answer, or replaces ctdbd.
+fn status() -> Result<Option<Status>, String> {
+    let pid_file = instance::run_directory().join("standind.pid");
+    match Client::open(Some(&socket())).and_then(|mut client| client.status()) {
+        Ok(status) => Ok(Some(status)),
+        Err(failure) if pid_file.exists() && lockfile::has_writer(&pid_file) => Err(failure.what),
+        Err(_) => Ok(None),
+    }
+}
+
+/// The first status that meets the condition, or the last result before the timeout.
+fn await_status(
+    timeout: Duration,
+    condition: impl Fn(Option<&Status>) -> bool,
+) -> Result<Option<Status>, String> {
+    let start = Instant::now();
+    loop {
+        let now = status();
+        if now.as_ref().is_ok_and(|now| condition(now.as_ref())) || start.elapsed() >= timeout {
+            return now;
+        }
+        sleep(POLL_INTERVAL);
+    }
+}
+
+fn open() -> Result<(Disk, HostState), String> {
+    let lock = disk::lock()?;
+    let status = await_status(SETTLE_TIMEOUT, |now| now.is_none_or(|now| now.majority == Some(true)))?;
+    let config_file = status.as_ref().and_then(|now| now.config_file.as_ref()).map(PathBuf::from);
+    let config_file = config_file.unwrap_or_else(|| instance::config_file().into());
+    let active = status.as_ref().and_then(|_| Files::read(&instance::run_directory().join(IN_FORCE)).ok());
+    let active_key = status.as_ref().and_then(|now| now.key.as_ref()?.file.as_ref()).map(Path::new);
+    let disk = Disk::open(lock, config_file, active.clone(), active_key)?;
+    let (keys, is_key_usable) = disk.keys();
+    let paths = env::var_os("PATH").unwrap_or_default();
+    let state = HostState {
+        config_file: disk.config_file().into(),
+        on_disk: disk.files().clone(),
+        is_private: disk::is_private(disk.files(), disk.config_file()),
+        active,
+        status,
+        node_list: committed_list()?,
+        keys,
+        is_key_usable,
+        has_systemctl: env::split_paths(&paths).any(|directory| directory.join("systemctl").exists()),
+        unfinished: read_json(&instance::state_directory().join(UNFINISHED)).ok(),
+    };
+    Ok((disk, state))
+}
+
+fn committed_list() -> Result<Option<String>, String> {
+    let path = node_list();
+    let text = match fs::read_to_string(&path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        text => text.map_err(at(&path))?,
+    };
+    let damaged = |_| {
+        format!(
+            "{} is damaged (expected a node list; remove it if this host is to join anew)",
+            path.display()
+        )
+    };
+    Ok(node_list_file::parse(&text).map_err(damaged)?.is_committed().then_some(text))
+}
+
+/// Runs `standin check` and `standin plan` on a copy.
+fn check(disk: &Disk, files: &Files, with_moves: bool) -> Result<Findings, String> {
+    let (file, copy) = (files.parse(disk.config_file())?, disk::Copy::new(files)?);
+    file.key_file.iter().try_for_each(|path| disk.check_key_file(path))?;
+    let examine =
+        |main: &Path| preflight::run(main, Scope::Host { socket: Some(&socket()), run_commands: false });
+    let found = examine(copy.main());
+    let in_place = |text: String| copy.in_message(&text, disk.config_file());
+    let mut findings = Findings {
+        // The key arrives with the files.
+        errors: found
+            .wrong
+            .into_iter()
+            .filter(|error| Some(error) != file.keys().err().as_ref())
+            .map(in_place)
+            .collect(),
+        warnings: found.warnings.into_iter().map(in_place).collect(),
+        ..Findings::default()
+    };
+    let Some(status) = status()? else {
+        // The other nodes may serve the addresses already.
+        findings.warnings.retain(|warning| !with_moves || !warning.starts_with("another machine "));
+        return Ok(findings);
+    };
+    if !findings.errors.is_empty() {
+        // A daemon tolerates what is wrong already, such as a masked unit. The place in the file may differ.
+        let cause = |error: &str| error.split_once(": ").map_or(error, |(_, cause)| cause).to_owned();
+        let known: Vec<_> = examine(&instance::run_directory().join(IN_FORCE))
+            .wrong
+            .iter()
+            .map(|error| cause(error))
+            .collect();
+        findings.warnings.extend(findings.errors.extract_if(.., |error| known.contains(&cause(error))));
+    }
+    findings.restarts = planned_restarts(&status, LastReload::read().ok().as_ref(), &file);
+    if with_moves {
+        let mut plan = Command::new("/proc/self/exe");
+        plan.args(instance::name().map(|name| format!("--instance={name}"))).arg("--socket").arg(socket());
+        let output = plan.args(["--json", "plan"]).arg(copy.main()).stdin(Stdio::null()).output();
+        findings.plan = output.ok().and_then(|output| serde_json::from_slice(&output.stdout).ok());
+    }
+    Ok(findings)
+}
+
+/// Returns why the daemon has refused, if it has. An error leaves that open.
+fn reload(how: Reload) -> Result<Option<String>, String> {
+    let request = match how {
+        Reload::No => return Ok(None),
+        Reload::Yes => machine::Request::Reload,
+        Reload::Forced => machine::Request::ForceReload,
+    };
+    let mut client = Client::open(Some(&socket())).map_err(|failure| failure.what)?;
+    match client.request(&request, "the reload was refused") {
+        Ok(Response::Reloaded { errors, .. }) if !errors.is_empty() => {
+            Ok(Some(format!("the reload was refused: {}", errors.join("\n"))))
+        }
+        Ok(_) => Ok(None),
+        Err(failure) if failure.status == OUT => Ok(Some(failure.what)),
+        Err(failure) => Err(failure.what),
+    }
+}
+
+fn systemctl(verb: &str) -> Command {
+    let mut command = Command::new("systemctl");
+    command
+        .args([verb, "--now", &instance::unit()])
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    command
+}
+
+/// Returns when the daemon answers. `systemctl` goes on to wait for a majority, which needs the next hosts.
+fn start() -> Result<(), String> {
+    let mut enabling = systemctl("enable").spawn().map_err(|error| format!("systemctl: {error}"))?;
+    let start = Instant::now();
+    while !status().is_ok_and(|now| now.is_some_and(|now| !now.nodes.is_empty())) {
+        let has_failed = enabling.try_wait().is_ok_and(|ended| ended.is_some_and(|status| !status.success()));
+        if has_failed || start.elapsed() >= START_TIMEOUT {
+            return Err(format!(
+                "the daemon has not started: see `systemctl status {}` there",
+                instance::unit()
+            ));
+        }
+        sleep(POLL_INTERVAL);
+    }
+    Ok(())
+}
+
+fn stop() -> Result<(), String> {
+    let ended = systemctl("disable").status().map_err(|error| format!("systemctl: {error}"))?;
+    match await_status(SETTLE_TIMEOUT, |now| now.is_none()) {
+        Ok(None) if ended.success() => Ok(()),
+        _ => Err(format!(
+            "`systemctl disable --now {}` has failed, or has not stopped the daemon",
+            instance::unit()
+        )),
+    }
+}

@@ -1,0 +1,198 @@
+//! The logins to all hosts of a run, and the flags that name hosts.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use super::Apply;
+use super::protocol::{HostState, Request};
+use super::session::Session;
+use super::survey::Survey;
+use crate::cli::failure::{Failure, Outcome};
+use crate::cluster::host::Host;
+use crate::cluster::{ClusterFile, effective_port};
+use crate::config::words::joined;
+use crate::os::instance;
+
+pub(super) struct Hosts {
+    pub(super) survey: Survey,
+    pub(super) sessions: BTreeMap<IpAddr, Session>,
+    /// The names of the nodes that have one: in the new file, or else so far.
+    names: BTreeMap<IpAddr, String>,
+}
+
+/// This host, before the configuration is known.
+pub(super) struct Local {
+    session: Session,
+    pub(super) state: HostState,
+    password: Option<String>,
+}
+
+impl Local {
+    pub(super) fn open() -> Outcome<Self> {
+        let failed = |why| Failure::refused(format!("this host: {why}"));
+        let mut password = None;
+        let mut session = Session::open(None, &mut password).map_err(failed)?;
+        let open =
+            Request::Open { addresses: Vec::new(), instance: instance::name().map(String::from), port: None };
+        let state = session.ask(&open).map_err(failed)?;
+        Ok(Self { session, state, password })
+    }
+
+    /// Its node in the new file, or else the one that it is or was.
+    fn node(&self, file: &ClusterFile) -> Outcome<IpAddr> {
+        let host = Host::read()
+            .map_err(|error| Failure::refused(format!("cannot list this host's addresses: {error}")))?;
+        let running = self.state.running_as();
+        let mut leaving = self.state.unfinished.iter().flat_map(|it| it.leaving.keys().copied());
+        let own = file
+            .role_of(&host)
+            .node
+            .or(running)
+            .or_else(|| leaving.find(|node| host.addresses.contains_key(node)));
+        let nodes = joined(&file.nodes, ", ");
+        own.ok_or_else(|| {
+            Failure::config(format!("this host is not a node (expected this command on one of {nodes})"))
+        })
+    }
+}
+
+impl Hosts {
+    /// Logs in to the file's nodes and to those that leave, except for the ones that a flag names.
+    pub(super) fn open(arguments: &Apply, file: &ClusterFile, local: Local) -> Outcome<Self> {
+        let own = local.node(file)?;
+        let Local { session, state, mut password } = local;
+        let stored = state
+            .unfinished
+            .iter()
+            .flat_map(|it| &it.leaving)
+            .filter_map(|(node, name)| Some((*node, name.clone()?)));
+        let active = state
+            .status
+            .iter()
+            .flat_map(|it| &it.nodes)
+            .filter_map(|it| Some((it.address, it.host_name?.into())));
+        let names = stored
+            .chain(active)
+            .chain(file.names.iter().map(|(node, name)| (*node, String::from(*name))))
+            .collect();
+        let survey = Survey { local: own, hosts: [(own, state)].into() };
+        let mut hosts = Self { survey, sessions: [(own, session)].into(), names };
+        let ignored = hosts.ignored(arguments, file)?;
+        let mut failures = Vec::new();
+        for node in file.nodes.iter().filter(|node| !ignored.contains(node)) {
+            let advice = if hosts.survey.own().sees(*node).is_some() {
+                format!("; `--skip {node}` leaves it out")
+            } else {
+                String::new()
+            };
+            failures.extend(hosts.log_in(arguments, file, *node, &mut password)?.map(|why| why + &advice));
+        }
+        let leaving = hosts.survey.leaving(&file.nodes);
+        for (named, _) in &arguments.witness_instance {
+            let node = hosts.find("--witness-instance", named, file)?;
+            if node == own || !file.witnesses.contains(&node) && !leaving.contains(&node) {
+                let expected = "another host in `witnesses`; for this one, use `--instance`";
+                return Err(Failure::usage(format!("--witness-instance {named}: expected {expected}")));
+            }
+        }
+        // A host that is being renumbered has answered under its new address.
+        let answered: Vec<_> = hosts.survey.hosts.values().filter_map(HostState::running_as).collect();
+        for node in leaving.into_iter().filter(|node| !ignored.contains(node) && !answered.contains(node)) {
+            let failure = hosts.log_in(arguments, file, node, &mut password)?;
+            failures
+                .extend(failure.map(|why| format!("{why}; if it is gone for good, add `--remove {node}`")));
+        }
+        if failures.is_empty() { Ok(hosts) } else { Err(Failure::refused(failures.join("\n"))) }
+    }
+
+    /// The nodes of `--skip` and `--remove`.
+    fn ignored(&self, arguments: &Apply, file: &ClusterFile) -> Outcome<Vec<IpAddr>> {
+        let mut all = Vec::new();
+        for (flag, named, stays) in
+            [("--skip", &arguments.skip, true), ("--remove", &arguments.remove, false)]
+        {
+            for text in named {
+                let node = self.find(flag, text, file)?;
+                let mistake = match (node == self.survey.local, file.nodes.contains(&node), stays) {
+                    (true, ..) => "that is this host",
+                    (_, true, false) => {
+                        "it is still in `nodes` (expected it to be deleted there, or `--skip`)"
+                    }
+                    (_, false, true) => "it is not in `nodes` (expected `--remove` for a node that leaves)",
+                    _ => {
+                        all.push(node);
+                        continue;
+                    }
+                };
+                return Err(Failure::usage(format!("{flag} {text}: {mistake}")));
+            }
+        }
+        Ok(all)
+    }
+
+    /// The node that a flag specifies by its address or its name. A new node may have taken the name of one that leaves.
+    fn find(&self, flag: &str, text: &str, file: &ClusterFile) -> Outcome<IpAddr> {
+        let named =
+            self.names.iter().filter(|(_, name)| name.eq_ignore_ascii_case(text)).map(|(node, _)| *node);
+        let named = named.max_by_key(|node| file.nodes.contains(node) != (flag == "--remove"));
+        let node = text.parse().ok().map(|address: IpAddr| address.to_canonical()).or(named);
+        node.ok_or_else(|| {
+            Failure::usage(format!(
+                "{flag}: unknown node {text} (expected a name or an address from `nodes`)"
+            ))
+        })
+    }
+
+    /// Returns why a login has failed, if it has.
+    fn log_in(
+        &mut self,
+        arguments: &Apply,
+        file: &ClusterFile,
+        node: IpAddr,
+        password: &mut Option<String>,
+    ) -> Outcome<Option<String>> {
+        let value = |flag, pairs: &[(String, String)]| -> Outcome<Option<String>> {
+            let mut value = None;
+            for (named, given) in pairs {
+                if self.find(flag, named, file)? == node {
+                    value = Some(given.clone());
+                }
+            }
+            Ok(value)
+        };
+        let (given, instance) =
+            (value("--ssh", &arguments.ssh)?, value("--witness-instance", &arguments.witness_instance)?);
+        if self.sessions.contains_key(&node) {
+            return Ok(None);
+        }
+        let destination = given.unwrap_or_else(|| match &arguments.user {
+            Some(user) => format!("{user}@{node}"),
+            None => node.to_string(),
+        });
+        let addresses = file.addresses_of_node(node).collect();
+        let open = Request::Open { addresses, instance, port: Some(effective_port(file.port)) };
+        match Session::open(Some(&destination), password)
+            .and_then(|mut session| Ok((session.ask(&open)?, session)))
+        {
+            Ok((state, session)) => {
+                self.survey.hosts.insert(node, state);
+                self.sessions.insert(node, session);
+                Ok(None)
+            }
+            Err(why) => Ok(Some(format!("{}: {why}", self.name(node)))),
+        }
+    }
+
+    /// `web2 (10.0.0.2)`, or only the address.
+    pub(super) fn name(&self, node: IpAddr) -> String {
+        self.names.get(&node).map_or_else(|| node.to_string(), |name| format!("{name} ({node})"))
+    }
+
+    pub(super) fn names<'a>(&self, nodes: impl IntoIterator<Item = &'a IpAddr>) -> String {
+        joined(nodes.into_iter().map(|node| self.name(*node)), ", ")
+    }
+
+    pub(super) fn session(&mut self, node: IpAddr) -> &mut Session {
+        self.sessions.get_mut(&node).expect("steps concern only the hosts that have answered")
+    }
+}

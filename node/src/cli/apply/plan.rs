@@ -1,0 +1,390 @@
+//! The steps of `standin apply`, as a pure function of the goal and the hosts. They are the procedures of
+//! `docs/guides/maintenance.md`, and follow from what the hosts have now, so a second run continues the first.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use standin_core::leases::node_list::NodeList;
+
+use super::files::Files;
+use super::protocol::{HostState, Secret, Unfinished};
+use super::survey::Survey;
+use crate::cluster::{ClusterFile, next_start};
+use crate::runtime::cluster_key::{KEYS_MAX, Key};
+
+/// What the operator wants.
+pub(super) struct Goal {
+    pub(super) files: Files,
+    pub(super) file: ClusterFile,
+    pub(super) rotates_key: bool,
+    /// Becomes the key if a new one is needed.
+    pub(super) fresh_key: Secret,
+}
+
+/// A host's files and keys. Without keys, its key file stays.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Content {
+    pub(super) files: Files,
+    pub(super) keys: Vec<Secret>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Write, and reload if the daemon runs. `what` names the content.
+    Install {
+        node: IpAddr,
+        content: Content,
+        reloads: bool,
+        what: &'static str,
+    },
+    /// A stored list from before its removal is put aside first.
+    Start {
+        node: IpAddr,
+        forgets_list: bool,
+    },
+    Stop(IpAddr),
+    /// Until these hosts have a quorum, and votes among exactly the wanted nodes.
+    AwaitNodes(Vec<IpAddr>),
+    /// Until these hosts use the new key with each other.
+    AwaitKey(Vec<IpAddr>),
+}
+
+pub(super) struct Plan {
+    pub(super) steps: Vec<Step>,
+    pub(super) founds: bool,
+    pub(super) added: Vec<IpAddr>,
+    pub(super) leaving: BTreeSet<IpAddr>,
+    pub(super) changes_key: bool,
+    /// To be stored until the last step is done.
+    pub(super) unfinished: Option<Unfinished>,
+}
+
+/// The hosts that have answered, by their part in the change.
+struct Parts {
+    /// The local one is last: its previous files may exist only in its daemon, and then never have to be restored.
+    staying: Vec<IpAddr>,
+    joining: Vec<IpAddr>,
+    leaving: Vec<IpAddr>,
+}
+
+/// The cluster key during a change and after it. Both are empty without `key-file`.
+#[derive(Default)]
+struct Keys {
+    during: Vec<Secret>,
+    after: Vec<Secret>,
+    /// A running node has none so far.
+    is_introduced: bool,
+    changes: bool,
+}
+
+impl Keys {
+    /// What a host that leaves needs for its last reload. That is not the new key, unless there is no other.
+    fn for_leaving(&self) -> Vec<Secret> {
+        let old: Vec<_> = self.during.iter().copied().filter(|key| !self.after.contains(key)).collect();
+        if old.is_empty() { self.during.clone() } else { old }
+    }
+}
+
+/// Fails with the reason why nothing may be changed. A node that is not in the survey is skipped or removed unseen.
+pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
+    let (wanted, current) = (&goal.file.nodes, survey.current_list());
+    let is_listed = |node: &IpAddr| current.as_ref().is_some_and(|list| list.find(*node).is_some());
+    let (leaving, added) =
+        (survey.leaving(wanted), Vec::from_iter(wanted.iter().copied().filter(|it| !is_listed(it))));
+    let answering = wanted.iter().copied().filter(|node| survey.hosts.contains_key(node));
+    let (joining, mut staying): (Vec<_>, Vec<_>) =
+        answering.partition(|node| survey.joins(*node, current.as_ref()));
+    staying.sort_by_key(|node| *node == survey.local);
+    let parts = Parts {
+        staying,
+        joining,
+        leaving: leaving.iter().copied().filter(|it| survey.hosts.contains_key(it)).collect(),
+    };
+    check_hosts(goal, survey, &parts)?;
+    let changes_nodes = !added.is_empty() || leaving.iter().any(is_listed);
+    match &current {
+        None => check_founding(goal, survey)?,
+        Some(list) if changes_nodes => check_membership_change(goal, survey, list, &leaving)?,
+        Some(_) if !parts.joining.is_empty() => require_quorum(survey)?,
+        Some(_) => {}
+    }
+    let keys = keys(goal, survey, &parts)?;
+    let is_unfinished = survey.own().unfinished.is_some();
+    let mut steps = Steps { survey, all: Vec::new(), reloads_all: keys.changes || is_unfinished };
+    steps.add(goal, &parts, &keys, current.as_ref(), changes_nodes || is_unfinished);
+    let name = |node: &IpAddr| {
+        let stored = || survey.own().unfinished.as_ref()?.leaving.get(node)?.clone();
+        survey.own().sees(*node).and_then(|it| it.host_name).map(String::from).or_else(stored)
+    };
+    let unfinished = (keys.changes || changes_nodes || is_unfinished).then(|| Unfinished {
+        leaving: leaving.iter().map(|node| (*node, name(node))).collect(),
+        new_key: keys.after.first().filter(|_| keys.changes && keys.after.len() == 1).map(label),
+    });
+    Ok(Plan {
+        steps: steps.all,
+        founds: current.is_none(),
+        added,
+        leaving,
+        changes_key: keys.changes,
+        unfinished,
+    })
+}
+
+fn label(secret: &Secret) -> [u8; 4] {
+    Key::new(secret).label
+}
+
+fn check_hosts(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<(), String> {
+    for (node, host) in &survey.hosts {
+        let name = goal.file.describe_node(*node);
+        if survey.is_foreign(*node) {
+            return Err(match goal.file.nodes.contains(node) {
+                true => format!(
+                    "{name} is a node of another cluster than this host. Remove it from that one first, or run this \
+                     command there. To make it a witness of both, use `--witness-instance {node}=NAME`"
+                ),
+                false => {
+                    format!("{name} belongs to another cluster by now: leave it alone with `--remove {node}`")
+                }
+            });
+        } else if let Some(own) = host.running_as().filter(|own| own != node) {
+            return Err(format!(
+                "{name} runs as {own}, and a new node address needs a restart: see \"Renumber hosts\" in \
+                 docs/guides/maintenance.md"
+            ));
+        } else if !host.has_systemctl
+            && (parts.leaving.contains(node) || parts.joining.contains(node) && !host.runs())
+        {
+            return Err(format!(
+                "{name} has no systemd, so start or stop it by hand: see docs/guides/maintenance.md"
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn check_founding(goal: &Goal, survey: &Survey) -> Result<(), String> {
+    for node in &goal.file.nodes {
+        let name = goal.file.describe_node(*node);
+        match survey.hosts.get(node) {
+            None => {
+                return Err(format!(
+                    "a new cluster is founded only if every host answers, so {name} cannot be skipped"
+                ));
+            }
+            Some(host) if host.node_list.is_some() => {
+                return Err(format!(
+                    "{name} has the node list of an earlier cluster: remove /var/lib/standin/nodes there"
+                ));
+            }
+            Some(_) => {}
+        }
+    }
+    match goal.file.join_only {
+        true => Err("no host is in a cluster yet, and `new-cluster = false` forbids founding one".into()),
+        false => Ok(()),
+    }
+}
+
+fn require_quorum(survey: &Survey) -> Result<(), String> {
+    match survey.statuses().any(|status| status.majority == Some(true)) {
+        true => Ok(()),
+        false => Err("nodes can only join or leave a cluster that has a quorum: start its daemons, or see \
+                      `standin force-quorum --help`"
+            .into()),
+    }
+}
+
+fn check_membership_change(
+    goal: &Goal,
+    survey: &Survey,
+    list: &NodeList,
+    leaving: &BTreeSet<IpAddr>,
+) -> Result<(), String> {
+    require_quorum(survey)?;
+    let name = |node: &IpAddr| goal.file.describe_node(*node);
+    if let Some(node) = leaving.iter().find(|node| survey.sends_only_beacons(**node)) {
+        return Err(format!(
+            "{} still runs: its beacons arrive, but no heartbeats. Repair the network or stop it, and then remove it",
+            name(node)
+        ));
+    }
+    let mut skipped = goal.file.nodes.iter().filter(|node| !survey.hosts.contains_key(node));
+    if let Some(node) = skipped.find(|node| {
+        survey.is_heard(**node) || survey.sends_only_beacons(**node) || list.find(**node).is_none()
+    }) {
+        return Err(format!(
+            "{} cannot be skipped: a new node, or one that runs, must load the new `nodes`",
+            name(node)
+        ));
+    }
+    let voters: Vec<_> = list.voter_addresses().collect();
+    let (reloading, others): (Vec<IpAddr>, Vec<_>) =
+        voters.iter().partition(|node| survey.hosts.get(node).is_some_and(HostState::runs));
+    if !reloading.iter().any(|node| goal.file.nodes.contains(node)) {
+        Err("at least one running node must stay: add the new nodes first, and remove the old ones in a second run".into())
+    } else if list.is_pair() && others.is_empty() && !voters.iter().all(|node| survey.is_heard(*node)) {
+        Err("both nodes of the pair run, but have no contact: repair that, or stop one, before `nodes` changes".into())
+    } else if 2 * reloading.len() > voters.len()
+        || list.is_pair() && !others.iter().any(|node| survey.is_heard(*node))
+    {
+        Ok(())
+    } else {
+        Err("a majority of the current nodes must load the new `nodes`: log in to them, or stop a partner that leaves".into())
+    }
+}
+
+fn keys(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<Keys, String> {
+    let is_member = |node: &IpAddr| !parts.joining.contains(node) || survey.hosts[node].runs();
+    let members: Vec<_> =
+        survey.hosts.iter().filter(|(node, _)| is_member(node)).map(|(_, host)| host).collect();
+    let active: Vec<_> = survey.statuses().filter_map(|status| status.key.as_ref()).collect();
+    if goal.file.key_file.is_none() {
+        return if goal.rotates_key {
+            Err("the cluster has no key: set `key-file = \"/etc/standin/key\"`, and `standin apply` creates one".into())
+        } else if active.iter().any(|key| key.file.is_some() && !key.accept_without_key) {
+            Err("without `key-file` the nodes would reject each other: first apply `accept-without-key = true`".into())
+        } else {
+            require_all_hosts(goal, survey, active.iter().any(|key| key.file.is_some()))
+                .map(|()| Keys::default())
+        };
+    }
+    let has_lost_key = |host: &&HostState| {
+        let why =
+            host.status.as_ref().and_then(|status| status.node(status.this_node)?.cannot_restart.as_ref());
+        why.is_some_and(|why| host.keys.is_empty() || why.contains(next_start::KEY_REPLACED))
+    };
+    let keyed: Vec<_> = members
+        .iter()
+        .copied()
+        .filter(|host| host.status.iter().flat_map(|it| &it.key).any(|it| it.file.is_some()))
+        .collect();
+    if keyed.len() > 1 && keyed.iter().all(has_lost_key) {
+        return Err("no host has the key on disk that the daemons use: restore it on one of them".into());
+    }
+    // The key of a host that has been out of the cluster may have been retired since.
+    let is_trusted = |host: &&HostState| host.runs() || keyed.is_empty();
+    let own = Some(survey.own()).filter(is_trusted);
+    let known: Vec<Secret> = own
+        .into_iter()
+        .chain(members.iter().copied().filter(is_trusted))
+        .flat_map(|host| host.keys.clone())
+        .collect();
+    let begun = survey.own().unfinished.as_ref().and_then(|it| it.new_key);
+    let after = match known.iter().find(|key| Some(label(key)) == begun) {
+        Some(key) => vec![*key],
+        None if goal.rotates_key || known.is_empty() => vec![goal.fresh_key],
+        None => {
+            own.filter(|own| !own.keys.is_empty()).map_or_else(|| known[..1].into(), |own| own.keys.clone())
+        }
+    };
+    let mut during = after.clone();
+    for key in known {
+        during.extend((!during.contains(&key)).then_some(key));
+    }
+    if during.len() > KEYS_MAX {
+        return Err(format!(
+            "the hosts have too many different keys (expected at most {KEYS_MAX}, with the new one)"
+        ));
+    }
+    let is_introduced = active.iter().any(|key| key.file.is_none());
+    let is_edited =
+        keyed.iter().any(|host| !host.keys.is_empty() && (host.keys != after || has_lost_key(host)));
+    let changes = is_introduced || during != after || is_edited;
+    require_all_hosts(goal, survey, changes)?;
+    Ok(Keys { during, after, is_introduced, changes })
+}
+
+fn require_all_hosts(goal: &Goal, survey: &Survey, changes_key: bool) -> Result<(), String> {
+    let skipped = goal.file.nodes.iter().find(|node| changes_key && !survey.hosts.contains_key(node));
+    skipped.map_or(Ok(()), |node| {
+        Err(format!(
+            "the key changes, so {} cannot be skipped: it would be locked out",
+            goal.file.describe_node(*node)
+        ))
+    })
+}
+
+struct Steps<'a> {
+    survey: &'a Survey,
+    all: Vec<Step>,
+    /// A daemon does not tell which keys it has loaded.
+    reloads_all: bool,
+}
+
+impl Steps<'_> {
+    fn add(
+        &mut self,
+        goal: &Goal,
+        parts: &Parts,
+        keys: &Keys,
+        current: Option<&NodeList>,
+        awaits_nodes: bool,
+    ) {
+        let hosts = &self.survey.hosts;
+        let last = Content { files: goal.files.clone(), keys: keys.after.clone() };
+        let mut first = Content { files: goal.files.clone(), keys: keys.during.clone() };
+        if keys.is_introduced && !goal.file.accept_without_key {
+            first.files = first.files.with_temporary("accept-without-key", true);
+        }
+        let mut joining = first.clone();
+        if current.is_some() && !goal.file.join_only {
+            joining.files = joining.files.with_temporary("new-cluster", false);
+        }
+        let what = if keys.changes { "the configuration and the new key" } else { "the configuration" };
+
+        // Without beacons, a partner that runs while a pair becomes a single node may overlap with that.
+        let is_unprotected = |node: &IpAddr| {
+            goal.file.nodes.len() == 1
+                && current
+                    .is_some_and(|list| list.is_pair() && list.voter_addresses().any(|voter| voter == *node))
+                && hosts[node].status.as_ref().is_some_and(|status| status.protected != Some(true))
+        };
+        let (stopped_first, stopped_last): (Vec<_>, Vec<_>) =
+            parts.leaving.iter().copied().partition(is_unprotected);
+        self.all.extend(stopped_first.iter().copied().map(Step::Stop));
+        parts.staying.iter().for_each(|node| self.install(*node, &first, what));
+        for node in stopped_last.iter().chain(&stopped_first) {
+            let reloads = hosts[node].runs() && stopped_last.contains(node);
+            let keys = if reloads && !hosts[node].is_key_usable { keys.for_leaving() } else { Vec::new() };
+            let content = Content { keys, ..first.clone() };
+            self.all.push(Step::Install { node: *node, content, reloads, what: "the configuration" });
+        }
+        parts.joining.iter().for_each(|node| self.install(*node, &joining, what));
+        for node in parts.joining.iter().filter(|node| !hosts[node].runs()) {
+            self.all.push(Step::Start { node: *node, forgets_list: hosts[node].node_list.is_some() });
+        }
+        let running: Vec<_> =
+            parts.staying.iter().filter(|node| hosts[node].runs()).chain(&parts.joining).copied().collect();
+        if awaits_nodes || !parts.joining.is_empty() {
+            self.all.push(Step::AwaitNodes(running.clone()));
+        }
+        self.all.extend(stopped_last.into_iter().map(Step::Stop));
+        if first != last {
+            self.all.push(Step::AwaitKey(running.clone()));
+        }
+        let what = if keys.during == keys.after { "the final configuration" } else { "the new key alone" };
+        let staying = parts.staying.iter().filter(|_| first != last);
+        for node in parts.joining.iter().filter(|_| joining != last).chain(staying) {
+            self.all.push(Step::Install {
+                node: *node,
+                content: last.clone(),
+                reloads: running.contains(node),
+                what,
+            });
+        }
+    }
+
+    /// Adds a host's first step, unless it has that content already.
+    fn install(&mut self, node: IpAddr, content: &Content, what: &'static str) {
+        let host = &self.survey.hosts[&node];
+        let has_keys = content.keys.is_empty() || host.keys == content.keys && host.is_key_usable;
+        let has_loaded = !host.runs() || !self.reloads_all && host.active.as_ref() == Some(&content.files);
+        if !(host.on_disk == content.files && has_keys && has_loaded) {
+            self.all.push(Step::Install { node, content: content.clone(), reloads: host.runs(), what });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

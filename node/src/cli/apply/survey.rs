@@ -1,0 +1,110 @@
+//! What the hosts' states say about their cluster: who belongs to it, who joins and who leaves. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use standin_core::cluster::{NodeStatus, Status};
+use standin_core::leases::node_list::NodeList;
+use standin_core::leases::node_list_file;
+
+use super::protocol::HostState;
+
+/// The hosts that have answered.
+pub(super) struct Survey {
+    /// The node on which the command runs. It is among `hosts`, and defines which cluster is meant.
+    pub(super) local: IpAddr,
+    pub(super) hosts: BTreeMap<IpAddr, HostState>,
+}
+
+impl HostState {
+    pub(super) const fn runs(&self) -> bool {
+        self.status.is_some()
+    }
+
+    /// The node address that its daemon runs with.
+    pub(super) fn running_as(&self) -> Option<IpAddr> {
+        self.status.as_ref().and_then(|status| Some(status.node(status.this_node)?.address))
+    }
+
+    fn list(&self) -> Option<NodeList> {
+        node_list_file::parse(self.node_list.as_ref()?).ok()
+    }
+
+    /// Its list, unless it has been removed from that cluster and stopped.
+    fn list_in_use(&self, node: IpAddr) -> Option<NodeList> {
+        self.list().filter(|list| self.runs() || list.find(node).is_some())
+    }
+
+    /// A node as this host's daemon sees it.
+    pub(super) fn sees(&self, node: IpAddr) -> Option<&NodeStatus> {
+        self.status.as_ref()?.nodes.iter().find(|one| one.address == node)
+    }
+}
+
+impl Survey {
+    pub(super) fn own(&self) -> &HostState {
+        &self.hosts[&self.local]
+    }
+
+    pub(super) fn statuses(&self) -> impl Iterator<Item = &Status> {
+        self.hosts.values().filter_map(|host| host.status.as_ref())
+    }
+
+    /// Whether a host runs, or would run, in another cluster than the local one.
+    pub(super) fn is_foreign(&self, node: IpAddr) -> bool {
+        let (own, host) = (self.own(), &self.hosts[&node]);
+        let list = host.list_in_use(node);
+        if node == self.local || list.is_none() && !host.runs() || own.sees(node).is_some_and(|it| it.up) {
+            return false;
+        }
+        let shares_key = host.keys.iter().any(|key| own.keys.contains(key));
+        let has_other_key = !shares_key && !host.keys.is_empty() && !own.keys.is_empty();
+        let Some(list) = list else {
+            return has_other_key || !shares_key && host.sees(self.local).is_none();
+        };
+        if own.list().is_some_and(|own| own.is_of_same_cluster(&list)) {
+            return false;
+        }
+        let has_other_identity = list.founded().is_some()
+            && own.list_in_use(self.local).is_some_and(|own| own.founded().is_some());
+        has_other_identity || has_other_key || list.find(self.local).is_none()
+    }
+
+    /// The cluster's latest node list; none if it has yet to be founded.
+    pub(super) fn current_list(&self) -> Option<NodeList> {
+        let own = self.hosts.iter().filter(|(node, _)| !self.is_foreign(**node));
+        own.filter_map(|(node, host)| host.list_in_use(*node)).max_by_key(|list| list.made)
+    }
+
+    /// The nodes that `wanted` omits, also those whose removal an earlier run has not finished.
+    pub(super) fn leaving(&self, wanted: &[IpAddr]) -> BTreeSet<IpAddr> {
+        let mut all: BTreeSet<_> =
+            self.own().unfinished.iter().flat_map(|it| it.leaving.keys().copied()).collect();
+        all.extend(self.current_list().iter().flat_map(|list| list.iter().map(|(_, entry)| entry.address)));
+        all.retain(|node| !wanted.contains(node));
+        all
+    }
+
+    /// Whether a host has no list that makes it a member.
+    pub(super) fn joins(&self, node: IpAddr, current: Option<&NodeList>) -> bool {
+        let host = &self.hosts[&node];
+        let votes = current.is_some_and(|list| list.voter_addresses().any(|voter| voter == node));
+        host.list_in_use(node).is_none() || !host.runs() && !votes
+    }
+
+    /// Whether any daemon receives a node's heartbeats.
+    pub(super) fn is_heard(&self, node: IpAddr) -> bool {
+        self.hosts.iter().any(|(other, host)| *other != node && host.sees(node).is_some_and(|it| it.up))
+    }
+
+    /// Whether a node's beacons arrive, and its heartbeats do not.
+    pub(super) fn sends_only_beacons(&self, node: IpAddr) -> bool {
+        let hears_beacons = |host: &HostState| {
+            host.status.as_ref().zip(host.sees(node)).is_some_and(|(status, it)| {
+                let is_reached = status.beacons.iter().any(|link| link.reaches.contains(&it.number));
+                !it.up && (is_reached || crate::cli::beacons::serves_unheard(status, it))
+            })
+        };
+        !self.is_heard(node) && self.hosts.values().any(hears_beacons)
+    }
+}

@@ -1,0 +1,165 @@
+//! The first line of `standin status` on a terminal: how urgent it is, and why in one sentence.
+
+use standin_core::cluster::{NodeStatus, Problem, Risk, Status, Warning, summarise};
+
+use super::terminal::Colour;
+use super::{status, table};
+use crate::config::words::{counted, joined};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Level {
+    Healthy,
+    /// Healthy, but a service has yet to come up.
+    Starting,
+    /// All that is not as usual has been ordered by an operator.
+    Maintenance,
+    /// Clients are served, but something has failed, or would after one more fault.
+    Risk,
+    Outage,
+    /// This node has no quorum, and others have one.
+    Unknown,
+}
+
+impl Level {
+    pub(super) fn of(status: &Status) -> Self {
+        let is_split = status.warnings.iter().any(|one| matches!(one, Warning::SplitBrain { .. }));
+        match status::nagios_result(status).0 {
+            2 => Self::Outage,
+            3 => Self::Unknown,
+            _ if is_split => Self::Outage,
+            0 if status.unavailable().next().is_some() => Self::Starting,
+            0 => Self::Healthy,
+            _ if is_only_maintenance(status) => Self::Maintenance,
+            _ => Self::Risk,
+        }
+    }
+
+    const fn label(self) -> (&'static str, Colour) {
+        match self {
+            Self::Healthy => ("HEALTHY", Colour::Green),
+            Self::Starting => ("STARTING", Colour::Cyan),
+            Self::Maintenance => ("MAINTENANCE", Colour::Cyan),
+            Self::Risk => ("AT RISK", Colour::Yellow),
+            Self::Outage => ("OUTAGE", Colour::Red),
+            Self::Unknown => ("UNKNOWN", Colour::Yellow),
+        }
+    }
+}
+
+/// Whether a node has problems, and all are an operator's doing.
+pub(super) fn is_in_maintenance(node: &NodeStatus) -> bool {
+    let is_planned = |problem: &Problem| {
+        matches!(problem, Problem::Drained { .. } | Problem::Stopped | Problem::ShuttingDown)
+    };
+    node.shut_down_unix_micros.is_some() || !node.problems.is_empty() && node.problems.iter().all(is_planned)
+}
+
+fn is_only_maintenance(status: &Status) -> bool {
+    let has_planned_node = status.nodes.iter().any(is_in_maintenance);
+    // A node in maintenance is no standby, and after a shutdown no voter.
+    let follows = |risk: &Risk| {
+        has_planned_node
+            && (matches!(risk, Risk::NoSpareVote { .. })
+                || matches!(risk, Risk::NoStandby { failing, .. } if failing.is_empty()))
+    };
+    let is_planned = |warning: &Warning| {
+        matches!(warning, Warning::Paused { .. })
+            || status.reload_expected && matches!(warning, Warning::NotReloaded { .. })
+    };
+    status.majority != Some(false)
+        && status.nodes.iter().all(|node| node.problems.is_empty() || is_in_maintenance(node))
+        && status.warnings.iter().all(is_planned)
+        && status.typed_risks().iter().all(follows)
+}
+
+pub(super) fn print(status: &Status) {
+    let level = Level::of(status);
+    let (label, colour) = level.label();
+    table::labelled(label, colour, sentence(status, level));
+}
+
+fn sentence(status: &Status, level: Level) -> String {
+    let served = match &status.addresses[..] {
+        [] => "no address is configured".to_owned(),
+        [only] => format!("{} is served", only.address),
+        all => format!("all {} addresses are served", all.len()),
+    };
+    let down = summarise(status.unavailable());
+    match (level, down) {
+        (Level::Healthy, _) => {
+            format!("{served}, and {} up.", counted(status.nodes.len(), "node is", "nodes are"))
+        }
+        (Level::Starting, down) => format!("the service of {} is starting.", down.unwrap_or_default()),
+        (Level::Maintenance, _) => format!("{}; {served}.", maintenance(status)),
+        (Level::Risk, _) => format!("{served}, but {}.", weakness(status)),
+        (Level::Unknown, _) => "this node has no quorum, but others have one; ask them.".to_owned(),
+        (Level::Outage, None) => "an address is on two hosts (split brain).".to_owned(),
+        (Level::Outage, Some(down)) if status.knows_holders() => format!("clients get no service at {down}."),
+        (Level::Outage, Some(down)) => {
+            format!("no {}, and no node is known to serve {down}.", status::lacking(status))
+        }
+    }
+}
+
+fn maintenance(status: &Status) -> String {
+    let planned: Vec<_> = status.nodes.iter().filter(|node| is_in_maintenance(node)).collect();
+    let nodes = match planned[..] {
+        [] => None,
+        [only] if only.drained().is_some() => Some(format!("node {} is drained", only.name())),
+        [only] => Some(format!("node {} is stopped", only.name())),
+        _ => Some(format!("{} nodes are out of service", planned.len())),
+    };
+    let pause = super::pause::is_paused(status).then(|| "automatic moves are paused".to_owned());
+    joined(nodes.into_iter().chain(pause), ", and ")
+}
+
+fn weakness(status: &Status) -> String {
+    let failed: Vec<_> =
+        status.nodes.iter().filter(|node| !node.problems.is_empty() && !is_in_maintenance(node)).collect();
+    let problems = status.warnings.iter().filter(|one| !matches!(one, Warning::Paused { .. })).count();
+    match failed[..] {
+        [only] if !only.up => format!("node {} is lost", only.name()),
+        [only] => format!("node {} has a problem", only.name()),
+        [] if problems > 0 => {
+            format!("there {}", if problems == 1 { "is a problem" } else { "are problems" })
+        }
+        [] => "the next fault may end that".to_owned(),
+        _ => format!("{} of {} nodes have problems", failed.len(), status.nodes.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use standin_core::cluster::AddressStatus;
+
+    use super::*;
+
+    /// A healthy pair whose node 0 serves.
+    fn pair() -> Status {
+        let mut status = Status::default();
+        (status.majority, status.pair) = (Some(true), Some(true));
+        status.nodes.extend((0..2).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
+        status.nodes.iter_mut().for_each(|node| node.up = true);
+        status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
+        (status.addresses[0].node, status.addresses[0].eligible) = (Some(0), vec![0, 1]);
+        status
+    }
+
+    #[test]
+    fn maintenance_risk_and_outage_are_told_apart() {
+        let verdict = |status: &Status| {
+            format!("{}: {}", Level::of(status).label().0, sentence(status, Level::of(status)))
+        };
+        let mut status = pair();
+        assert_eq!(verdict(&status), "HEALTHY: 192.0.2.10 is served, and 2 nodes are up.");
+        (status.nodes[1].problems, status.addresses[0].eligible) =
+            (vec![Problem::Drained { seconds_left: None }], vec![0]);
+        assert_eq!(verdict(&status), "MAINTENANCE: node 1 (10.0.0.2) is drained; 192.0.2.10 is served.");
+        status.nodes[0].cannot_restart = Some("its key is missing".into());
+        assert_eq!(Level::of(&status), Level::Risk, "maintenance hides no other risk");
+        (status.nodes[1].problems, status.nodes[1].up) = (vec![Problem::Lost], false);
+        assert_eq!(verdict(&status), "AT RISK: 192.0.2.10 is served, but node 1 (10.0.0.2) is lost.");
+        status.addresses[0].node = None;
+        assert_eq!(verdict(&status), "OUTAGE: clients get no service at 192.0.2.10.");
+    }
+}

@@ -1,0 +1,86 @@
+//! `standin apply`, with a substitute for ssh. `xtask/package/apply-trial` uses the real one, and interrupts it.
+
+use super::{FILE, Reader};
+
+/// Runs each connection's command on this host, with the connection as its input and output.
+const SERVER: &str = r#"import socket, subprocess, sys
+server = socket.create_server((sys.argv[1], 22))
+while True:
+    with server.accept()[0] as client:
+        command = b"".join(iter(lambda: client.recv(1), b"\0"))
+        subprocess.Popen(["sh", "-c", command], stdin=client, stdout=client)
+"#;
+
+const CLIENT: &str = r#"exec python3 -c 'import os, select, socket, sys
+try:
+    server = socket.create_connection((sys.argv[-2], 22))
+except OSError:
+    sys.exit(255)
+server.sendall(sys.argv[-1].encode() + b"\0")
+ends = {0: server.sendall, server.fileno(): lambda data: os.write(1, data)}
+while data := os.read(source := select.select(ends, [], [])[0][0], 4096):
+    ends[source](data)' "$@""#;
+
+impl Reader {
+    /// Lets `ssh` reach these hosts.
+    pub(super) fn start_sshd(&self, hosts: impl IntoIterator<Item = usize>) {
+        self.substitute("ssh", CLIENT);
+        self.substitute("sshd", &format!("exec python3 -c '{SERVER}' \"$1\""));
+        for host in hosts {
+            self.spawn(host, "sshd", &format!("sshd 10.0.0.{}", host + 1));
+            self.on(host, "until ss -ltn | grep -q :22; do sleep 0.1; done");
+        }
+    }
+}
+
+#[test]
+fn one_command_founds_and_changes_a_cluster() {
+    let Some(reader) = Reader::new("apply", 3) else { return };
+    let files = |host| reader.on(host, "cd /etc/standin; find . -type f | sort | xargs -r sha256sum");
+    let fails = |command: &str, status: i32, words: &str| {
+        let before = [0, 1, 2].map(files);
+        let output = reader.execute(0, command);
+        assert!(output.status == status && output.err.contains(words), "{output:?}");
+        assert_eq!([0, 1, 2].map(files), before, "{command}");
+    };
+    reader.start_sshd([1]);
+    reader.on(0, "standin init --nodes a=10.0.0.1,b=10.0.0.2 --address 192.0.2.10/24");
+    fails("standin apply </dev/null", 1, "confirm with `--yes`");
+    fails("standin apply --yes --skip c", 64, "unknown node c");
+    let output = reader.on(0, "standin apply --yes");
+    assert!(output.contains("This founds a new cluster") && output.contains("\nDone.\n"), "{output}");
+    assert!(!output.contains(reader.on(0, "cat /etc/standin/key").trim()), "it prints the key");
+    assert_eq!(files(0), files(1));
+    reader.on(0, "until standin status --nagios; do sleep 0.1; done");
+
+    reader.on(
+        0,
+        &format!(
+            "cp {FILE} new.toml; printf '[[check]]\\nname = \"web\"\\ncommand = \"false\"\\n' >>new.toml"
+        ),
+    );
+    fails("standin apply --yes new.toml", 78, "previous configuration again");
+    reader.on(0, &format!("sed -i '1s/]$/, \"10.0.0.3\"]/' {FILE}"));
+    fails("standin apply --yes", 1, "10.0.0.3: ssh cannot log in");
+    reader.start_sshd([2]);
+    let before = files(1);
+    reader.on(0, "standin apply --yes --rotate-key");
+    assert!(
+        files(0) == files(1) && files(0) == files(2) && before.lines().all(|line| !files(0).contains(line))
+    );
+    reader.on(2, "until standin status --nagios; do sleep 0.1; done; standin status | grep '3 of 3 nodes'");
+    assert!(reader.on(0, "standin apply").starts_with("Nothing to do"));
+
+    // Every node learns that a daemon would not start again.
+    reader.on(1, "chmod 644 /etc/standin/key");
+    reader.on(
+        2,
+        "until standin status --nagios | grep 'WARNING: node b .* would not come back'; do sleep 0.1; done",
+    );
+    assert!(reader.on(0, "standin status --verbose").starts_with("AT RISK: 192.0.2.10 is served"));
+    reader.on(1, "standin key --replace; until ! standin check --strict; do sleep 0.1; done");
+
+    let holder = reader.on(0, "standin addresses | awk 'NR == 2 { print $2 }'");
+    let moves = reader.on(0, &format!("standin drain {}; standin why", holder.trim()));
+    assert!(moves.trim_end().lines().next_back().unwrap().contains("was drained"), "{moves}");
+}
