@@ -111,7 +111,7 @@ fn ctrl_c_in_the_shell_ends_only_the_command() {
         ("on a sh -c 'echo sleeps-$?; exec sleep 600'\n", "sleeps-0"),
         ("\x03", "demo$ "),
         ("\x03", "demo$ "),
-        ("until standin status; do sleep 1; done\n", "Cluster healthy"),
+        ("until standin status; do sleep 1; done\n", "HEALTHY"),
         ("exit\nterminal\n", "got-terminal"),
     ] {
         let before = shown().len();

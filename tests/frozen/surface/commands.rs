@@ -78,7 +78,10 @@ fn read_help(help: &str) -> (Vec<String>, Vec<String>) {
     }
     let (mut subcommands, mut arguments, mut positionals) = (Vec::new(), Vec::new(), 0);
     for (section, head, description) in items {
-        if section == "Commands:" && head != "help" {
+        // Commands may be grouped under any heading. A word that is none is dropped when it is tried.
+        let is_word =
+            !head.starts_with('-') && head.chars().all(|one| one.is_ascii_lowercase() || one == '-');
+        if (section == "Commands:" || is_word) && head != "help" {
             subcommands.push(head.to_owned());
         } else if section == "Arguments:" {
             positionals += 1;

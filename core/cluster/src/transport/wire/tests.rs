@@ -45,7 +45,7 @@ fn samples() -> Vec<Message> {
         Message::Command {
             id: 1,
             command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) },
-            expires: Some(5),
+            expires: None,
         },
         Message::Command { id: 2, command: Command::MoveHere { address }, expires: None },
         Message::Command { id: 3, command: Command::DrainPersistently, expires: None },
@@ -106,7 +106,8 @@ fn messages_have_their_released_bytes() {
 
 #[test]
 fn messages_round_trip_and_may_grow() {
-    for message in samples() {
+    let expiring = Message::Command { id: 5, command: Command::DrainPersistently, expires: Some(5) };
+    for message in samples().into_iter().chain([expiring]) {
         let bytes = frame(&message);
         assert_eq!(Frames::frame_length(&bytes[..Frames::HEAD]), Ok(bytes.len()));
         assert_eq!(Message::decode(&[&bytes[..], &[9, 9]].concat()), Ok(Some(message)));
