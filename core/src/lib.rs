@@ -1,12 +1,19 @@
-//! The protocol machines of Standin and the border they live behind.
+//! The logic of Standin, a virtual IP failover daemon, as state machines that do no I/O.
 //!
-//! Reading order: [`time`], [`rng`], [`machine`] (the border), [`host`] (what a machine may ask
-//! of a computer), [`address_options`] (how its kernel keeps public addresses), [`timers`], [`bytes`]
-//! (cursor and framing), [`sorted`] (maps and sets), [`text`] (complaints about files), [`plants`]
-//! (bugs planted on purpose), [`leases`] (which node may hold an address, by majority), then the three
-//! machines: [`cluster`] (a cluster configured by `standin.toml`), [`ctdb`] and [`gossip`] (Redis Cluster).
+//! A [`Machine`](machine::Machine) gets inputs, such as a message or the passing of time, and returns effects, such as "send this" or
+//! "add that address". It reads no clock, socket or file itself. So the same code runs on real hosts, with the `Driver` of
+//! `standin-node`, and under faults in `standin-sim`, whose front page has a complete example.
 //!
-//! This crate is a facade: it lists the stable items of the crates below `core/`.
+//! | module | content |
+//! |---|---|
+//! | [`machine`], [`host`] | the sans-IO interface, and what a machine may ask of its host |
+//! | [`time`], [`timers`], [`rng`], [`sorted`] | deterministic time, timers, random numbers and collections |
+//! | [`bytes`], [`text`] | parsing messages and files |
+//! | [`cluster`], [`leases`] | a node of a `standin.toml` cluster, and its majority leases |
+//! | [`ctdb`], [`gossip`] | a CTDB node, and a Redis Cluster node |
+//! | [`address_options`], [`plants`] | how the kernel keeps an address; bugs that tests can switch on |
+//!
+//! The crate is `no_std`, and re-exports the stable items of several internal crates.
 #![no_std]
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,5 @@
-//! `standind` and `standin`: runs the state machines of `standin-core` on a real host.
+//! Standin's daemon `standind` and its command `standin`, which provide virtual IP failover on Linux. As a library, this crate
+//! runs any state machine of `standin-core` on a real host, with Tokio. The example `live_lease` is a complete program.
 //!
 //! To run a machine of your own, read [`driver`] (inputs in, effects out), [`clock`], [`links`] (streams by number) and
 //! [`streams`] (the operating system's, or madsim's).

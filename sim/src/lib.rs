@@ -1,63 +1,101 @@
-//! The simulator: a deterministic, discrete-event world that runs any
-//! [`Machine`](standin_core::machine::Machine) under faults and checks its invariants.
+//! A deterministic simulator for distributed systems. It runs your protocol's code on simulated hosts, networks and disks, injects
+//! crashes, power losses and partitions, and checks your invariants. One seed always gives the same run, and a failure is shrunk to the
+//! few faults that it needs.
 //!
-//! | modules, in reading order | job |
+//! ```toml
+//! [dev-dependencies]
+//! standin-sim = { path = "../standin/sim", default-features = false }
+//!
+//! [profile.test]
+//! opt-level = 2    # without this, seeds take 25 times as long
+//! ```
+//!
+//! # A complete test
+//!
+//! A [`Peer`](peer::Peer) is one process, from its start to its crash. It acts only through its [`Host`](peer::Host).
+//! [`DenseKit`](peer::DenseKit) runs a cluster of them under many short faults, and [`test::seeds`] does that once for each seed.
+//! A *planted bug* is one that you switch on to see that the tests find it.
+//!
+//! ```test_harness
+#![doc = include_str!("../tests/simulator/guide_example.rs")]
+//! ```
+//!
+//! # When a seed fails
+//!
+//! The test prints the violated invariant, and a *scenario*: the few faults that the failure needs, as text. `STANDIN_SEED=7 cargo test`
+//! prints the trace of that run, with your [events](peer::Host::report) and those of the `tracing` crate. `STANDIN_HTML=run.html` draws it.
+//! Once you have fixed the bug, pass the scenario to [`test::scenario`], so that it stays fixed.
+//!
+//! Your code must be deterministic. Take time and random numbers from the host, and do not iterate over a `HashMap`. Tests warn if
+//! a seed does not repeat.
+//!
+//! # Where to go on
+//!
+//! | module | for |
 //! |---|---|
-//! | [`world`] | hosts, kernels, TCP, networks, disks, locks and their faults; knows no protocol |
-//! | [`kit`], [`check`] | what a protocol supplies to the simulator, called its *kit*; invariants |
-//! | [`plan`] | expands a seed into a cluster, settings and faults |
-//! | [`run`], [`trace`], [`outcome`] | one run of a plan, its trace and hash, its verdict; `explanation` adds what reports say about it |
-//! | [`scenario`] | a plan written by hand |
-//! | [`campaign`], [`shrink`] | many seeds; reducing a failure to the faults that it needs; `reruns` tests its causes, and `cutoff` ends a run early |
-//! | [`snapshots`], [`branches`] | any moment of a run; when a failure became certain, and the nearest run that passes |
-//! | [`recording`], [`page`] | a run's states and faults over time; the HTML page that shows them; `picture` draws them as SVG |
-//! | [`cli`] | a command line for any protocol |
-//! | [`cluster`], [`ctdb`], [`gossip`] | the kits of Standin's three machines; `kit_helpers` has what they share |
-//! | [`rehearsal`] | `standin rehearse`: what can break in one cluster, what clients would see, and which changes help |
-//! | `incident` | `standin replay`: recordings of real daemons, run again and compared |
-//! | [`membership`] | compares ways for nodes to discover each other |
-//! | [`peer`], [`replayed`], [`history`], [`test`](mod@test) | for your own protocol: a simpler interface, machines that are not `Clone`, linearizability, seeds in `cargo test` |
+//! | [`peer`] | messages, timers, files, invariants and faults |
+//! | [`history`] | linearizability: a register, or a model of your own |
+//! | [`test`](mod@test) | seeds and scenarios in `cargo test` |
+//! | [`cli`](cli/index.html) | a command line, with campaigns on all cores (feature `cli`) |
 //!
-//! This crate lists the stable items of the crates below `sim/`, and has the code that needs several of them.
+//! A protocol that needs raw TCP streams, IP addresses or scripts implements [`Machine`](standin_core::machine::Machine) instead of
+//! `Peer`, with a [`kit`] that builds its [`world`] and with checkers from [`check`]. The example `lease` does that. [`plan`],
+//! [`campaign`], [`scenario`] and [`outcome`] run seeds and scenarios from your own code.
 
 #[cfg(feature = "protocols")]
 mod compat;
 #[cfg(all(feature = "cli", feature = "protocols"))]
 mod incident;
 #[cfg(feature = "protocols")]
+#[doc(hidden)]
 pub mod membership;
 #[cfg(feature = "protocols")]
+#[doc(hidden)]
 pub mod rehearsal;
 
 pub use standin_core;
+#[doc(hidden)]
+pub use standin_sim_engine::{branches, page, panics, recording, run, shrink, snapshots, trace};
 #[doc(inline)]
 pub use standin_sim_engine::{
-    branches, campaign, check, history, kit, outcome, page, panics, peer, plan, recording, replayed, run,
-    scenario, shrink, snapshots, test, trace, world,
+    campaign, check, history, kit, outcome, peer, plan, replayed, scenario, test, world,
 };
 
 /// The command line of a simulator: [`main`](cli::main) is all that a program for your own protocol needs.
+///
+/// ```no_run
+/// # use standin_sim::cli::{self, Protocol};
+/// # use standin_sim::peer::{DenseKit, Peer};
+/// # fn example<Node: Peer>() -> std::process::ExitCode {
+/// cli::main("cargo run --release --", &[Protocol::of::<DenseKit<Node>>()])
+/// # }
+/// ```
+///
+/// `sim --seeds 1000` then runs a campaign on all cores, `sim --seed 7 --shrink` shrinks a failure, and `--help` lists the rest.
 #[cfg(feature = "cli")]
 pub mod cli {
-    pub use standin_sim_engine::cli::{
-        BAD_FILE, CRASH, EXIT_STATUS, Program, Protocol, Refusal, Scenario, Sim, USAGE, campaign, main,
-        option_values, output_file, print, program, report, wall_clock,
-    };
     #[doc(hidden)]
-    pub use standin_sim_engine::cli::{file, many, show, values, wall};
+    pub use standin_sim_engine::cli::{
+        BAD_FILE, CRASH, EXIT_STATUS, Program, Refusal, Scenario, Sim, USAGE, campaign, file, many,
+        option_values, output_file, print, program, report, show, values, wall, wall_clock,
+    };
+    pub use standin_sim_engine::cli::{Protocol, main};
 
     #[cfg(feature = "protocols")]
+    #[doc(hidden)]
     pub use crate::incident::command::Replay;
 }
 
 /// The kit for a cluster that `standin.toml` configures.
 #[cfg(feature = "protocols")]
+#[doc(hidden)]
 pub mod cluster {
     pub use standin_sim_cluster::{Action, ClusterKit, Fact};
 }
 
 /// The kit for CTDB.
 #[cfg(feature = "protocols")]
+#[doc(hidden)]
 pub mod ctdb {
     pub use standin_sim_ctdb::{
         Cluster, CtdbKit, Public, check, facts, figures, interface_script, problem, verbs,
@@ -68,6 +106,7 @@ pub mod ctdb {
 
 /// The kit for Redis Cluster.
 #[cfg(feature = "protocols")]
+#[doc(hidden)]
 pub mod gossip {
     pub use standin_sim_gossip::{Cluster, GossipKit, check, facts, verbs};
 }

@@ -70,7 +70,7 @@ fn profile(args: &[OsString]) -> &'static str {
 }
 
 /// The same for `bench`, by a simulator that was trained on itself unless the first
-/// argument is `--untrained` or only help is wanted.
+/// argument is `--untrained`, or only help or simulated figures are wanted.
 pub fn bench(root: &Path, args: &[OsString]) -> i32 {
     let (untrained, rest) = match args.split_first() {
         Some((first, rest)) if first == "--untrained" => (true, rest),
@@ -79,10 +79,21 @@ pub fn bench(root: &Path, args: &[OsString]) -> i32 {
     let help = rest.iter().any(|arg| arg == "--help" || arg == "-h");
     let simulator = match (help, untrained) {
         (true, _) => build::simulator(root, "dev"),
+        (false, _) if only_simulated_figures(rest) => build::simulator(root, "sim"),
         (false, true) => build::simulator(root, "sim-lto"),
         (false, false) => pgo::build(root),
     };
     pass_to(root, simulator, "bench", rest)
+}
+
+/// Whether these arguments of `bench` ask for discovery or gossip figures that are the same in every build.
+/// The parts `packets` and `thousand` report CPU time, and `--gossip` alone includes `packets`.
+fn only_simulated_figures(args: &[OsString]) -> bool {
+    let words: Vec<_> =
+        args.iter().filter_map(|arg| arg.to_str()).flat_map(|arg| arg.splitn(2, '=')).collect();
+    let simulated = |parts: &str| parts.split(',').all(|part| matches!(part, "rest" | "deaths" | "large"));
+    words.contains(&"--membership")
+        || words.windows(2).any(|pair| pair[0] == "--gossip" && simulated(pair[1]))
 }
 
 fn pass_to(root: &Path, simulator: Result<PathBuf, String>, verb: &str, args: &[OsString]) -> i32 {
@@ -137,6 +148,22 @@ mod tests {
         let real = |line: &str| on_real_daemons(&line.split(' ').map(OsString::from).collect::<Vec<_>>());
         assert!(real("run --on namespaces a.scn") && real("run a.scn --on=namespaces"));
         assert!(!real("run a.scn") && !real("check --on namespaces"));
+    }
+
+    #[test]
+    fn simulated_figures_need_no_trained_build() {
+        for (line, expected) in [
+            ("--membership", true),
+            ("--membership=10,100", true),
+            ("--gossip rest --nodes 200", true),
+            ("--gossip=deaths,large", true),
+            ("--gossip rest,packets", false),
+            ("--gossip", false),
+            ("--protocol gossip --quick", false),
+        ] {
+            let args: Vec<_> = line.split(' ').map(OsString::from).collect();
+            assert_eq!(only_simulated_figures(&args), expected, "{line}");
+        }
     }
 
     #[test]

@@ -17,13 +17,16 @@ use core::net::{IpAddr, SocketAddr};
 
 use crate::time::{Duration, Instant};
 
-/// What every value that crosses the border can do; implemented for all that qualify.
+/// What every value that crosses the sans-IO interface can do; implemented for all that qualify.
 pub trait Plain: Clone + Debug + 'static {}
 impl<T: Clone + Debug + 'static> Plain for T {}
 
-/// A sans-IO protocol. Built by its own constructor from (configuration, seed), not by this trait.
+/// A protocol as a state machine that does no I/O: it gets inputs, and returns the effects that it wants.
 ///
-/// A driver wakes the machine once after its birth, and then repeats: wait for an input or for
+/// Its own constructor builds it, usually from a configuration and a seed. The example `lease` of `standin-sim` implements and
+/// simulates one, and the example `live_lease` of `standin-node` runs the same on real hosts.
+///
+/// A driver wakes the machine once after its creation, and then repeats: wait for an input or for
 /// [`next_deadline`](Self::next_deadline), call [`handle`](Self::handle), carry out all effects in the
 /// [`Outbox`] in order. Time is an argument, counts from the driver's start, and never goes back.
 ///

@@ -10,12 +10,12 @@ use core::marker::PhantomData;
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __plants {
-    ($($(#[$doc:meta])* $plant:ident $name:literal,)*) => {
+    ($($(#[doc = $doc:literal])* $plant:ident $name:literal,)*) => {
         /// One planted bug.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
         pub enum Plant {
-            $($(#[$doc])* $plant,)*
+            $($(#[doc = $doc])* $plant,)*
         }
 
         impl Plant {
@@ -27,6 +27,16 @@ macro_rules! __plants {
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$plant => $name,)*
+                }
+            }
+
+            /// What the bug of this name does wrong.
+            #[doc(hidden, alias = "internal")]
+            #[must_use]
+            pub fn describe(name: &str) -> Option<&'static str> {
+                match name {
+                    $($name => Some(concat!($($doc),*).trim_ascii()),)*
+                    _ => None,
                 }
             }
         }

@@ -48,8 +48,8 @@ impl Fence {
     }
 }
 
-/// Public addresses by leases: how long they last, and what fences them. Without a word packets do where the kernel can,
-/// else the guard.
+/// How long leases last, and what fences an address once its lease has ended. By default that is the packet fence where the
+/// kernel supports it, and otherwise the guard process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseOptions {
     /// Without what the fence adds.

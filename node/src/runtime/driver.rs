@@ -125,7 +125,10 @@ const CLOCK_SLACK: Duration = Duration::from_millis(150);
 /// A batch of datagrams ends after this time, since its answers and the renewal of the fence wait for that.
 const BATCH_TIME: Duration = Duration::from_micros(250);
 
-/// Runs one machine: [`new`](Self::new), then [`run`](Self::run) to its end.
+/// Runs a [`Machine`] on a real host. It gives the machine what arrives on sockets, wakes it at its deadlines, and carries out its
+/// effects. `H` does the jobs that are specific to the machine.
+///
+/// Call [`new`](Self::new), then [`run`](Self::run). The example `live_lease` of this crate is a complete program.
 ///
 /// The machine's time is this driver's [`Clock`], which counts from its start and never goes back.
 pub struct Driver<M: Machine, H> {

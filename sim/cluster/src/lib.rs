@@ -110,6 +110,8 @@ impl Kit for ClusterKit {
         ColumnMeaning { shown: 'o', means: "has no lease", well: false },
         ColumnMeaning { shown: '?', means: "starting", well: false },
     ];
+    const DESCRIBE_PLANT: fn(&str) -> Option<&'static str> = Plant::describe;
+    const FAULT_DESCRIPTIONS: &'static str = include_str!("faults.txt");
     const PLANTS: &'static [(&'static str, u64)] = &[
         (Plant::NoMargin.name(), 200),
         (Plant::LivingMajority.name(), 200),

@@ -56,6 +56,8 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
     const SPLIT_BRAIN: Option<&'static str> = ClusterKit::SPLIT_BRAIN;
     const ASSUMPTIONS: &'static [(&'static str, &'static str)] = ClusterKit::ASSUMPTIONS;
     const LEGEND: &'static [ColumnMeaning] = ClusterKit::LEGEND;
+    const DESCRIBE_PLANT: fn(&str) -> Option<&'static str> = ClusterKit::DESCRIBE_PLANT;
+    const FAULT_DESCRIPTIONS: &'static str = ClusterKit::FAULT_DESCRIPTIONS;
     const PLANTS: &'static [(&'static str, u64)] = ClusterKit::PLANTS;
     const RARE_PLANTS: &'static [&'static str] = ClusterKit::RARE_PLANTS;
     const FORMER_PLANTS: &'static [&'static str] = ClusterKit::FORMER_PLANTS;

@@ -107,6 +107,9 @@ impl Kit for CtdbKit {
         ColumnMeaning { shown: 'o', means: "a node is missing", well: false },
         ColumnMeaning { shown: '?', means: "starting", well: false },
     ];
+    const DESCRIBE_PLANT: fn(&str) -> Option<&'static str> =
+        |name| Plant::describe(name).or_else(|| LeasePlant::describe(name));
+    const FAULT_DESCRIPTIONS: &'static str = include_str!("faults.txt");
     const PLANTS: &'static [(&'static str, u64)] = &[
         (Plant::DeadCountNotReset.name(), 100),
         (Plant::LimitOneLess.name(), 20),

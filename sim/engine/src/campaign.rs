@@ -4,6 +4,7 @@
 //! ([`ReorderBuffer`]), so that a campaign's result does not depend on the number of threads.
 
 mod addresses;
+pub(crate) mod doubts;
 
 use std::collections::BTreeMap;
 use std::hash::Hasher;
@@ -14,6 +15,7 @@ use standin_base::time::Duration;
 
 pub use self::addresses::{Addresses, Worst};
 use crate::check::{SOMETIMES, Violation};
+#[doc(hidden)]
 pub use crate::compat::campaign::*;
 use crate::explanation::Evidence;
 use crate::kit::{Kit, WrongSetting};
@@ -509,9 +511,9 @@ mod tests {
     #[test]
     fn failures_of_one_signature_are_grouped() {
         let with = |seed, verdict| Outcome { verdict, seed, ..run(1, None) };
-        let crash = |seed, line| with(seed, Verdict::Crash(format!("a.rs:{line}: no")));
+        let crash = |seed, index| with(seed, Verdict::Crash(format!("a.rs:7: no index {index}")));
         let safety = |seed| with(seed, Verdict::Broken(Violation::safety("a", String::new())));
-        let all = totals([crash(1, 7), safety(2), with(3, Verdict::Passed), crash(4, 9)]);
+        let all = totals([crash(1, 7), safety(2), with(3, Verdict::Passed), crash(4, 90)]);
         let groups = all.groups();
         let told: Vec<_> = groups.iter().map(|group| (group.first.seed, group.seeds.clone())).collect();
         assert_eq!(told, [(1, vec![1, 4]), (2, vec![2])]);

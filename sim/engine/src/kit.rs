@@ -1,4 +1,4 @@
-//! What a protocol brings to the simulator: how to build its cluster, the verbs and facts of its
+//! A *kit* is what a protocol brings to the simulator: how to build its cluster, the verbs and facts of its
 //! scenarios, its own fault families, its checkers and its trace column.
 
 use std::borrow::Cow;
@@ -19,7 +19,10 @@ use crate::world::fault::Fault;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
-/// A protocol's side of a simulated run.
+/// What the simulator needs to know of a protocol: how to build its cluster, which faults and settings to draw, and what to check.
+///
+/// For a protocol of messages, timers and files, use the ready-made [`DenseKit`](crate::peer::DenseKit). Implement this trait for
+/// a [`Machine`] that also needs raw streams, addresses or scripts; the example `lease` of `standin-sim` does.
 ///
 /// One value serves one run, called in this order: [`new`](Self::new), [`build`](Self::build),
 /// [`checkers`](Self::checkers), [`opening`](Self::opening); then [`act`](Self::act) and
@@ -64,6 +67,10 @@ pub trait Kit: Sized {
     const TUNING: Tuning = &[];
     /// Its planted bugs, with the seeds within which a campaign must find each.
     const PLANTS: &'static [(&'static str, u64)] = &[];
+    /// What the planted bug of this name does wrong, for `--plant list`.
+    const DESCRIBE_PLANT: fn(&str) -> Option<&'static str> = |_| None;
+    /// A line `NAME: Sentence.` for each of its own fault families, for `--faults list`.
+    const FAULT_DESCRIPTIONS: &'static str = "";
     /// Planted bugs that need a scenario, because random seeds hardly ever find them.
     const RARE_PLANTS: &'static [&'static str] = &[];
     /// Planted bugs of earlier releases that are still accepted, but have no effect.

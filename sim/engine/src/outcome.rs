@@ -40,7 +40,7 @@ impl Verdict {
         }
     }
 
-    /// What failures are grouped by: the checker, or the panic's message without its numbers.
+    /// What failures are grouped by: the checker, or the panic's file and line, or else its message without its numbers.
     #[must_use]
     pub fn signature(&self) -> String {
         match self {
@@ -51,8 +51,16 @@ impl Verdict {
             },
             Self::Crash(said) => {
                 let first = said.lines().next().unwrap_or_default();
-                let text: String = first.chars().map(|c| if c.is_ascii_digit() { '_' } else { c }).collect();
-                format!("crash: {text}")
+                let is_place = |text: &&str| {
+                    text.rsplit_once(".rs:").is_some_and(|(_, line)| line.parse::<u32>().is_ok())
+                };
+                if let Some(place) = first.split(": ").next().filter(is_place) {
+                    return format!("crash: {place}");
+                }
+                let mut text: Vec<_> =
+                    first.chars().map(|c| if c.is_ascii_digit() { '_' } else { c }).collect();
+                text.dedup_by(|one, other| (*one, *other) == ('_', '_'));
+                format!("crash: {}", String::from_iter(text))
             }
         }
     }
@@ -209,6 +217,13 @@ mod tests {
             stale: Spans::default(),
             twice: Spans::of(&[300_000], Moment(7)),
         }
+    }
+
+    #[test]
+    fn panics_are_grouped_by_their_place_or_else_by_their_words() {
+        let signature = |said: &str| Verdict::Crash(said.into()).signature();
+        assert_eq!(signature("raft-0.7.0/src/log.rs:292: index 82"), "crash: raft-0.7.0/src/log.rs:292");
+        assert_eq!(signature("index 9 is missing"), signature("index 120 is missing"));
     }
 
     #[test]

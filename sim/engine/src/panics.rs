@@ -18,7 +18,7 @@ thread_local! {
 pub fn note_panic(panic: &PanicHookInfo<'_>) -> bool {
     let guarded = GUARDED.get();
     if guarded {
-        let place = panic.location().map(|place| format!("{}:{}", place.file(), place.line()));
+        let place = panic.location().map(|place| format!("{}:{}", portable(place.file()), place.line()));
         PANICKED_AT.set(place);
         CALLS.with_borrow_mut(|calls| {
             if let Some(calls) = calls {
@@ -27,6 +27,12 @@ pub fn note_panic(panic: &PanicHookInfo<'_>) -> bool {
         });
     }
     guarded
+}
+
+/// A dependency's source file without the directory of Cargo's registry, which differs between machines.
+fn portable(file: &str) -> &str {
+    let in_registry = file.split_once("/registry/src/").and_then(|(_, rest)| rest.split_once('/'));
+    in_registry.map_or(file, |(_, file)| file)
 }
 
 /// Runs something in which a machine may panic; the error is what it said.
@@ -77,6 +83,15 @@ fn called_by(backtrace: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_dependency_has_the_same_path_on_every_machine() {
+        assert_eq!(
+            portable("/opt/cargo/registry/src/index-19/raft-0.7.0/src/log.rs"),
+            "raft-0.7.0/src/log.rs"
+        );
+        assert_eq!(portable("core/src/lib.rs"), "core/src/lib.rs");
+    }
 
     #[test]
     fn calls_are_the_machines_own() {

@@ -14,6 +14,7 @@ use standin_base::rng::Rng;
 use standin_base::time::Duration;
 
 use self::fault_families::general;
+#[doc(hidden)]
 pub use crate::compat::plan::*;
 use crate::world::fault::Fault;
 use crate::world::time::Moment;
@@ -130,6 +131,8 @@ pub struct Overrides {
     pub dense: bool,
     /// A long run with faults minutes apart, even if the kit runs dense seeds by default. `dense` takes precedence.
     pub sparse: bool,
+    /// In a test or a campaign, fail instead of warning if a seed does not repeat, or if no client operation succeeds.
+    pub strict: bool,
 }
 
 impl Overrides {

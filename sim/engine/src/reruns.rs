@@ -62,6 +62,13 @@ impl<'p, K: Kit> Reruns<'p, K> {
         self.all_pass(&without, from).then_some(RERUNS - others)
     }
 
+    /// In how many reruns from the step at `place` on the plan fails, with that step and without it.
+    pub(crate) fn failures_with_and_without(&mut self, plan: &Plan<K::Action>, place: usize) -> [u64; 2] {
+        let mut without = plan.clone();
+        let from = without.steps.remove(place).at + Duration(1);
+        [self.failures(plan, from), self.failures(&without, from)]
+    }
+
     /// In how many reruns the plan fails in the same way.
     pub(crate) fn failures(&mut self, plan: &Plan<K::Action>, from: Moment) -> u64 {
         (0..RERUNS).map(|number| u64::from(self.fails(plan, (from, number)))).sum()

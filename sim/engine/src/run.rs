@@ -13,6 +13,7 @@ use standin_base::time::Duration;
 use self::aiming::Aims;
 use self::kinds::Kinds;
 use crate::check::{BoundedWork, Checker, Violation};
+#[doc(hidden)]
 pub use crate::compat::run::*;
 use crate::explanation::{Evidence, Explanation};
 use crate::kit::Kit;
@@ -81,7 +82,8 @@ struct Broken {
 impl<K: Kit> Run<K> {
     /// Builds the cluster; no daemon runs yet.
     pub fn new(kit: K, setup: &Setup, keep_trace: bool) -> Self {
-        let world = kit.build(setup);
+        let mut world = kit.build(setup);
+        world.captures_tracing = keep_trace;
         let mut checkers = kit.checkers(setup);
         checkers.push(Box::new(BoundedWork::default()));
         Self {

@@ -219,12 +219,12 @@ impl<K: Kit> Shrinker<'_, K> {
         self.plan.setup.settings.len() < before
     }
 
-    /// Leaves out the last host for as long as nothing names it.
+    /// Leaves out the last hosts for as long as nothing names them, down to each size that the kit declares.
     fn drop_hosts(&mut self) -> bool {
         let before = self.plan.setup.nodes;
-        while self.plan.setup.nodes > 1 {
+        while let Some(nodes) = K::SIZES.into_iter().filter(|size| *size < self.plan.setup.nodes).max() {
             let mut less = self.plan.clone();
-            less.setup.nodes -= 1;
+            less.setup.nodes = nodes;
             // The parser refuses a scenario that names a host which is not there.
             if parse::<K>(&less.to_string()).is_err() || !self.take(less) {
                 break;

@@ -1,52 +1,111 @@
-//! Seeds in `cargo test`.
+//! Runs the simulator in `cargo test`: [`seeds`] searches for bugs, [`scenario`] keeps a found one from returning, and [`plants`]
+//! tests the tests.
+//!
+//! | variable | effect |
+//! |---|---|
+//! | `STANDIN_SEED=7` | runs only that seed, and prints its trace, or that of its shrunk failure |
+//! | `STANDIN_HTML=run.html` | writes a page with a picture of the failure, or else of the first seed |
+//! | `STANDIN_STRICT=1` | turns the warnings of [`seeds`] into failures, like [`Overrides::strict`] |
 
 use std::io::{self, Write};
 use std::{env, fs, thread};
 
-use crate::campaign::{Totals, prepare, run_plan, run_seed};
+use crate::campaign::{Totals, doubts, prepare, run_plan, run_seed};
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::Verdict;
 use crate::page::{self, Heading};
-use crate::plan::Overrides;
+use crate::plan::{Overrides, Plan};
 use crate::reruns::play_plan;
 use crate::run::{Run, play_in};
+use crate::scenario::parse::parse;
+use crate::scenario::run::play;
 use crate::shrink::{Shrunk, causes, shrink};
 use crate::world::time::Moment;
 
-/// Runs seeds. With `STANDIN_SEED` set it runs that one instead, and prints the trace of the shrunk failure;
-/// `STANDIN_HTML` names a file for its page. "Sometimes" assertions that no seed has reached are listed on standard error.
+/// Runs a simulation for each seed, which determines its cluster, its faults and all delays.
+///
+/// It warns on standard error, also without `--nocapture`, where a pass would mean little: if the first seed or a failing
+/// one does not repeat, if no client operation succeeds, and of "sometimes" assertions that no seed has reached.
 ///
 /// # Panics
-/// At the first that fails, with the promise, the shrunk scenario and the command that repeats it.
+/// At the first seed that fails, with the violated invariant, the shrunk scenario and the command that repeats it.
 #[track_caller]
 pub fn seeds<K: Kit>(seeds: impl IntoIterator<Item = u64>) {
     seeds_with::<K>(seeds, &Overrides::default());
 }
 
-/// [`seeds`], with settings, a size or faults given.
+/// [`seeds`], with settings, a size, faults or a planted bug given.
 ///
 /// # Panics
 /// As there, and if a setting is wrong.
 #[track_caller]
 pub fn seeds_with<K: Kit>(seeds: impl IntoIterator<Item = u64>, overrides: &Overrides) {
-    let only = env::var("STANDIN_SEED").ok().map(|text| {
-        text.parse().unwrap_or_else(|_| panic!("STANDIN_SEED is `{text}`: expected a whole number"))
-    });
-    let mut totals = Totals::new();
+    let (only, mut totals) = (chosen_seed(), Totals::new());
+    let is_strict = overrides.strict
+        || env::var_os("STANDIN_STRICT").is_some_and(|value| value != "0" && !value.is_empty());
+    let doubt = |what: String| {
+        assert!(!is_strict, "{what}");
+        warn::<K>(&format!("WARNING: {what}"));
+    };
     for seed in only.into_iter().chain(seeds.into_iter().take_while(|_| only.is_none())) {
-        let outcome = run_seed::<K>(seed, overrides, false).unwrap_or_else(|wrong| panic!("{wrong}"));
-        if outcome.verdict != Verdict::Passed {
-            match failure::<K>(seed, overrides, only.is_some()) {
-                Ok(Some(report)) => panic!("{report}"),
-                Ok(None) => panic!("seed {seed} failed, but not in a second run: {}", outcome.verdict.what()),
-                Err(wrong) => panic!("{wrong}"),
+        let outcome = valid(run_seed::<K>(seed, overrides, false));
+        let has_failed = outcome.verdict != Verdict::Passed;
+        if has_failed || totals.runs == 0 {
+            let difference = valid(doubts::difference::<K>(&outcome, overrides));
+            assert!(
+                !has_failed || difference.is_none(),
+                "seed {seed} failed: {}\n{}",
+                outcome.verdict.what(),
+                difference.unwrap_or_default()
+            );
+            difference.into_iter().for_each(doubt);
+        }
+        if has_failed {
+            match valid(failure::<K>(seed, overrides, only.is_some())) {
+                Some(report) => panic!("{report}"),
+                None => panic!("seed {seed} failed, but not in a second run: {}", outcome.verdict.what()),
             }
+        } else if totals.runs == 0 && (only.is_some() || env::var_os("STANDIN_HTML").is_some()) {
+            let (_, plan) = valid(prepare::<K>(seed, overrides));
+            valid(show::<K>(&plan, &format!("Seed {seed}"), only.is_some()));
         }
         totals.add(outcome);
     }
+    doubts::no_success(&totals).into_iter().for_each(doubt);
     for name in totals.never_reached() {
-        // Unlike `eprintln!`, this shows in a test that passes.
-        let _ = writeln!(io::stderr(), "{}: NEVER REACHED in {} seeds: {name}", K::NAME, totals.runs);
+        warn::<K>(&format!("NEVER REACHED in {} seeds: {name}", totals.runs));
+    }
+}
+
+/// Runs a scenario, such as the shrunk one that a failing test has printed, with its own seed and then with each of `seeds`.
+///
+/// A fix shifts the timing, so that one seed alone may pass by luck. Other seeds keep the faults, and draw all delays anew.
+///
+/// ```ignore
+/// standin_sim::test::scenario::<DenseKit<Node>>(include_str!("lost_write.scn"), 1..=100);
+/// ```
+///
+/// # Panics
+/// If the text is no valid scenario, or at the first seed that fails.
+#[track_caller]
+pub fn scenario<K: Kit>(text: &str, seeds: impl IntoIterator<Item = u64>) {
+    let mut scenario = match parse::<K>(text) {
+        Ok(scenario) => scenario,
+        Err(problems) => panic!("{}", problems.render("scenario", text.as_bytes())),
+    };
+    let only = chosen_seed();
+    let others = seeds.into_iter().take_while(|_| only.is_none());
+    for seed in [only.unwrap_or(scenario.setup.seed)].into_iter().chain(others) {
+        scenario.setup.seed = seed;
+        let outcome = play(valid(K::new(&scenario.setup)), &scenario, only.is_some()).outcome;
+        outcome.lines.iter().for_each(|line| println!("{line}"));
+        assert!(
+            outcome.verdict == Verdict::Passed,
+            "the scenario failed with seed {seed}: {}\n  {}\n\nwith its trace: {}\n",
+            outcome.verdict.signature(),
+            outcome.verdict.what(),
+            command(seed),
+        );
     }
 }
 
@@ -59,13 +118,54 @@ pub fn plants<K: Kit>() {
     for &(plant, limit) in K::PLANTS {
         let overrides = Overrides { plant: Some(plant.to_owned()), ..Overrides::default() };
         let passes = |seed, overrides: &Overrides| {
-            run_seed::<K>(seed, overrides, false).unwrap_or_else(|wrong| panic!("{wrong}")).verdict
-                == Verdict::Passed
+            valid(run_seed::<K>(seed, overrides, false)).verdict == Verdict::Passed
         };
         let is_found =
             (1..=limit).any(|seed| !passes(seed, &overrides) && passes(seed, &Overrides::default()));
         assert!(is_found, "the planted bug `{plant}` was not found within {limit} seeds");
     }
+}
+
+#[track_caller]
+fn valid<T>(result: Result<T, WrongSetting>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(wrong) => panic!("{wrong}"),
+    }
+}
+
+fn chosen_seed() -> Option<u64> {
+    let text = env::var("STANDIN_SEED").ok()?;
+    Some(text.parse().unwrap_or_else(|_| panic!("STANDIN_SEED is `{text}`: expected a whole number")))
+}
+
+/// Unlike `eprintln!`, this shows in a test that passes.
+fn warn<K: Kit>(what: &str) {
+    let _ = writeln!(io::stderr(), "{}: {what}", K::NAME);
+}
+
+/// The command that runs the current test with one seed.
+fn command(seed: u64) -> String {
+    let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
+    let test = thread::current().name().filter(|name| *name != "main").unwrap_or_default().to_owned();
+    format!("STANDIN_SEED={seed} cargo test{package} {test}")
+}
+
+/// Prints a plan's trace if `traced`, and writes its page if one is wanted. Returns the invariant that it violates, if any.
+fn show<K: Kit>(plan: &Plan<K::Action>, title: &str, traced: bool) -> Result<&'static str, WrongSetting> {
+    let outcome = run_plan::<K>(plan, traced)?;
+    outcome.lines.iter().for_each(|line| println!("{line}"));
+    if let Ok(file) = env::var("STANDIN_HTML") {
+        let recorded = play_in(Run::recorded(K::new(&plan.setup)?, &plan.setup), plan, Moment::NEVER);
+        let again = command(plan.setup.seed);
+        let heading = Heading { title, again: &again, traced: &again };
+        if let Err(why) = fs::File::create(&file)
+            .and_then(|mut out| page::write_plan::<K>(heading, &recorded, plan, &mut out))
+        {
+            warn::<K>(&format!("STANDIN_HTML: {file}: {why}"));
+        }
+    }
+    Ok(outcome.promise)
 }
 
 fn failure<K: Kit>(seed: u64, overrides: &Overrides, traced: bool) -> Result<Option<String>, WrongSetting> {
@@ -74,25 +174,12 @@ fn failure<K: Kit>(seed: u64, overrides: &Overrides, traced: bool) -> Result<Opt
     let Some(shrunk) = shrink::<K>(plan, |_| ())? else { return Ok(None) };
     let causes = causes::comments::<K>(&shrunk, &play_plan::<K>);
     let Shrunk { plan, verdict, .. } = shrunk;
-    let outcome = run_plan::<K>(&plan, traced)?;
-    outcome.lines.iter().for_each(|line| println!("{line}"));
-    let package = env::var("CARGO_PKG_NAME").map(|name| format!(" -p {name}")).unwrap_or_default();
-    let test = thread::current().name().filter(|name| *name != "main").unwrap_or_default().to_owned();
-    let again = format!("STANDIN_SEED={seed} cargo test{package} {test}");
-    if let Ok(file) = env::var("STANDIN_HTML") {
-        let recorded = play_in(Run::recorded(K::new(&plan.setup)?, &plan.setup), &plan, Moment::NEVER);
-        let heading = Heading { title: &format!("Seed {seed}, shrunk"), again: &again, traced: &again };
-        if let Err(why) = fs::File::create(&file)
-            .and_then(|mut out| page::write_plan::<K>(heading, &recorded, &plan, &mut out))
-        {
-            eprintln!("STANDIN_HTML: {file}: {why}");
-        }
-    }
-    let promise =
-        if outcome.promise.is_empty() { String::new() } else { format!("  expected: {}\n", outcome.promise) };
+    let (promise, again) = (show::<K>(&plan, &format!("Seed {seed}, shrunk"), traced)?, command(seed));
+    let promise = if promise.is_empty() { String::new() } else { format!("  expected: {promise}\n") };
     Ok(Some(format!(
         "seed {seed} failed: {}\n  {}\n{promise}\n{} of its {steps} steps are enough:\n\n{causes}{plan}\n\
-         with its trace: {again}\nwith a page:    STANDIN_HTML=run.html {again}\n",
+         with its trace: {again}\nwith a page:    STANDIN_HTML=run.html {again}\n\
+         as a test:      pass the scenario above to `test::scenario`\n",
         verdict.signature(),
         verdict.what(),
         plan.steps.len(),

@@ -82,6 +82,8 @@ impl Kit for GossipKit {
         ColumnMeaning { shown: 'e', means: "master without slots, cluster down", well: false },
         ColumnMeaning { shown: '?', means: "starting", well: false },
     ];
+    const DESCRIBE_PLANT: fn(&str) -> Option<&'static str> = Plant::describe;
+    const FAULT_DESCRIPTIONS: &'static str = include_str!("faults.txt");
     const PLANTS: &'static [(&'static str, u64)] = &[
         (Plant::VoteNotPersisted.name(), 20),
         (Plant::VotesTwice.name(), 100),

@@ -1,6 +1,8 @@
 //! What `standin-sim` prints and draws for people, and the copies of that in the README and the manual.
 
 mod checks;
+mod empty_passes;
+mod experiments;
 mod guide_example;
 mod history;
 mod incidents;

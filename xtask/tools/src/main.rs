@@ -21,7 +21,8 @@ enum Command {
     /// Run, check, accept or draw scenarios; `scenario run --on namespaces` runs them on real daemons.
     #[command(disable_help_flag = true)]
     Scenario(PassedOn),
-    /// Benchmark the simulator, built with profile-guided optimisation unless `--untrained` comes first. `bench
+    /// Benchmark the simulator, built with profile-guided optimisation unless `--untrained` comes first.
+    /// `--membership` and `--gossip rest,deaths,large` use the ordinary build. `bench
     /// failover`, `timing`, `calm`, `checks`, `resets`, `samba`, `bgp`, `status`, `bus` and `deaths`
     /// measure real daemons in network namespaces.
     #[command(disable_help_flag = true)]

@@ -23,16 +23,17 @@ use super::wall_clock::Stopwatch;
 pub use super::workers::fan_out;
 use super::workers::run_seeds;
 use super::{Program, Refusal, print, report};
-use crate::campaign::{Totals, examine, examine_twice, failure_groups, prepare};
+use crate::campaign::{Totals, doubts, examine, examine_twice, failure_groups, prepare};
 use crate::explanation::{Evidence, SplitBrain};
 use crate::kit::{Kit, WrongSetting};
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, Verdict};
 use crate::plan::Overrides;
 
 /// Seeds named of each group of failures.
 const SEEDS_SHOWN: usize = 5;
 
 type RunSeed = fn(u64, &Overrides) -> Result<(Outcome, Evidence), WrongSetting>;
+type Repeat = fn(&Outcome, &Overrides) -> Result<Option<String>, WrongSetting>;
 
 /// A protocol that takes part in a campaign.
 pub(super) struct Participant {
@@ -41,6 +42,8 @@ pub(super) struct Participant {
     checks: Vec<Check>,
     overrides: Overrides,
     run: RunSeed,
+    /// None if `run` does that.
+    repeat: Option<Repeat>,
     size: fn(u64, &Overrides) -> Result<u32, WrongSetting>,
 }
 
@@ -57,7 +60,16 @@ impl Participant {
         let size = cluster_size::<K>;
         size(args.from, &overrides)?;
         let run: RunSeed = if args.check_determinism { examine_twice::<K> } else { examine::<K> };
-        Ok(Self { name: K::NAME, plants: K::PLANTS, checks: checks::of::<K>()?, overrides, run, size })
+        let repeat = (!args.check_determinism).then_some(doubts::difference::<K> as Repeat);
+        Ok(Self {
+            name: K::NAME,
+            plants: K::PLANTS,
+            checks: checks::of::<K>()?,
+            overrides,
+            run,
+            repeat,
+            size,
+        })
     }
 }
 
@@ -123,18 +135,30 @@ pub(super) fn run(
     }
     let left = Seeds { from: ours.from.saturating_add(done), seeds: ours.seeds - done };
 
-    let runs: Vec<_> = participants.iter().map(|it| (it.run, it.size, it.overrides.clone())).collect();
+    let runs: Vec<_> =
+        participants.iter().map(|it| (it.run, it.repeat, it.size, it.overrides.clone())).collect();
     let run = move |seed: u64| {
         let at = turn(seed, runs.len());
-        let (run, size, overrides) = &runs[at];
-        (at, run(seed, overrides).and_then(|outcome| Ok((outcome, size(seed, overrides)?))))
+        let (run, repeat, size, overrides) = &runs[at];
+        let ended = run(seed, overrides).and_then(|(outcome, evidence)| {
+            let is_first = seed - left.from < runs.len() as u64;
+            let difference = match repeat {
+                Some(repeat) if is_first || outcome.verdict != Verdict::Passed => {
+                    repeat(&outcome, overrides)?
+                }
+                _ => None,
+            };
+            Ok((outcome, evidence, size(seed, overrides)?, difference))
+        });
+        (at, ended)
     };
     let watch = Stopwatch::start();
     let until = args.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()));
-    let mut wrong = None;
+    let (mut wrong, mut first_difference) = (None, None);
     let mut progress = Progress::new(left.seeds, watch);
     let interrupted = run_seeds(left, jobs, until, run, |(at, ended)| match ended {
-        Ok(((outcome, evidence), nodes)) => {
+        Ok((outcome, evidence, nodes, difference)) => {
+            first_difference = first_difference.take().or(difference);
             let Tally { totals, hashes, sizes, assumptions } = &mut tallies[at];
             Assumptions::append(assumptions, Assumptions::of(&outcome, &evidence).as_ref());
             ClusterSize { nodes, seeds: 1 }.add_to(sizes);
@@ -184,7 +208,16 @@ pub(super) fn run(
     }
     // The search for a planted bug is meant to stop early.
     print(&report.total(if args.plant.is_some() { file.ran() } else { ours.seeds }));
-    Ok(file.exit_status())
+    let doubted = warn(first_difference, &tallies);
+    Ok(if args.strict && file.exit_status() == 0 { doubted } else { file.exit_status() })
+}
+
+/// Prints why the result may mean nothing. Returns the exit status for `--strict`: 1 for a difference, 2 without a success.
+fn warn(difference: Option<String>, tallies: &[Tally]) -> u8 {
+    let unanswered = tallies.iter().filter_map(|tally| Some((2, doubts::no_success(&tally.totals)?)));
+    let all: Vec<_> = difference.map(|what| (1, what)).into_iter().chain(unanswered).collect();
+    all.iter().for_each(|(_, what)| eprintln!("warning: {what}"));
+    all.first().map_or(0, |(status, _)| *status)
 }
 
 /// Writes a single run as a campaign of one seed.

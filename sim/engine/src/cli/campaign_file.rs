@@ -223,7 +223,9 @@ impl ProtocolResult {
 
 /// What was fixed of every seed, whether an option said so or a file that it named.
 fn options(overrides: &Overrides, check_determinism: bool) -> Value {
-    let Overrides { nodes, hours, families, faults, settings, tuned, plant, dense, sparse } = overrides;
+    // `strict` changes only the exit status, so shards with and without it may be merged.
+    let Overrides { nodes, hours, families, faults, settings, tuned, plant, dense, sparse, strict: _ } =
+        overrides;
     let settings: Vec<_> = settings.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let mut options = json!({
         "nodes": nodes,

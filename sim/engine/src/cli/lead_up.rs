@@ -2,6 +2,7 @@
 
 use super::report::{Paint, indented, section};
 use super::{Program, options::Sim};
+use crate::campaign::doubts::NONDETERMINISM;
 use crate::campaign::prepare;
 use crate::circumstances::{Circumstances, named_hosts};
 use crate::kit::{Kit, WrongSetting};
@@ -31,6 +32,12 @@ pub(super) fn told<K: Kit>(
     let is_flood = outcome.verdict.signature().ends_with("endless-work");
     let from = Moment(at.0.saturating_sub(if is_flood { 100 } else { BEFORE }));
     let (again, calls) = calls_of_panic(|| play_in(Run::recorded(kit, &plan.setup), &plan, from));
+    if again.hash != outcome.hash {
+        let what = format!(
+            "This seed does not repeat, so that cannot be shown. `--check-determinism` finds where two runs part.\n{NONDETERMINISM}"
+        );
+        return Ok(section(paint, "what led to it", &indented(&what, 2)));
+    }
     let hosts = named_hosts(outcome.verdict.what());
     // A failure may have been found some time after it happened.
     let until = again.lines.partition_point(|line| line.at <= at);

@@ -42,6 +42,7 @@ mod workers;
 pub use self::options::Sim;
 pub use self::program::{Program, Protocol, main};
 pub use self::scenario::Scenario;
+#[doc(hidden)]
 pub use crate::compat::cli::*;
 
 /// A command line that is not understood: what clap calls 2, which is a liveness failure here.

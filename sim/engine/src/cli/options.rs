@@ -112,6 +112,9 @@ pub struct Sim {
     /// Run each seed twice and compare the traces; a difference is a safety failure.
     #[arg(long)]
     pub(crate) check_determinism: bool,
+    /// Fail instead of warning if the first seed or a failing one does not repeat, or if no client operation succeeds.
+    #[arg(long, requires = "seeds", help_heading = "Campaigns")]
+    pub(crate) strict: bool,
     /// Run a campaign of N seeds.
     #[arg(long, value_name = "N", value_parser = within(1, 1_000_000_000_000), help_heading = "Campaigns")]
     pub(crate) seeds: Option<u64>,
@@ -228,6 +231,7 @@ impl Sim {
             plant: self.plant.clone(),
             dense: self.dense,
             sparse: self.sparse,
+            strict: self.strict,
         })
     }
 

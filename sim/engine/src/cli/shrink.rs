@@ -33,7 +33,9 @@ pub(super) fn seed<K: Kit>(program: Program<'_>, args: &Sim, plan: Plan<K::Actio
     };
     spinner.finish_and_clear();
     let Some(shrunk) = smaller? else {
-        eprintln!("seed {seed} passes: there is nothing to shrink");
+        eprintln!(
+            "seed {seed} passes: there is nothing to shrink. If it has failed before, try --check-determinism"
+        );
         return Ok(0);
     };
     let heading = heading(&shrunk, steps, &args.again(program, seed));

@@ -1,5 +1,7 @@
 //! `sim`: decides whether one seed or a campaign is run, and of which protocols.
 
+use std::io::{self, IsTerminal as _};
+
 use super::campaign::Participant;
 use super::options::{Sim, Verb, families};
 use super::{
@@ -27,7 +29,7 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
         };
         print(&match &args.checks {
             Some(names) => checks::told(protocols, names)?,
-            None => plants(protocols),
+            None => plants(protocols, args),
         });
         return Ok(0);
     }
@@ -50,14 +52,37 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
 }
 
 /// The names of the planted bugs; of several protocols' under the name of each.
-fn plants(protocols: &[Protocol]) -> String {
-    let names = |protocol: &Protocol, indent: &str| -> String {
-        protocol.plants.iter().map(|(name, _)| format!("{indent}{name}\n")).collect()
+fn plants(protocols: &[Protocol], args: &Sim) -> String {
+    let names = |protocol: &Protocol, indent: &str| {
+        let describe = |name, seeds| {
+            (protocol.describe_plant)(name)
+                .map_or_else(|| format!("Found within {seeds} seeds."), String::from)
+        };
+        listing(
+            protocol.plants.iter().map(|&(name, seeds)| (name, describe(name, seeds))).collect(),
+            indent,
+            args,
+        )
     };
     match protocols {
         [one] => names(one, ""),
         _ => protocols.iter().map(|one| format!("{}\n{}", one.name, names(one, "  "))).collect(),
     }
+}
+
+/// A line for each name. On a terminal, or with `--verbose`, its description follows.
+fn listing(rows: Vec<(&str, String)>, indent: &str, args: &Sim) -> String {
+    let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
+    let line = |(name, description): (&str, String)| match args.verbose || io::stdout().is_terminal() {
+        true => format!("{indent}{name:width$}  {description}").trim_end().to_owned() + "\n",
+        false => format!("{indent}{name}\n"),
+    };
+    rows.into_iter().map(line).collect()
+}
+
+fn describe_family<K: Kit>(name: &str) -> String {
+    let mut lines = K::FAULT_DESCRIPTIONS.lines().chain(include_str!("../plan/faults.txt").lines());
+    lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")).unwrap_or_default().into()
 }
 
 /// The protocols that can do what is asked. An error if none can, or if all were asked for by name and
@@ -73,7 +98,8 @@ fn participants(protocols: &[Protocol], args: &Sim) -> Result<Vec<Participant>, 
 /// Does what `sim` was asked for, with one protocol.
 pub(super) fn alone<K: Kit>(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     if args.lists_families() {
-        print(&families::<K>(args).iter().map(|name| format!("{name}\n")).collect::<String>());
+        let rows = families::<K>(args).into_iter().map(|name| (name, describe_family::<K>(name)));
+        print(&listing(rows.collect(), "", args));
         return Ok(0);
     }
     let campaign_only = [("--jobs", args.jobs.is_some()), ("--minutes", args.minutes.is_some())];

@@ -25,7 +25,8 @@ impl<P: Peer> Checker<PeerMachine<P>> for Promises {
 
     fn news(&mut self, world: &World<PeerMachine<P>>, _: &News<PeerMachine<P>>) -> Result<(), Violation> {
         self.looked += 1;
-        P::always(&PeerKit::peers(world)).map_err(|what| Violation::safety("always", what))
+        let held = world.notes.violation.clone().map_or_else(|| P::always(&PeerKit::peers(world)), Err);
+        held.map_err(|what| Violation::safety("always", what))
     }
 
     fn end(&mut self, world: &World<PeerMachine<P>>, settled: bool) -> Result<(), Violation> {

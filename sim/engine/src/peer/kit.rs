@@ -123,6 +123,7 @@ impl<P: Peer> Kit for PeerKit<P> {
             world.disk(host).typed.set(Buggify::of::<P>(setup));
         }
         world.notes.source = Some(|daemon: &PeerMachine<P>| &daemon.kept.notes[..]);
+        world.notes.invariant = Some(|world| P::always(&Self::peers(world)));
         world.sync_time = settings::sync_time::<P>(setup).unwrap_or(world.sync_time);
         (world.restarts_after, world.retransmit_max) =
             (P::RESTARTS_AFTER.map(simulated), ordered::RETRANSMIT_MAX);

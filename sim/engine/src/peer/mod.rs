@@ -1,12 +1,25 @@
-//! The simple interface, for a protocol of messages, timers and a log: implement [`Peer`], and test it with [`DenseKit`].
-//! `docs/simulator/library.md` is the guide.
+//! Simulate a protocol of messages, timers and files. The crate's front page has a complete example.
+//!
+//! Implement [`Peer`] for one process of your system. It acts only through its [`Host`]. Then pass [`DenseKit<YourPeer>`](DenseKit)
+//! to [`test::seeds`](crate::test::seeds).
+//!
+//! | to check | use |
+//! |---|---|
+//! | an invariant across peers | [`Peer::always`] |
+//! | that the system recovers after the faults | [`Peer::in_the_end`], and [`Peer::RECOVERS_WITHIN`] for a broken minority |
+//! | that clients see one consistent object | [`Host::invoke`] and [`Host::complete`], with a [model](crate::history) |
+//! | that a rare situation is tested | [`Host::sometimes`] |
+//! | that a bug would be found | [`Host::planted`] and [`test::plants`](crate::test::plants) |
+//!
+//! A peer must survive crashes, power losses, pauses, partitions, clock errors, a full disk and garbage from strangers. List the
+//! faults that yours does not tolerate in [`Peer::SPARED`].
 
 mod checkers;
 mod daemon;
 mod dense_kit;
 mod host;
 mod kit;
-mod operations;
+pub(crate) mod operations;
 mod ordered;
 mod settings;
 #[cfg(test)]
@@ -39,7 +52,11 @@ const fn simulated(span: Duration) -> standin_base::time::Duration {
     standin_base::time::Duration(if micros > u64::MAX as u128 { u64::MAX } else { micros as u64 })
 }
 
-/// One member of a cluster, from a start to a crash. It need not be `Clone` or `Debug`.
+/// One process of a distributed system, from its start to its crash. The simulator calls it for each message, timer and
+/// finished disk job, and it acts through its [`Host`]. After a crash only its files remain. It need not be `Clone` or `Debug`.
+///
+/// It must be deterministic: take time and random numbers from the host, and iterate over no `HashMap`. The front page of
+/// `standin-sim` has a complete implementation.
 #[expect(unused_variables, reason = "defaults name what they are given")]
 pub trait Peer: Sized + 'static {
     /// What [`Host::after`] gives back.
@@ -79,7 +96,8 @@ pub trait Peer: Sized + 'static {
     /// Faults that seeds draw beside those that every protocol meets.
     const FAULTS: &'static [Family<Infallible>] =
         &[Family::DATAGRAMS_TWICE, Family::DATAGRAMS_DAMAGED, Family::DATAGRAMS_LIMIT];
-    /// Faults that seeds do not draw.
+    /// Faults that seeds do not draw, such as `"one-way"`, `"pause"`, `"suspend"`, `"clock-jump"`, `"clock-rate"`, `"garbage"` or
+    /// `"disk"` (a full disk). The default names those that concern only Standin's own daemons.
     const SPARED: &'static [&'static str] = &[
         "public-restart",
         "public-interface",
@@ -95,7 +113,8 @@ pub trait Peer: Sized + 'static {
     /// The daemon starts.
     fn start(host: &mut Host<'_, Self>) -> Self;
 
-    /// A message has arrived, from a host or, if it is a datagram, from a stranger.
+    /// A message has arrived. `from` is `None` for a stranger's datagram. Datagrams may be lost, duplicated, damaged or forged,
+    /// so they need a checksum; [ordered messages](Self::ORDERED) do not.
     fn datagram(&mut self, from: Option<HostId>, bytes: &[u8], host: &mut Host<'_, Self>);
 
     /// With [ordered messages](Self::ORDERED): a connection to or from that host has opened. Earlier messages may have been
@@ -108,7 +127,8 @@ pub trait Peer: Sized + 'static {
     /// A job on the disk has ended: with the file's content if it read, else with no bytes.
     fn disk(&mut self, job: DiskJob, result: Result<Vec<u8>, FileError>, host: &mut Host<'_, Self>) {}
 
-    /// What must hold of the running peers, after every event that one reports and every fault.
+    /// What must hold of the running peers, after every input that one of them handles, and after every fault. Paused peers
+    /// are among them, and crashed ones are not.
     ///
     /// # Errors
     /// What does not.

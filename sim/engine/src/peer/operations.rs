@@ -13,9 +13,12 @@ use crate::history::{ClientOperation, KeyedHistory, Model};
 use crate::world::time::Moment;
 use crate::world::{News, World};
 
+/// The checker's name. It counts the operations that were tried.
+pub(crate) const CHECKER: &str = "client-operations";
+
 /// Kinds of trace lines.
 pub(super) const REQUEST: &str = "request";
-pub(super) const ANSWER: &str = "answer";
+pub(crate) const ANSWER: &str = "answer";
 pub(super) const REFUSAL: &str = "refusal";
 pub(super) const SOMETIMES: &str = "sometimes";
 
@@ -144,7 +147,7 @@ impl Operations {
 
 impl<M: Machine> Checker<M> for Operations {
     fn name(&self) -> &'static str {
-        "client-operations"
+        CHECKER
     }
 
     fn promise(&self) -> &'static str {

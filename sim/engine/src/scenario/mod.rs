@@ -1,26 +1,31 @@
-//! Scenarios: a story a person writes, line by line, and the trace it leaves.
+//! Scenarios: a cluster, the faults that strike it at given times, and what must hold, as a few lines of text.
 //!
-//! The text form is in `scenarios/README.md`. Reading order: this file (what a scenario is),
-//! [`parse`] (from its text, with [`words`] and [`parse_fault`]), [`run`] (playing it while its
-//! expectations are followed, by [`judge`]), [`snapshot`] (the trace kept beside it), [`files`] (where they lie),
-//! [`command`] (what `scenario run`, `check`, `list` and `accept` print), [`json`] (for other programs).
-//! `variants` and `series` make several runs of one file, `names` warns of mistyped names, and `report` is the result.
+//! A failing seed is shrunk to one, and [`test::scenario`](crate::test::scenario) runs it. `scenarios/README.md` in the repository
+//! describes the language. [`parse`] reads it, and [`run`] plays it.
 
+#[doc(hidden)]
 pub mod command;
+#[doc(hidden)]
 pub mod files;
+#[doc(hidden)]
 pub mod json;
+#[doc(hidden)]
 pub mod judge;
+#[doc(hidden)]
 pub mod line_diff;
 #[doc(hidden, alias = "internal")]
 pub mod names;
 pub mod parse;
 pub(crate) mod parse_action;
+#[doc(hidden)]
 pub mod parse_fault;
 pub(crate) mod report;
 pub mod run;
 mod series;
+#[doc(hidden)]
 pub mod snapshot;
 mod variants;
+#[doc(hidden)]
 pub mod words;
 
 #[cfg(test)]
@@ -30,6 +35,7 @@ use std::fmt;
 
 use standin_base::time::Duration;
 
+#[doc(hidden)]
 pub use crate::compat::scenario::*;
 use crate::plan::{Setup, Step};
 use crate::world::time::Moment;

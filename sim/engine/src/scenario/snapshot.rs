@@ -11,6 +11,11 @@ use super::line_diff::difference;
 use crate::outcome::Outcome;
 use crate::trace::Line;
 use crate::world::time::Moment;
+use crate::world::tracing_events;
+
+fn recorded_lines(outcome: &Outcome) -> impl Iterator<Item = &Line> {
+    outcome.lines.iter().filter(|line| line.kind != tracing_events::KIND)
+}
 
 /// Lines of a difference shown by a check.
 const SHOWN_MAX: usize = 24;
@@ -34,7 +39,7 @@ pub enum Form {
 /// The whole trace: a comment with the hash, then a line a trace line.
 #[must_use]
 pub fn trace_text(outcome: &Outcome) -> String {
-    let lines = outcome.lines.iter().map(|line| format!("{line}\n"));
+    let lines = recorded_lines(outcome).map(|line| format!("{line}\n"));
     heading(outcome) + &lines.collect::<String>()
 }
 
@@ -46,7 +51,7 @@ pub fn summary(outcome: &Outcome, kept: &[(Moment, &str)]) -> String {
     let mut moments = Vec::new();
     let none = vec![0; outcome.kinds.len()];
     let mut phases = vec![Phase { since: "start".to_owned(), counts: none.clone() }];
-    for line in &outcome.lines {
+    for line in recorded_lines(outcome) {
         let last = phases.len() - 1;
         if line.host.is_none() {
             moments.push((line.at, short(line)));

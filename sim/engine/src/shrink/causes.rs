@@ -26,7 +26,12 @@ pub(crate) fn comments<K: Kit>(shrunk: &Shrunk<K::Action>, play: Play<'_, K>) ->
                     "# Cause: {step}. From there, {failures} of {RERUNS} reruns fail with it, none without.\n"
                 )
             }
-            None => format!("# Not confirmed by reruns: {step}. It may only shift the timing.\n"),
+            None => {
+                let [with, without] = reruns.failures_with_and_without(plan, place);
+                format!(
+                    "# Step: {step}. From there, {with} of {RERUNS} reruns fail with it, {without} without.\n"
+                )
+            }
         };
     }
     text

@@ -64,7 +64,7 @@ fn a_step_that_only_shifts_random_draws_is_no_cause() {
     assert_eq!(
         causes::comments::<TickerKit>(&Shrunk { plan, verdict: verdict.clone(), runs: 1 }, &play),
         "# With other delays it fails in 0 of 8 reruns, so the timing matters.\n\
-         # Not confirmed by reruns: `poke n0` at 1s. It may only shift the timing.\n\
+         # Step: `poke n0` at 1s. From there, 0 of 8 reruns fail with it, 0 without.\n\
          # Cause: `crash n1` at 2s. From there, 8 of 8 reruns fail with it, none without.\n"
     );
 }
@@ -85,6 +85,7 @@ fn a_scenario_keeps_the_expectation_that_fails_and_drops_the_others() {
         shrunk_scenario(text),
         "protocol ticker\nseed 1; nodes 2\nexits none\nat 0s crash n1\nat 0s look\nexpect running n1\n"
     );
-    let shrunk = shrunk_scenario("nodes 2; plant stalls; at 1s crash n0; expect not running n0; end 9s");
-    assert!(shrunk.contains("nodes 1\nplant stalls\nat ") && !shrunk.contains("crash"), "{shrunk}");
+    // The kit declares no size below two.
+    let shrunk = shrunk_scenario("nodes 4; plant stalls; at 1s crash n0; expect not running n0; end 9s");
+    assert!(shrunk.contains("nodes 2\nplant stalls\nat ") && !shrunk.contains("crash"), "{shrunk}");
 }

@@ -1,11 +1,14 @@
 //! Where two traces of one seed part.
 
 use super::Line;
+use crate::world::tracing_events;
 
 /// The first line at which two traces differ, with a few lines before it; `None` if they agree.
 #[must_use]
 pub fn first_difference(one: &[Line], other: &[Line]) -> Option<String> {
-    let same = one.iter().zip(other).take_while(|(left, right)| left == right).count();
+    let [one, other] = [one, other]
+        .map(|lines| Vec::from_iter(lines.iter().filter(|line| line.kind != tracing_events::KIND)));
+    let same = one.iter().zip(&other).take_while(|(left, right)| left == right).count();
     if same == one.len() && same == other.len() {
         return None;
     }
@@ -13,7 +16,7 @@ pub fn first_difference(one: &[Line], other: &[Line]) -> Option<String> {
     for line in &one[same.saturating_sub(3)..same] {
         text.push_str(&format!("      {line}\n"));
     }
-    for (run, lines) in [("1st", one), ("2nd", other)] {
+    for (run, lines) in [("1st", &one), ("2nd", &other)] {
         match lines.get(same) {
             Some(line) => text.push_str(&format!("  {run} {line}  [{:016x}]\n", line.hash)),
             None => text.push_str(&format!("  {run} (ended)\n")),

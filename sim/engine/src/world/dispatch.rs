@@ -215,7 +215,18 @@ impl<M: Machine> World<M> {
         let now = Instant(there.clock.read(self.now).since(process.born).0);
         self.counts.events += 1;
         let machine = &mut process.machine;
-        give(machine, now, &mut self.outbox);
+        if self.captures_tracing {
+            let (at, kind) = (self.now, super::tracing_events::KIND);
+            let lines = super::tracing_events::capture(|| give(machine, now, &mut self.outbox));
+            self.log.extend(lines.into_iter().map(|text| super::input_log::LoggedStep {
+                at,
+                host,
+                kind,
+                text,
+            }));
+        } else {
+            give(machine, now, &mut self.outbox);
+        }
         machine.check(Depth::Quick);
         let next = machine.next_deadline().filter(|next| next.at != Instant::NEVER);
         let (lease, born) = (machine.address_lease(), process.born);

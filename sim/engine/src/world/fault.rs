@@ -11,6 +11,7 @@ use super::disk::DiskFault;
 use super::ids::{HostId, Net};
 use super::network::Weather;
 use super::scripts::ScriptFault;
+#[doc(hidden)]
 pub use crate::compat::fault::*;
 
 /// A word for every event.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+#[doc(hidden)]
 pub use crate::compat::ids::*;
 
 /// A computer of the world, numbered from 0. Prints as `n3`.

@@ -19,7 +19,8 @@ pub struct LoggedStep {
     pub at: Moment,
     /// Whose daemon.
     pub host: HostId,
-    /// `input`, `effect`, `lost` for a datagram, or `disk-lost` for unsynced data; that one is always written down.
+    /// `input`, `effect`, `lost` for a datagram, or `disk-lost` for unsynced data; that one is always written down. In a run
+    /// that keeps its trace, so is `tracing` for an event of that crate.
     pub kind: &'static str,
     /// What, in the protocol's words.
     pub text: String,

@@ -43,6 +43,7 @@ mod supervisor;
 mod tap;
 mod tcp;
 pub mod time;
+pub(crate) mod tracing_events;
 
 use std::fmt::Debug;
 use std::net::IpAddr;
@@ -64,6 +65,7 @@ use self::schedule::Schedule;
 use self::scripted_connection::ScriptedConnection;
 use self::tcp::{Conns, Piece};
 use self::time::Moment;
+#[doc(hidden)]
 pub use crate::compat::world::*;
 
 /// How a protocol's machine fits a simulated host: how one starts, and which jobs, answers and facts of
@@ -305,6 +307,8 @@ pub struct World<M: Machine> {
     /// How long after it has exited with an error a daemon is started again.
     pub(crate) restarts_after: Option<Duration>,
     pub(crate) notes: notes::Notes<M>,
+    /// Whether the machines' `tracing` events go into the log.
+    pub(crate) captures_tracing: bool,
     log: Vec<input_log::LoggedStep>,
     /// Takes the place of the log while a page is made.
     messages: Option<Rc<std::cell::RefCell<messages::Messages>>>,
@@ -356,6 +360,7 @@ impl<M: Machine> World<M> {
             accepted_idle_max: None,
             restarts_after: None,
             notes: notes::Notes::new(),
+            captures_tracing: false,
             log: Vec::new(),
             messages: None,
         }

@@ -22,19 +22,25 @@ pub(crate) struct Note {
     pub(crate) content: Rc<dyn Content>,
 }
 
+type Invariant<M> = fn(&World<M>) -> Result<(), String>;
+
 /// The notes that the run has not handled yet.
 #[derive(Clone, Debug)]
-pub(crate) struct Notes<M> {
+pub(crate) struct Notes<M: Machine> {
     /// Reads the notes that a machine has made during its last input.
     pub(crate) source: Option<fn(&M) -> &[Note]>,
+    /// Evaluated after every input. Only a violation is news, so a run that passes stays as it is.
+    pub(crate) invariant: Option<Invariant<M>>,
+    /// The first violation of it. A later input may repair the state before the checkers are asked.
+    pub(crate) violation: Option<String>,
     pub(crate) fresh: Vec<Note>,
     /// How many came before them.
     pub(crate) handled: usize,
 }
 
-impl<M> Notes<M> {
+impl<M: Machine> Notes<M> {
     pub(super) const fn new() -> Self {
-        Self { source: None, fresh: Vec::new(), handled: 0 }
+        Self { source: None, invariant: None, violation: None, fresh: Vec::new(), handled: 0 }
     }
 
     pub(crate) fn clear(&mut self) {
@@ -53,6 +59,10 @@ impl<M: Machine> World<M> {
         let notes = source(machine);
         if !notes.is_empty() {
             self.notes.fresh.extend_from_slice(notes);
+            self.news.push(News::Changed);
+        }
+        if let Some(Err(what)) = self.notes.invariant.map(|invariant| invariant(self)) {
+            self.notes.violation.get_or_insert(what);
             self.news.push(News::Changed);
         }
     }

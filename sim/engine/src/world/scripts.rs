@@ -14,6 +14,7 @@ use super::disk::Disk;
 use super::ids::HostId;
 use super::kernel::Kernel;
 use super::time::Moment;
+#[doc(hidden)]
 pub use crate::compat::scripts::*;
 
 /// How long a script takes at least and at most.
