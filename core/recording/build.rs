@@ -8,8 +8,12 @@ const SOURCES: [&str; 5] = ["../base/src", "../leases/src", "../cluster/src", ".
 
 fn main() {
     let mut files = Vec::new();
-    for directory in SOURCES {
-        find(Path::new(directory), &mut files);
+    if Path::new("Cargo.toml.orig").exists() {
+        // A published crate has no neighbours. Its manifest names their exact versions.
+        files.push("Cargo.toml".into());
+        find(Path::new("src"), &mut files);
+    } else {
+        SOURCES.iter().for_each(|directory| find(Path::new(directory), &mut files));
     }
     files.sort();
     // A new file changes the one that declares its module.

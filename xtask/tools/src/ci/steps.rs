@@ -179,6 +179,8 @@ pub(super) const STEPS: &[Step] = &[
         work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
         ..SLOW
     },
+    Step { name: "crates", work: Work::Tool(".ci/crates"), ..SLOW },
+    Step { name: "raft", work: Work::Tool("sim/examples/raft/check"), ..SLOW },
     Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), ..SLOW },
     Step { name: "slow-tests", work: Work::Tests(Suite::Slow), slow: true, ..LIVE },
     Step { name: "slowreplay", work: Work::Replay, slow: true, ..COMPUTES },
