@@ -23,7 +23,7 @@
 //! # When a seed fails
 //!
 //! The test prints the violated invariant, and a *scenario*: the few faults that the failure needs, as text. `STANDIN_SEED=7 cargo test`
-//! prints the trace of that run, with your [events](peer::Host::report) and those of the `tracing` crate. `STANDIN_HTML=run.html` draws it.
+//! prints the [trace](mod@test) of that run, with your [events](peer::Host::report) and those of the `tracing` crate. `STANDIN_HTML=run.html` draws it.
 //! Once you have fixed the bug, pass the scenario to [`test::scenario`], so that it stays fixed.
 //!
 //! Your code must be deterministic. Take time and random numbers from the host, and do not iterate over a `HashMap`. Tests warn if

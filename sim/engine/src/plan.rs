@@ -123,7 +123,7 @@ pub struct Overrides {
     pub faults: Option<u32>,
     /// These settings.
     pub settings: Vec<(String, String)>,
-    /// Two to five of the protocol's tunables beside what a seed draws anyway.
+    /// Whether each seed also changes two to five of the kit's tunables, such as CTDB's timeouts.
     pub tuned: bool,
     /// This planted bug.
     pub plant: Option<String>,

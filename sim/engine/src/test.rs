@@ -3,22 +3,33 @@
 //!
 //! | variable | effect |
 //! |---|---|
-//! | `STANDIN_SEED=7` | runs only that seed, and prints its trace, or that of its shrunk failure |
-//! | `STANDIN_HTML=run.html` | writes a page with a picture of the failure, or else of the first seed |
+//! | `STANDIN_SEED=7` | runs only that seed, and prints its trace, or that of its shrunk failure. A test that passes needs `-- --nocapture` |
+//! | `STANDIN_HTML=run.html` | writes a page with the messages and states of the failure, or else of the first seed |
 //! | `STANDIN_STRICT=1` | turns the warnings of [`seeds`] into failures, like [`Overrides::strict`] |
+//!
+//! [`plants`] ignores these. To see a planted bug's failure, pass [`Overrides::plant`] to [`seeds_with`].
+//!
+//! A line of a trace has the simulated time in seconds, the host (`--` for a fault), the state of all hosts, and the event:
+//!
+//! ```text
+//! 0.900000  --   L..cc  cut private n0 | n1 n2
+//! ```
+//!
+//! Each host has one character: `.` is a running server, `L` a leader, and `c` a client. `!` is starting or not
+//! [well](crate::peer::Peer::is_well), `-` has no process, `#` no power, `z` is paused, and `~` slow.
 
 use std::io::{self, Write};
 use std::{env, fs, thread};
 
 use crate::campaign::{Totals, doubts, prepare, run_plan, run_seed};
 use crate::kit::{Kit, WrongSetting};
-use crate::outcome::Verdict;
+use crate::outcome::{Outcome, Verdict};
 use crate::page::{self, Heading};
-use crate::plan::{Overrides, Plan};
+use crate::plan::{Overrides, Plan, Setup};
 use crate::reruns::play_plan;
 use crate::run::{Run, play_in};
 use crate::scenario::parse::parse;
-use crate::scenario::run::play;
+use crate::scenario::run::{self, play};
 use crate::shrink::{Shrunk, causes, shrink};
 use crate::world::time::Moment;
 
@@ -95,10 +106,14 @@ pub fn scenario<K: Kit>(text: &str, seeds: impl IntoIterator<Item = u64>) {
     };
     let only = chosen_seed();
     let others = seeds.into_iter().take_while(|_| only.is_none());
-    for seed in [only.unwrap_or(scenario.setup.seed)].into_iter().chain(others) {
+    for (number, seed) in [only.unwrap_or(scenario.setup.seed)].into_iter().chain(others).enumerate() {
         scenario.setup.seed = seed;
         let outcome = play(valid(K::new(&scenario.setup)), &scenario, only.is_some()).outcome;
         outcome.lines.iter().for_each(|line| println!("{line}"));
+        if number == 0 || outcome.verdict != Verdict::Passed {
+            let (plan, play) = (scenario.as_plan(), |run| run::play_in(run, &scenario).outcome);
+            valid(write_page::<K>(&scenario.setup, &format!("Scenario, seed {seed}"), plan.as_ref(), play));
+        }
         assert!(
             outcome.verdict == Verdict::Passed,
             "the scenario failed with seed {seed}: {}\n  {}\n\nwith its trace: {}\n",
@@ -155,17 +170,25 @@ fn command(seed: u64) -> String {
 fn show<K: Kit>(plan: &Plan<K::Action>, title: &str, traced: bool) -> Result<&'static str, WrongSetting> {
     let outcome = run_plan::<K>(plan, traced)?;
     outcome.lines.iter().for_each(|line| println!("{line}"));
-    if let Ok(file) = env::var("STANDIN_HTML") {
-        let recorded = play_in(Run::recorded(K::new(&plan.setup)?, &plan.setup), plan, Moment::NEVER);
-        let again = command(plan.setup.seed);
-        let heading = Heading { title, again: &again, traced: &again };
-        if let Err(why) = fs::File::create(&file)
-            .and_then(|mut out| page::write_plan::<K>(heading, &recorded, plan, &mut out))
-        {
-            warn::<K>(&format!("STANDIN_HTML: {file}: {why}"));
-        }
-    }
+    write_page::<K>(&plan.setup, title, Some(plan), |run| play_in(run, plan, Moment::NEVER))?;
     Ok(outcome.promise)
+}
+
+/// Writes the page of the run that `play` repeats, if one is wanted.
+fn write_page<K: Kit>(
+    setup: &Setup,
+    title: &str,
+    plan: Option<&Plan<K::Action>>,
+    play: impl Fn(Run<K>) -> Outcome,
+) -> Result<(), WrongSetting> {
+    let Ok(file) = env::var("STANDIN_HTML") else { return Ok(()) };
+    let (recorded, again) = (play(Run::recorded(K::new(setup)?, setup)), command(setup.seed));
+    let heading = Heading { title, again: &again, traced: &again };
+    let write = |mut out| page::write_closely::<K>(heading, &recorded, plan, play, &mut out);
+    if let Err(why) = fs::File::create(&file).and_then(write) {
+        warn::<K>(&format!("STANDIN_HTML: {file}: {why}"));
+    }
+    Ok(())
 }
 
 fn failure<K: Kit>(seed: u64, overrides: &Overrides, traced: bool) -> Result<Option<String>, WrongSetting> {

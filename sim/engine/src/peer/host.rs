@@ -75,7 +75,8 @@ impl<P: Peer> Host<'_, P> {
         Duration::from_micros(self.now.0.saturating_add_signed(self.kept.offset))
     }
 
-    /// Random numbers, from the run's seed.
+    /// Random numbers, from the run's seed: `bits()` is any `u64`, `below(n)` and `between(low, high)` are in a range, which
+    /// includes `high`, and `chance(n)` is true `n` times in a million.
     pub const fn rng(&mut self) -> &mut Rng {
         &mut self.kept.rng
     }

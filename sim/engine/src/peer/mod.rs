@@ -59,22 +59,22 @@ const fn simulated(span: Duration) -> standin_base::time::Duration {
 /// `standin-sim` has a complete implementation.
 #[expect(unused_variables, reason = "defaults name what they are given")]
 pub trait Peer: Sized + 'static {
-    /// What [`Host::after`] gives back.
+    /// What [`Host::after`] gives back: any type that is `Clone` and `Debug`.
     type Timer: Plain;
-    /// What it reports: a line of the trace each.
+    /// What it [reports](Host::report), a line of the trace each: any type that is `Clone` and `Debug`.
     type Event: Plain;
 
     /// The protocol's name.
     const NAME: &'static str;
-    /// How long after the heal [`in_the_end`](Self::in_the_end) has to hold.
+    /// How long after the heal [`in_the_end`](Self::in_the_end) has to hold: by default 120 s.
     const SETTLES_WITHIN: Duration = Duration::from_secs(120);
     /// How soon a majority of the servers must work once it is healthy, while the others stay down, paused or cut off. By
     /// then [`with_majority`](Self::with_majority) must have held, and clients that keep invoking operations must have got
     /// an answer. `None` if the protocol does not promise that.
     const RECOVERS_WITHIN: Option<Duration> = None;
-    /// For how long a seed of [`DenseKit`] has faults, at least and at most.
+    /// For how long a seed of [`DenseKit`] has faults, at least and at most: by default 10 and 40 s.
     const FAULTS_LAST: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(40));
-    /// The numbers of servers that a seed may draw: one to eight entries.
+    /// The numbers of servers that a seed may draw: one to eight entries, by default between 2 and 8.
     const SERVERS: &'static [u32] = &[2, 3, 3, 3, 4, 5, 6, 8];
     /// How many more hosts run only a client; see [`Host::is_client`].
     const CLIENTS: u32 = 0;
@@ -93,11 +93,11 @@ pub trait Peer: Sized + 'static {
     const SOMETIMES: &'static [&'static str] = &[];
     /// What can be set, and the values of each, the default first. [`DenseKit`] draws them for each seed.
     const SETTINGS: &'static [(&'static str, &'static [&'static str])] = &[];
-    /// Faults that seeds draw beside those that every protocol meets.
+    /// Faults that seeds draw beside those that every protocol meets: by default duplicated, damaged and oversized datagrams.
     const FAULTS: &'static [Family<Infallible>] =
         &[Family::DATAGRAMS_TWICE, Family::DATAGRAMS_DAMAGED, Family::DATAGRAMS_LIMIT];
     /// Faults that seeds do not draw, such as `"one-way"`, `"pause"`, `"suspend"`, `"clock-jump"`, `"clock-rate"`, `"garbage"` or
-    /// `"disk"` (a full disk). The default names those that concern only Standin's own daemons.
+    /// `"disk"` (a full disk). The default spares only faults of floating addresses, scripts and cluster locks, which peers do not use.
     const SPARED: &'static [&'static str] = &[
         "public-restart",
         "public-interface",
@@ -128,7 +128,7 @@ pub trait Peer: Sized + 'static {
     fn disk(&mut self, job: DiskJob, result: Result<Vec<u8>, FileError>, host: &mut Host<'_, Self>) {}
 
     /// What must hold of the running peers, after every input that one of them handles, and after every fault. Paused peers
-    /// are among them, and crashed ones are not.
+    /// are among them, and crashed ones are not. For example, count those that believe they hold a lock, and fail if there are two.
     ///
     /// # Errors
     /// What does not.

@@ -1,7 +1,18 @@
 //! Scenarios: a cluster, the faults that strike it at given times, and what must hold, as a few lines of text.
 //!
-//! A failing seed is shrunk to one, and [`test::scenario`](crate::test::scenario) runs it. `scenarios/README.md` in the repository
-//! describes the language. [`parse`] reads it, and [`run`] plays it.
+//! A failing seed is shrunk to one, and [`test::scenario`](crate::test::scenario) runs it. [`parse`] reads it, and [`run`] plays it.
+//!
+//! ```text
+//! seed 7; nodes 5                   # all hosts, n0 to n4: servers first, then clients
+//! at 1s cut private n0 | n1 n2      # or in one direction: n0 -> n1
+//! at 2s mend private n0 | n1 n2
+//! at 2500ms power-off all
+//! at 3s power-on all
+//! at 4s crash n1                    # unlike a power loss, this loses no unsynced data
+//! at 5s heal                        # undoes all faults
+//! ```
+//!
+//! Other faults include `restart`, `pause` and `resume`, and `disk-full` and `disk-free`. `scenarios/README.md` in the repository has them all.
 
 #[doc(hidden)]
 pub mod command;

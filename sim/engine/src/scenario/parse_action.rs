@@ -109,7 +109,11 @@ fn single<K: Kit>(words: &[Piece<'_>], hosts: u32) -> Parsed<K> {
         return K::parse_action(words, hosts).map(StepAction::Protocol);
     }
     let known = parse_fault::VERBS.iter().chain(K::VERBS).copied().chain(["look"]);
-    Err(not_a(verb, "a verb", format!("a fault, or {}'s {}", K::NAME, alternatives(K::VERBS)), known))
+    let expected = match K::VERBS {
+        [] => "a fault, such as `crash`, `power-off` or `cut`".to_owned(),
+        own => format!("a fault, or {}'s {}", K::NAME, alternatives(own)),
+    };
+    Err(not_a(verb, "a verb", expected, known))
 }
 
 /// Refuses an event that the protocol runs no scripts for: a fault of it would do nothing.

@@ -38,7 +38,8 @@ pub enum DiskFault {
     Stalls,
 }
 
-/// Work on a log, by its file's name. A host does these in order, and answers with [`Done::Read`] or [`Done::Wrote`].
+/// An operation on a file, by its name. A host does these in order. A peer gets each result in [`Peer::disk`](crate::peer::Peer::disk),
+/// and a machine as `Done::Read` or `Done::Wrote`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum DiskJob {
