@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `STANDIN_SEED=7` | runs only that seed, and prints its trace, or that of its shrunk failure. A test that passes needs `-- --nocapture` |
 //! | `STANDIN_HTML=run.html` | writes a page with the messages and states of the failure, or else of the first seed |
-//! | `STANDIN_STRICT=1` | turns the warnings of [`seeds`] into failures, like [`Overrides::strict`] |
+//! | `STANDIN_STRICT=1` | turns warnings into failures, like [`Overrides::strict`] |
 //!
 //! [`plants`] ignores these. To see a planted bug's failure, pass [`Overrides::plant`] to [`seeds_with`].
 //!
@@ -19,6 +19,7 @@
 //! [well](crate::peer::Peer::is_well), `-` has no process, `#` no power, `z` is paused, and `~` slow.
 
 use std::io::{self, Write};
+use std::sync::{Mutex, PoisonError};
 use std::{env, fs, thread};
 
 use crate::campaign::{Totals, doubts, prepare, run_plan, run_seed};
@@ -28,7 +29,7 @@ use crate::page::{self, Heading};
 use crate::plan::{Overrides, Plan, Setup};
 use crate::reruns::play_plan;
 use crate::run::{Run, play_in};
-use crate::scenario::parse::parse;
+use crate::scenario::parse::{needs_its_seed, parse};
 use crate::scenario::run::{self, play};
 use crate::shrink::{Shrunk, causes, shrink};
 use crate::world::time::Moment;
@@ -52,12 +53,7 @@ pub fn seeds<K: Kit>(seeds: impl IntoIterator<Item = u64>) {
 #[track_caller]
 pub fn seeds_with<K: Kit>(seeds: impl IntoIterator<Item = u64>, overrides: &Overrides) {
     let (only, mut totals) = (chosen_seed(), Totals::new());
-    let is_strict = overrides.strict
-        || env::var_os("STANDIN_STRICT").is_some_and(|value| value != "0" && !value.is_empty());
-    let doubt = |what: String| {
-        assert!(!is_strict, "{what}");
-        warn::<K>(&format!("WARNING: {what}"));
-    };
+    let doubt = |what: String| doubt::<K>(&what, overrides.strict);
     for seed in only.into_iter().chain(seeds.into_iter().take_while(|_| only.is_none())) {
         let outcome = valid(run_seed::<K>(seed, overrides, false));
         let has_failed = outcome.verdict != Verdict::Passed;
@@ -91,6 +87,7 @@ pub fn seeds_with<K: Kit>(seeds: impl IntoIterator<Item = u64>, overrides: &Over
 /// Runs a scenario, such as the shrunk one that a failing test has printed, with its own seed and then with each of `seeds`.
 ///
 /// A fix shifts the timing, so that one seed alone may pass by luck. Other seeds keep the faults, and draw all delays anew.
+/// It warns as [`seeds`] does. Ranges of times and the header `catches` are left to the command `scenario check`.
 ///
 /// ```ignore
 /// standin_sim::test::scenario::<DenseKit<Node>>(include_str!("lost_write.scn"), 1..=100);
@@ -104,13 +101,21 @@ pub fn scenario<K: Kit>(text: &str, seeds: impl IntoIterator<Item = u64>) {
         Ok(scenario) => scenario,
         Err(problems) => panic!("{}", problems.render("scenario", text.as_bytes())),
     };
-    let only = chosen_seed();
+    let (only, mut totals) = (chosen_seed(), Totals::new());
+    let (own, needs_its_seed) = (scenario.setup.seed, needs_its_seed::<K>(text));
     let others = seeds.into_iter().take_while(|_| only.is_none());
-    for (number, seed) in [only.unwrap_or(scenario.setup.seed)].into_iter().chain(others).enumerate() {
+    for seed in [only.unwrap_or(own)].into_iter().chain(others) {
         scenario.setup.seed = seed;
-        let outcome = play(valid(K::new(&scenario.setup)), &scenario, only.is_some()).outcome;
+        if needs_its_seed && seed != own {
+            scenario.expectations.clear();
+        }
+        let once = || play(valid(K::new(&scenario.setup)), &scenario, only.is_some()).outcome;
+        let outcome = once();
         outcome.lines.iter().for_each(|line| println!("{line}"));
-        if number == 0 || outcome.verdict != Verdict::Passed {
+        if totals.runs == 0 || outcome.verdict != Verdict::Passed {
+            if !doubts::agree(&outcome, &once()) {
+                doubt::<K>(&format!("seed {seed} does not repeat. {}", doubts::NONDETERMINISM), false);
+            }
             let (plan, play) = (scenario.as_plan(), |run| run::play_in(run, &scenario).outcome);
             valid(write_page::<K>(&scenario.setup, &format!("Scenario, seed {seed}"), plan.as_ref(), play));
         }
@@ -121,6 +126,10 @@ pub fn scenario<K: Kit>(text: &str, seeds: impl IntoIterator<Item = u64>) {
             outcome.verdict.what(),
             command(seed),
         );
+        totals.add(outcome);
+    }
+    if let Some(what) = doubts::no_success(&totals) {
+        doubt::<K>(&what, false);
     }
 }
 
@@ -154,6 +163,13 @@ fn chosen_seed() -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("STANDIN_SEED is `{text}`: expected a whole number")))
 }
 
+/// Warns that a pass may mean nothing, or fails if the test or the environment is strict.
+fn doubt<K: Kit>(what: &str, is_strict: bool) {
+    let is_set = env::var_os("STANDIN_STRICT").is_some_and(|value| value != "0" && !value.is_empty());
+    assert!(!is_strict && !is_set, "{what}");
+    warn::<K>(&format!("WARNING: {what}"));
+}
+
 /// Unlike `eprintln!`, this shows in a test that passes.
 fn warn<K: Kit>(what: &str) {
     let _ = writeln!(io::stderr(), "{}: {what}", K::NAME);
@@ -181,8 +197,15 @@ fn write_page<K: Kit>(
     plan: Option<&Plan<K::Action>>,
     play: impl Fn(Run<K>) -> Outcome,
 ) -> Result<(), WrongSetting> {
+    /// All tests write the same file, and one that passes must not replace a failure.
+    static SHOWS_FAILURE: Mutex<bool> = Mutex::new(false);
     let Ok(file) = env::var("STANDIN_HTML") else { return Ok(()) };
     let (recorded, again) = (play(Run::recorded(K::new(setup)?, setup)), command(setup.seed));
+    let mut shows_failure = SHOWS_FAILURE.lock().unwrap_or_else(PoisonError::into_inner);
+    if *shows_failure && recorded.verdict == Verdict::Passed {
+        return Ok(());
+    }
+    *shows_failure = recorded.verdict != Verdict::Passed;
     let heading = Heading { title, again: &again, traced: &again };
     let write = |mut out| page::write_closely::<K>(heading, &recorded, plan, play, &mut out);
     if let Err(why) = fs::File::create(&file).and_then(write) {

@@ -25,7 +25,7 @@ impl Peer for Careless {
     const SETTLES_WITHIN: Duration = Duration::from_secs(2);
     const FAULTS_LAST: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(4));
     const PLANTS: &[(&str, u64)] =
-        &[("takes-the-lock", 1), ("asks-nobody", 1), ("counts-globally", 1), ("logs", 1)];
+        &[("takes-the-lock", 1), ("asks-nobody", 1), ("counts-globally", 1), ("logs", 1), ("panics", 1)];
 
     fn start(host: &mut Host<Self>) -> Self {
         host.after(Duration::from_secs(1), true);
@@ -44,6 +44,9 @@ impl Peer for Careless {
             (0..CALLS.fetch_add(1, Ordering::Relaxed) / 10).for_each(|_| host.send(HostId(0), vec![0]));
         } else if host.planted("logs") {
             tracing::info!(call = CALLS.fetch_add(1, Ordering::Relaxed), "a timer");
+        } else if host.planted("panics") {
+            tracing::error!("the last words");
+            panic!("on purpose");
         }
     }
 
@@ -93,6 +96,12 @@ fn tracing_events_are_in_the_trace_and_do_not_count_as_a_difference() {
     );
     assert_eq!(plain.hash, traced.hash);
     standin_sim::campaign::check_determinism::<DenseKit<Careless>>(1, &strict("logs")).unwrap().unwrap();
+}
+
+#[test]
+fn the_events_before_a_panic_are_in_the_trace() {
+    let outcome = run_seed::<DenseKit<Careless>>(1, &strict("panics"), true).unwrap();
+    assert!(outcome.lines.iter().any(|line| line.text == "ERROR the last words"));
 }
 
 #[test]

@@ -10,15 +10,18 @@ use crate::plan::Overrides;
 pub(crate) const NONDETERMINISM: &str = "Look for the iteration of a HashMap or HashSet, `thread_rng`, real clocks and threads, \
     also in the crates that you use.";
 
+/// Whether two runs went the same way.
+pub(crate) fn agree(one: &Outcome, other: &Outcome) -> bool {
+    (one.hash, one.counts, one.verdict.signature()) == (other.hash, other.counts, other.verdict.signature())
+}
+
 /// Runs a seed again, and says how that differs from its `first` run, if it does.
 pub(crate) fn difference<K: Kit>(
     first: &Outcome,
     overrides: &Overrides,
 ) -> Result<Option<String>, WrongSetting> {
     let second = run_seed::<K>(first.seed, overrides, false)?;
-    if (first.hash, first.counts) == (second.hash, second.counts)
-        && first.verdict.signature() == second.verdict.signature()
-    {
+    if agree(first, &second) {
         return Ok(None);
     }
     // Neither run has kept its trace, and two more may happen to agree.

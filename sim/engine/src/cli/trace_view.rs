@@ -75,7 +75,7 @@ impl TraceView {
             exists(*host, nodes).map_err(|why| Refusal::usage(format!("--only: {why}")))?;
         }
         let notices = <<K::Machine as Machine>::Notice as Noticed>::KINDS;
-        let others = ["input", "effect", "lost", "disk-lost", "exited"];
+        let others = ["input", "effect", "lost", "disk-lost", "exited", crate::world::tracing_events::KIND];
         let known: Vec<&str> =
             notices.iter().chain(parse_fault::VERBS).chain(K::VERBS).copied().chain(others).collect();
         match self.hide.iter().find(|kind| !K::NAMES_KINDS && !known.contains(&kind.as_str())) {

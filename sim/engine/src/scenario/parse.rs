@@ -46,6 +46,11 @@ pub fn parse<K: Kit>(text: &str) -> Result<Scenario<K::Action, K::Fact>, Problem
 
 pub(super) type ScenarioOf<K> = Scenario<<K as Kit>::Action, <K as Kit>::Fact>;
 
+/// Whether a scenario says `seed N only`.
+pub(crate) fn needs_its_seed<K: Kit>(text: &str) -> bool {
+    parse_variants::<K>(text).is_ok_and(|(_, variants)| variants.needs_its_seed)
+}
+
 /// Reads a scenario's first run, and how the others differ from it.
 pub(super) fn parse_variants<K: Kit>(text: &str) -> Result<(ScenarioOf<K>, Variants<'_>), Problems> {
     if text.len() > SIZE_MAX {

@@ -217,13 +217,8 @@ impl<M: Machine> World<M> {
         let machine = &mut process.machine;
         if self.captures_tracing {
             let (at, kind) = (self.now, super::tracing_events::KIND);
-            let lines = super::tracing_events::capture(|| give(machine, now, &mut self.outbox));
-            self.log.extend(lines.into_iter().map(|text| super::input_log::LoggedStep {
-                at,
-                host,
-                kind,
-                text,
-            }));
+            let log = |text| self.log.push(super::input_log::LoggedStep { at, host, kind, text });
+            super::tracing_events::capture(|| give(machine, now, &mut self.outbox), log);
         } else {
             give(machine, now, &mut self.outbox);
         }

@@ -2,9 +2,11 @@
 
 use std::cell::RefCell;
 use std::fmt::{Debug, Write as _};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::LazyLock;
 
 use tracing_core::span::{Attributes, Id, Record};
+use tracing_core::subscriber::NoSubscriber;
 use tracing_core::{Dispatch, Event, Field, Level, Metadata, Subscriber, dispatcher};
 
 /// The kind of their lines in a trace. Hashes, comparisons and snapshots leave them out, since they may quote a real clock.
@@ -18,12 +20,17 @@ thread_local! {
 static SUBSCRIBERS: LazyLock<[Dispatch; 2]> =
     LazyLock::new(|| [Dispatch::new(Capture), Dispatch::new(Capture)]);
 
-/// Does `work`, and returns a line for each event down to the level `DEBUG`.
-pub(super) fn capture(work: impl FnOnce()) -> Vec<String> {
-    // What an input that panicked has left.
-    LINES.take();
-    dispatcher::with_default(&SUBSCRIBERS[0], work);
-    LINES.take()
+/// Does `work`, and then logs a line for each event down to the level `DEBUG`, even if it panics. A program that has a subscriber of its
+/// own keeps its events.
+pub(super) fn capture(work: impl FnOnce(), log: impl FnMut(String)) {
+    if !dispatcher::get_default(Dispatch::is::<NoSubscriber>) {
+        return work();
+    }
+    let ended = catch_unwind(AssertUnwindSafe(|| dispatcher::with_default(&SUBSCRIBERS[0], work)));
+    LINES.take().into_iter().for_each(log);
+    if let Err(panic) = ended {
+        resume_unwind(panic);
+    }
 }
 
 struct Capture;
