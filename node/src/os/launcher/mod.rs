@@ -26,7 +26,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::socket::{MsgFlags, recv};
+use nix::sys::socket::{MsgFlags, Shutdown, recv, shutdown};
 use nix::unistd::Pid;
 use serde::Deserialize as _;
 use standin_core::cluster::CommandEnd;
@@ -274,6 +274,18 @@ fn start_thread() -> io::Result<net::UnixStream> {
     Ok(ours)
 }
 
+/// Tells the launcher that the daemon is gone, even if a thread that hangs in a file system keeps the socket open. That thread may be
+/// waiting, unkillably, for the launcher's own lookup of the same file, and then neither process could exit.
+struct DisconnectOnDrop<'a>(&'a Mutex<State>);
+
+impl Drop for DisconnectOnDrop<'_> {
+    fn drop(&mut self) {
+        if let Some(socket) = &lock(self.0).socket {
+            let _ = shutdown(socket.as_raw_fd(), Shutdown::Both);
+        }
+    }
+}
+
 /// Talks to a launcher until that fails. All calls fail from then on.
 async fn supervise(
     state: Arc<Mutex<State>>,
@@ -281,6 +293,7 @@ async fn supervise(
     child: Option<Child>,
     on_failure: impl FnOnce(),
 ) {
+    let _disconnect = DisconnectOnDrop(&state);
     let Err(error) = async { talk(&state, socket?).await }.await;
     if let Some(mut child) = child {
         tracing::error!(%error, "{FAILED}; handing over and exiting, because only a restart can replace it");
