@@ -10,8 +10,8 @@ use crate::failure::at;
 
 const LIST: &str = "tests/frozen/surface/lists/package.paths.txt";
 /// Files that only people read need not be listed.
-const FOR_PEOPLE: [&str; 8] =
-    [".md", ".svg", ".scn", ".gz", "/book.toml", "/copyright", "/LICENSE-MIT", "/LICENSE-APACHE"];
+const FOR_PEOPLE: [&str; 9] =
+    [".md", ".svg", ".png", ".scn", ".gz", "/book.toml", "/copyright", "/LICENSE-MIT", "/LICENSE-APACHE"];
 
 /// Compares the directories `etc` and `usr` in `files` with the list's paths for this format.
 pub(super) fn check(root: &Path, format: &str, files: &Path) -> io::Result<()> {
