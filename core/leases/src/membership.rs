@@ -11,7 +11,7 @@
 //! - A node acknowledges a proposal only if it uses the proposer's list, and has stored that list together with the
 //!   proposal's version. It acknowledges no earlier version afterwards.
 //! - A leader's first list changes no vote, and so supersedes all that earlier leaders have proposed.
-//! - The [two-node rule](two_nodes) lowers the quorum, so it begins with a list of its own.
+//! - The two-node rule lowers the quorum, so it begins with a list of its own.
 //!
 //! A proposal itself is never stored, so a restart cannot activate it. Only an operator can override all this (`force`).
 
