@@ -182,7 +182,8 @@ fn write_all(files: &Files, main: &Path) -> Result<(), String> {
 
 /// Replaces a file atomically and durably. It keeps its owner and mode, except that other users cannot read a private one.
 pub(super) fn replace(path: &Path, text: &str, is_private: bool) -> Result<(), String> {
-    let (directory, new) = (path.with_file_name(""), path.with_file_name(".standin-apply"));
+    let directory = path.with_file_name("");
+    let new = path.with_file_name(".standin-apply");
     create_directory(&directory, 0o755)?;
     let before = path.metadata().ok();
     let mode =

@@ -35,7 +35,8 @@ enum Stop {
 
 impl Execution<'_> {
     pub(super) fn run(&mut self) -> Outcome<()> {
-        let (steps, local) = (&self.plan.steps, self.hosts.survey.local);
+        let steps = &self.plan.steps;
+        let local = self.hosts.survey.local;
         let store =
             |hosts: &mut Hosts, unfinished| hosts.session(local).ask::<()>(&Request::Store(unfinished));
         let earlier = self.hosts.survey.own().unfinished.clone();
@@ -75,7 +76,8 @@ impl Execution<'_> {
                     (true, false) => Reload::Yes,
                     (true, true) => Reload::Forced,
                 };
-                let (files, keys) = (content.files.clone(), content.keys.clone());
+                let files = content.files.clone();
+                let keys = content.keys.clone();
                 let refusal: Option<String> = self
                     .ask(*node, &Request::Install { files, is_private: self.is_private, keys, reload })
                     .map_err(Stop::Failed)?;
@@ -125,7 +127,8 @@ impl Execution<'_> {
                 .is_some_and(|status| condition(&status))
             {
                 if start.elapsed() >= CHANGE_TIMEOUT {
-                    let (name, seconds) = (self.hosts.name(*node), CHANGE_TIMEOUT.as_secs());
+                    let name = self.hosts.name(*node);
+                    let seconds = CHANGE_TIMEOUT.as_secs();
                     return Err(format!(
                         "{name} is not that far after {seconds} s: `standin status` there shows why"
                     ));
@@ -152,10 +155,9 @@ impl Execution<'_> {
             } else if let Step::Install { node, reloads, .. } = step {
                 table::sentence(format_args!("Restoring {}", self.hosts.name(*node)));
                 let host = self.hosts.survey.hosts[node].clone();
-                let active = host
-                    .active
-                    .filter(|_| *reloads && at + 1 < steps.len())
-                    .map(|files| (files, Reload::Forced));
+                let has_reloaded = *reloads && at + 1 < steps.len();
+                let active =
+                    if has_reloaded { host.active.map(|files| (files, Reload::Forced)) } else { None };
                 // The disk may have had an edit that was not loaded.
                 for (files, reload) in active.into_iter().chain([(host.on_disk, Reload::No)]) {
                     let request = Request::Install {

@@ -36,7 +36,7 @@ impl Files {
         for path in
             sources::fragments(&directory).map_err(|error| format!("{}: {error}", directory.display()))?
         {
-            let name = path.file_name().and_then(|name| name.to_str()).filter(|_| path.is_file());
+            let name = if path.is_file() { path.file_name().and_then(|name| name.to_str()) } else { None };
             let name = name
                 .ok_or_else(|| format!("{}: expected a regular file with a name in UTF-8", path.display()))?;
             files.fragments.insert(name.into(), text(&path)?);

@@ -181,7 +181,8 @@ fn committed_list() -> Result<Option<String>, String> {
 
 /// Runs `standin check` and `standin plan` on a copy.
 fn check(disk: &Disk, files: &Files, with_moves: bool) -> Result<Findings, String> {
-    let (file, copy) = (files.parse(disk.config_file())?, disk::Copy::new(files)?);
+    let file = files.parse(disk.config_file())?;
+    let copy = disk::Copy::new(files)?;
     file.key_file.iter().try_for_each(|path| disk.check_key_file(path))?;
     let examine =
         |main: &Path| preflight::run(main, Scope::Host { socket: Some(&socket()), run_commands: false });

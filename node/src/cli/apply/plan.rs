@@ -87,7 +87,8 @@ impl Keys {
 
 /// Fails with the reason why nothing may be changed. A node that is not in the survey is skipped or removed unseen.
 pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
-    let (wanted, current) = (&goal.file.nodes, survey.current_list());
+    let wanted = &goal.file.nodes;
+    let current = survey.current_list();
     let is_listed = |node: &IpAddr| current.as_ref().is_some_and(|list| list.find(*node).is_some());
     let (leaving, added) =
         (survey.leaving(wanted), Vec::from_iter(wanted.iter().copied().filter(|it| !is_listed(it))));
