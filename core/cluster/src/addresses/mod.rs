@@ -200,7 +200,9 @@ impl Addresses {
     }
 
     fn must_be_blocked(&self, address: IpAddr, quorum: &Quorum) -> bool {
-        self.is_unwanted(address, quorum) || self.sockets.has(address)
+        // A lapse keeps the sockets even if another program removes the address.
+        let has_lapsed = self.local.kept_place(address).is_some() && !quorum.leases().serves(address);
+        self.is_unwanted(address, quorum) || has_lapsed || self.sockets.has(address)
     }
 
     /// An address has arrived or left, so its routes and rules have to follow.
