@@ -32,37 +32,30 @@ pub(super) struct Outages {
     waits: BTreeMap<IpAddr, (Instant, bool)>,
     /// Since when each assigned address has had no standby.
     alone_since: BTreeMap<IpAddr, Instant>,
-    /// The revision of all offers and this node's lease, as last followed.
-    followed: Option<(u64, OwnLease)>,
+    followed: Option<Inputs>,
     /// When the first wait ends that the last placement has heeded.
     due: Option<Instant>,
 }
 
-/// This node's lease, as far as outages depend on it.
+/// What outages depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-enum OwnLease {
-    /// None since the daemon started.
-    NotYet,
-    Held,
-    /// In a partition the lease may end before the peers count as dead, and no offer changes when they do.
-    Lost {
-        live_peers: usize,
-    },
+struct Inputs {
+    /// The revision of all offers.
+    offers: u64,
+    has_lease: bool,
+    /// Counted only around an outage. Peers die after the lease ends, and return after it does, with no offer changing.
+    live_peers: Option<usize>,
 }
 
 impl Outages {
     /// Follows the nodes' offers. Returns whether a wait has ended, so that the addresses have to be placed again.
     #[inline]
     pub(super) fn poll(&mut self, now: Instant, config: &Config, leases: &Leases, is_enabled: bool) -> bool {
-        let lease = match self.followed {
-            _ if leases.lease_end().is_some() => OwnLease::Held,
-            None | Some((_, OwnLease::NotYet)) => OwnLease::NotYet,
-            Some(_) => OwnLease::Lost {
-                live_peers: leases.others().filter(|other| leases.is_live(now, *other)).count(),
-            },
-        };
-        let inputs = (leases.offers_changed(), lease);
+        let has_lease = leases.lease_end().is_some();
+        let live_peers = (!has_lease || !self.waits.is_empty())
+            .then(|| leases.others().filter(|other| leases.is_live(now, *other)).count());
+        let inputs = Inputs { offers: leases.offers_changed(), has_lease, live_peers };
         if is_enabled && self.followed.replace(inputs) != Some(inputs) {
             self.follow(now, config, leases);
         }
