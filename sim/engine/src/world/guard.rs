@@ -89,11 +89,13 @@ impl<M: Machine> World<M> {
             let with_source = |one: Datagram| Some((source_for(machine, one.peer)?, one));
             (datagrams.into_iter().filter_map(with_source).collect(), is_early)
         });
+        // A guard closes the connections also if its daemon has never had a lease.
+        let cleans_up = self.model.is_some() && there.machine().is_some() && !there.guard.killed;
         self.end_process(host);
+        self.hosts[host.index()].guard_cleanups += u32::from(cleans_up);
         let Some((notice, is_early)) = notice else { return };
         let there = &mut self.hosts[host.index()];
         (there.guard.notice, there.guard.keeps) = (notice, Duration::ZERO);
-        there.guard_cleanups += 1;
         if is_early {
             self.send_death_notice(host);
         }
