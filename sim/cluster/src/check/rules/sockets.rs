@@ -2,7 +2,7 @@
 //!
 //! Each host that has served an address counts as having connections to it, so every run checks this, with clients or without.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
@@ -47,6 +47,8 @@ struct Tenure {
 #[derive(Default)]
 pub(super) struct Sockets {
     tenures: BTreeMap<(IpAddr, HostId), Tenure>,
+    /// The provider does not route these addresses to their hosts, which therefore do not serve them yet.
+    unclaimed: BTreeSet<(IpAddr, HostId)>,
     /// Until when a destruction runs.
     destroying: BTreeMap<(IpAddr, HostId), Moment>,
     /// The start of each daemon, and the revision of the lists in its last heartbeat.
@@ -252,7 +254,15 @@ impl Rule for Sockets {
     ) -> Verdict {
         if let Notice::Acquired { address, .. } = notice {
             self.follow_destructions(seen, world)?;
+            self.unclaimed.remove(&(*address, host));
             self.acquired(seen, world, (*address, host))?;
+        } else if let Notice::Claiming { address } | Notice::ClaimLost { address } = notice {
+            self.unclaimed.insert((*address, host));
+            if let (Notice::ClaimLost { .. }, Some(it)) = (notice, self.tenures.get_mut(&(*address, host))) {
+                it.is_known = false;
+            }
+        } else if let Notice::Claimed { address, .. } = notice {
+            self.unclaimed.remove(&(*address, host));
         } else if let Notice::Released { address } | Notice::AddressFenced { address } = notice
             && let Some(it) = self.tenures.get_mut(&(*address, host))
         {
@@ -268,7 +278,8 @@ impl Rule for Sockets {
         let calm =
             seen.calms.current(Degree::Still).filter(|calm| seen.membership.settled() == Some(calm.nodes));
         for (key, it) in &mut self.tenures {
-            if calm.is_some_and(|calm| it.released.is_none() && it.acquired <= calm.from) {
+            let is_served = it.released.is_none() && !self.unclaimed.contains(key);
+            if calm.is_some_and(|calm| is_served && it.acquired <= calm.from) {
                 (it.is_known, it.may_end) = (true, false);
             }
             it.is_known &= seen.membership.has_never_changed();
