@@ -244,7 +244,7 @@ pub fn peer_silence(own: Duration, requested: Duration) -> Duration {
 #[doc(hidden, alias = "internal")]
 #[must_use]
 pub fn with_drift(span: Duration) -> Duration {
-    span + Duration(span.0 * 3 / 100 + 1_000)
+    span + Duration(span.0.saturating_mul(3) / 100 + 1_000)
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ use core::net::IpAddr;
 use standin_base::sorted::{SortedMap, difference};
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Addresses, Lists};
-use standin_leases::timing::with_drift;
+use standin_leases::timing::{EXTERNAL_GRANT, with_drift};
 
 use crate::transport::clones::is_same_daemon;
 
@@ -151,6 +151,8 @@ impl Reservation {
 
     /// Counts from the newest heartbeat, so that late copies of a lost node's heartbeats do not delay its failover.
     fn renew(&mut self, length: Duration) {
+        // The leases grant no more, whatever a peer requests.
+        let length = length.min(EXTERNAL_GRANT);
         self.reserved_until = self.reserved_until.max(self.arrived + with_drift(length));
     }
 }

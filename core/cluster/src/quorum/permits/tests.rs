@@ -292,3 +292,14 @@ fn an_address_is_closed_once_no_heartbeat_names_it() {
     permits.send(at(0), &Sent::new(0, 1, &[100], &[]).heartbeat(), FENCE);
     assert!(permits.is_open(host(100)) && !permits.is_open(host(101)));
 }
+
+#[test]
+fn a_reservation_ends_with_the_longest_grant_whatever_was_requested() {
+    let mut reservations = Reservations::default();
+    let endless = Sent { length: Duration(u64::MAX), ..Sent::new(1, 1, &[10], &[]) };
+    assert!(reservations.reserve(at(0), &endless.heartbeat()).is_empty());
+    let mut refused =
+        |millis, number| reservations.reserve(at(millis), &Sent::new(2, number, &[10], &[]).heartbeat());
+    assert_eq!(refused(30_000, 1), addresses(&[10]));
+    assert!(refused(31_000, 2).is_empty());
+}
