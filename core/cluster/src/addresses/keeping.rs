@@ -68,7 +68,7 @@ impl Addresses {
     ) -> bool {
         let Some(place) = self.local.place(address).cloned() else { return false };
         let (time, own) = (settings.keep_connections(), settings.endpoint.ip());
-        self.last_holders.left(address, Some(own), true);
+        self.last_holders.record(address, Some(own), true);
         let keeps =
             time > Duration::ZERO && !is_closed && !settings.plants.has(Plant::ReleaseDestroysSockets);
         keeps && self.keep_sockets(&place, now + time, own)
@@ -77,7 +77,7 @@ impl Addresses {
     fn keep_sockets(&mut self, place: &Placed, until: Instant, own: IpAddr) -> bool {
         let is_new = self.sockets.keep(place, until);
         if is_new {
-            self.last_holders.left(place.address, Some(own), true);
+            self.last_holders.record(place.address, Some(own), true);
         }
         is_new
     }
@@ -91,15 +91,19 @@ impl Addresses {
 
     /// Follows a change of a peer's assignment. `node` is none if the peer has left the cluster.
     pub(crate) fn peer_assignment_changed(&mut self, node: Option<IpAddr>, before: &Lists, after: &Lists) {
+        // Noted at once, since the next lists may already show the address released and coming again.
+        for address in difference(after.served(), before.served()) {
+            self.last_holders.record(*address, node, true);
+        }
         for address in difference(&before.holds, &after.holds) {
-            self.last_holders.left(*address, node, !before.coming.contains(address));
+            self.last_holders.record(*address, node, !before.coming.contains(address));
         }
         difference(&after.holds, &before.holds).for_each(|address| self.address_taken(*address));
     }
 
     /// The beacons of a pair's other node have begun or ceased to say that it serves an address.
     pub(crate) fn partner_served(&mut self, address: IpAddr, partner: Option<IpAddr>) {
-        self.last_holders.left(address, partner, true);
+        self.last_holders.record(address, partner, true);
         self.address_taken(address);
     }
 

@@ -10,7 +10,7 @@ use standin_leases::lists::{Addresses, Lists};
 
 use crate::transport::peers::Peers;
 
-/// The holders whose time with an address has ended.
+/// The last holder of each address. This node is recorded only when it releases one.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LastHolders {
@@ -26,8 +26,8 @@ impl LastHolders {
         Self { nodes, ..Self::default() }
     }
 
-    /// An address is no longer assigned to a node, or that node is unreachable.
-    pub(super) fn left(&mut self, address: IpAddr, node: Option<IpAddr>, has_served: bool) {
+    /// A node `has_served` an address, or its assignment has ended without a sign of that.
+    pub(super) fn record(&mut self, address: IpAddr, node: Option<IpAddr>, has_served: bool) {
         if self.configured.contains(&address) && (has_served || self.of(address) != node) {
             self.nodes.insert(address, node.filter(|_| has_served));
         }

@@ -51,8 +51,8 @@ pub(super) struct Sockets {
     unclaimed: BTreeSet<(IpAddr, HostId)>,
     /// Until when a destruction runs.
     destroying: BTreeMap<(IpAddr, HostId), Moment>,
-    /// The start of each daemon, and the revision of the lists in its last heartbeat.
-    reported: BTreeMap<HostId, (u32, (u64, u64))>,
+    /// The start of each daemon, and the digest of the lists that it has sent last.
+    reported: BTreeMap<HostId, (u32, u64)>,
     /// How many destructions have been judged.
     judged: usize,
     looked: u64,
@@ -228,11 +228,11 @@ impl Rule for Sockets {
     const READS_WIRE: bool = true;
 
     fn sent(&mut self, _: &Observer, sent: &Sent<'_>) -> Verdict {
-        if let (Message::Heartbeat { .. }, Some(leases)) = (&sent.envelope.message, sent.daemon.leases()) {
-            let revision = (sent.life, leases.lists_revision());
-            if self.reported.insert(sent.host, revision) != Some(revision) {
-                leases.lists().holds.iter().for_each(|address| self.assigned(*address, sent.host));
-            }
+        if let Message::Heartbeat { report, .. } = &sent.envelope.message
+            && let Some(lists) = &report.lists
+            && self.reported.insert(sent.host, (sent.life, report.digest)) != Some((sent.life, report.digest))
+        {
+            lists.holds.iter().for_each(|address| self.assigned(*address, sent.host));
         }
         Ok(())
     }
@@ -256,11 +256,8 @@ impl Rule for Sockets {
             self.follow_destructions(seen, world)?;
             self.unclaimed.remove(&(*address, host));
             self.acquired(seen, world, (*address, host))?;
-        } else if let Notice::Claiming { address } | Notice::ClaimLost { address } = notice {
+        } else if let Notice::Claiming { address } = notice {
             self.unclaimed.insert((*address, host));
-            if let (Notice::ClaimLost { .. }, Some(it)) = (notice, self.tenures.get_mut(&(*address, host))) {
-                it.is_known = false;
-            }
         } else if let Notice::Claimed { address, .. } = notice {
             self.unclaimed.remove(&(*address, host));
         } else if let Notice::Released { address } | Notice::AddressFenced { address } = notice
