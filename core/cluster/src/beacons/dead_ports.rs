@@ -131,6 +131,7 @@ impl DeadPorts {
             }
             let was_reached = contact.replied.is_some() || contact.path_checks >= PATH_CHECKS;
             if path == Some(true) || contact.replied >= Some(pinged) {
+                contact.has_returned |= contact.is_lost();
                 (contact.misses, side) = (0, side + 1);
             } else if !verdict.is_some_and(|verdict| was_reached || verdict.is_inherited) {
                 contact.misses = 0;
@@ -224,6 +225,8 @@ impl Beacons {
         doubt_old_losses(&mut links);
         let sides: Vec<u16> =
             links.iter_mut().map(|link| ports.ping_overdue(cx, link, &ping, parts)).collect();
+        // A heartbeat path may have just ended a loss.
+        doubt_old_losses(&mut links);
         let is_up = |at: &IpAddr| parts.peers.get(*at).is_some_and(|peer| peer.up);
         let mut contacts = links.iter().flat_map(|link| link.contacts.iter());
         ports.is_bursting = contacts.any(|(at, contact)| contact.is_in_burst() && is_up(at));

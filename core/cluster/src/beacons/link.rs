@@ -63,7 +63,7 @@ pub(super) struct Contact {
     /// The pings that are still to confirm an old loss.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) rechecks: u8,
-    /// Since the last check, its first reply has arrived, a reply has ended a burst or a loss, or the carrier has returned.
+    /// Since the last check, its first reply has arrived, a reply has ended a burst, the loss has ended, or the carrier has returned.
     pub(super) has_returned: bool,
 }
 
