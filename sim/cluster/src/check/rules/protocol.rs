@@ -269,7 +269,9 @@ impl Node {
             // Heartbeats of one instant renew the lease equally.
             let mut latest = self.heartbeats.iter().rev().take_while(|it| it.clock >= last.clock);
             let is_granted = latest.any(|it| it.is_granted);
-            let is_retry = self.retries_quickly && !is_granted && report.leased && last.id.0 == report.life;
+            // A late grant can begin a lease while the node is backing off.
+            let has_lease = last.is_leased && report.leased && last.id.0 == report.life;
+            let is_retry = self.retries_quickly && !is_granted && has_lease;
             let interval = if is_retry { times.retry } else { times.longest_interval() };
             // Its clock may have jumped just now.
             let gap = sent.clock.since(last.clock).min(sent.at.since(at));
