@@ -113,7 +113,9 @@ pub struct Summary {
 #[derive(Clone, Debug)]
 struct Watched {
     entry: Neighbour,
-    /// The hosts that would answer, the nearest first, since the last change.
+    /// The hosts that clients can reach at the address, the nearest first, since the last change.
+    holding: Vec<HostId>,
+    /// Those among them whose service would answer.
     answering: Vec<HostId>,
     /// When the client began to ask.
     since: Moment,
@@ -143,6 +145,7 @@ impl Client {
         let (entry, seen) = (Neighbour::Unknown { asks: now }, Summary::default());
         self.watched.entry(address).or_insert(Watched {
             entry,
+            holding: Vec::new(),
             answering: Vec::new(),
             since: now,
             seen,
@@ -159,8 +162,14 @@ impl Client {
 
     /// Tells the client that `lan` has other holders of an address.
     pub fn holders_changed(&mut self, now: Moment, address: IpAddr, lan: &Lan) -> Vec<Change> {
-        let answering = self.answering(address, lan);
-        self.change(now, address, |watched| watched.answering = answering)
+        let holding = self.holding(address, lan);
+        let has_service =
+            |host: &HostId| self.without_service.get(host).is_none_or(|all| !all.contains(&address));
+        let answering = holding.iter().copied().filter(has_service).collect();
+        self.change(now, address, |watched| {
+            watched.holding = holding;
+            watched.answering = answering;
+        })
     }
 
     /// Opens or cuts the way to a host.
@@ -238,10 +247,9 @@ impl Client {
     }
 
     /// Which hosts would answer a broadcast, the nearest first.
-    fn answering(&self, address: IpAddr, lan: &Lan) -> Vec<HostId> {
+    fn holding(&self, address: IpAddr, lan: &Lan) -> Vec<HostId> {
         let mut hosts: Vec<HostId> =
             lan.holders(address).filter(|&host| self.path(host) == Path::OPEN).collect();
-        hosts.retain(|host| self.without_service.get(host).is_none_or(|all| !all.contains(&address)));
         hosts.retain(|host| self.routed.get(&address).is_none_or(|to| *to == Some(*host)));
         hosts.sort_by_key(|host| (self.distances.get(host).copied().unwrap_or_default(), *host));
         hosts
@@ -272,9 +280,9 @@ impl Watched {
 
     /// Enters into the books what is so from `now` on.
     fn account(&mut self, address: IpAddr, now: Moment) -> Option<Change> {
-        let twice = self.answering.len() > 1;
+        let twice = self.holding.len() > 1;
         if twice {
-            self.seen.twice_hosts.extend(&self.answering);
+            self.seen.twice_hosts.extend(&self.holding);
         }
         self.seen.twice.set(now, twice);
         let to = self.entry.host().filter(|host| self.answering.contains(host));
