@@ -12,7 +12,7 @@ pub(crate) mod reachability;
 mod routes;
 mod serial_file;
 pub(crate) mod serials;
-mod services;
+pub(crate) mod services;
 mod serving;
 
 use alloc::collections::BTreeSet;

@@ -17,6 +17,7 @@ mod gateway_reports;
 mod link;
 mod link_reports;
 pub(crate) mod pair_rule;
+mod pair_slot;
 mod partner;
 mod probation;
 mod reachability;
@@ -48,6 +49,7 @@ use self::reachability::Reachability;
 use self::rivals::Rivals;
 use self::senders::{Senders, is_same_cluster};
 use crate::addresses::local::LocalAddresses;
+use crate::addresses::services::Services;
 use crate::api::config::Fence;
 use crate::api::host::Job;
 use crate::changes::Changed;
@@ -65,6 +67,7 @@ pub(crate) struct Parts<'a> {
     pub(crate) transport: &'a Transport,
     pub(crate) pace: &'a Pace,
     pub(crate) local: &'a LocalAddresses,
+    pub(crate) services: &'a Services,
     pub(crate) is_paused: bool,
 }
 
@@ -145,8 +148,11 @@ impl Beacons {
         let (now, leases) = (cx.now, quorum.leases());
         let partner = leases.partner().and_then(|it| quorum.membership().list().get(it)).map(|it| it.address);
         if partner != self.partner_address() {
-            self.partner =
+            let next =
                 partner.map(|it| Partner::new(parts.settings.endpoint.ip(), it, parts.settings.plants));
+            if let Some(former) = core::mem::replace(&mut self.partner, next) {
+                former.leave_blocks_to(now, &mut self.rivals);
+            }
             (self.followed.config, self.followed.places) = (None, None);
         }
         if differs(&mut self.followed.config, Some(parts.local.guarded_revision())) {
@@ -445,7 +451,12 @@ impl Beacons {
                 let admitted = leases.admitted_addresses();
                 let waiting = difference(&lists.holds, &admitted).filter(|_| leases.needs_permits());
                 let permitted = difference(&lists.holds, waiting);
-                permitted.map(|address| (Mark::Held(since(address)), *address)).collect()
+                // An address that waits for its units to stop still answers.
+                let may_wait =
+                    |one: &&IpAddr| leases.lease_end().is_some() && parts.services.has_units(**one);
+                let leaving = lists.leaving.iter().filter(may_wait);
+                let leaving = leaving.map(|address| (Mark::Held(Instant::NEVER), *address));
+                permitted.map(|address| (Mark::Held(since(address)), *address)).chain(leaving).collect()
             }
         };
         // An address that is not served yet blocks like any other, but has no age, and so counts as no move.

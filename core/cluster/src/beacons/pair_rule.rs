@@ -18,6 +18,7 @@ use standin_leases::timing::Timing;
 use standin_leases::{Plant, Plants};
 
 use super::frame::Mark;
+use super::pair_slot::{Conflict, LinkState, Offer, Slot};
 
 /// The notice at `timing = "normal"` and longer ones.
 pub(super) const NOTICE: Duration = Duration::from_millis(100);
@@ -88,108 +89,6 @@ pub struct Heard {
     pub grant: Duration,
     /// The partner receives this node's beacons.
     pub is_mutual: bool,
-}
-
-/// What the [gateway](super::gateway) of an address's link has decided.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct LinkState {
-    pub(super) is_demoted: bool,
-    /// Whether the partner keeps what both hold.
-    pub(super) partner_keeps: Option<bool>,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-enum Offer {
-    #[default]
-    None,
-    /// Clients may not reach it here.
-    Impaired,
-    /// A `serve-last` check is down.
-    ServesLast,
-    Working,
-}
-
-/// Both nodes hold an address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Conflict {
-    /// When this node announces it: just after the partner, which may have acquired it only now.
-    announce_at: Instant,
-    /// Since when both know of the conflict.
-    mutual_since: Option<Instant>,
-    is_lost: bool,
-}
-
-/// The state of one address.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Slot {
-    offer: Offer,
-    is_assigned: bool,
-    is_leaving: bool,
-    /// None of its interfaces has a carrier, so no beacon defends it.
-    #[cfg_attr(feature = "serde", serde(default))]
-    lacks_carrier: bool,
-    /// A host other than the partner holds it, or a member of its group.
-    #[cfg_attr(feature = "serde", serde(default))]
-    is_barred: bool,
-    /// It has been acquired, but does not work yet, so the host tries again and again.
-    #[cfg_attr(feature = "serde", serde(default))]
-    is_retried: bool,
-    /// What this node's beacons say of it.
-    mark: Option<Mark<Instant>>,
-    /// By when the first beacon that wants it had been sent.
-    wanted_since: Option<Instant>,
-    /// Its notice is over, and nothing blocks it.
-    is_free: bool,
-    blocked_until: Instant,
-    /// The end of the blocks during which this node does not even want it.
-    defers_until: Instant,
-    /// The last beacon in which the partner held it ([`Instant::START`] if it did not serve it yet), and until when that counts.
-    partner_held: (Instant, Instant),
-    partner_serves: bool,
-    partner_stands_by_until: Instant,
-    #[cfg_attr(feature = "serde", serde(default))]
-    partner_is_ready: bool,
-    #[cfg_attr(feature = "serde", serde(default))]
-    link: LinkState,
-    conflict: Option<Conflict>,
-}
-
-impl Slot {
-    const fn held_since(&self) -> Option<Instant> {
-        if let Some(Mark::Held(since)) = self.mark { Some(since) } else { None }
-    }
-
-    fn block(&mut self, until: Instant, defers_until: Instant) {
-        self.blocked_until = self.blocked_until.max(until);
-        self.defers_until = self.defers_until.max(defers_until);
-    }
-
-    /// Follows whether the partner serves the address. Returns when to do so again.
-    fn follow_partner(
-        &mut self,
-        now: Instant,
-        address: IpAddr,
-        is_apart: bool,
-        steps: &mut Steps,
-    ) -> Instant {
-        let partner_holds = now < self.partner_held.1 && is_apart;
-        let serves = partner_holds && self.partner_held.0 > Instant::START;
-        if core::mem::replace(&mut self.partner_serves, serves) != serves {
-            steps.partner_changed.push(address);
-        }
-        let is_held = self.held_since().is_some();
-        let mut announces = self.conflict.take_if(|_| !partner_holds || !is_held).is_some() && is_held;
-        if let Some(conflict) = self.conflict.as_mut().filter(|it| now >= it.announce_at) {
-            (conflict.announce_at, announces) = (Instant::NEVER, true);
-        }
-        steps.announce.extend(announces.then_some(address));
-        let expiry = if partner_holds { self.partner_held.1 } else { Instant::NEVER };
-        self.conflict.map_or(expiry, |conflict| expiry.min(conflict.announce_at))
-    }
 }
 
 type Group = Vec<(IpAddr, Slot)>;
@@ -553,6 +452,18 @@ impl PairRule {
         self.slot(address).is_some_and(|slot| {
             (slot.is_assigned || slot.is_leaving) && !slot.lacks_carrier && now >= slot.partner_held.1
         })
+    }
+
+    /// Whether the partner's last heartbeat still says what it holds.
+    pub(super) fn has_claims(&self, now: Instant) -> bool {
+        now < self.claimed_until
+    }
+
+    /// The addresses that the partner may hold by its beacons, and until when.
+    pub(super) fn blocks(&self, now: Instant) -> impl Iterator<Item = (IpAddr, Instant)> {
+        let slots = self.groups.iter().flatten();
+        let blocked = slots.filter(move |(_, slot)| now < slot.blocked_until && slot.held_since().is_none());
+        blocked.map(|(address, slot)| (*address, slot.blocked_until))
     }
 
     /// When the fence has to close at the latest.

@@ -11,6 +11,7 @@ use standin_leases::{Leases, Plants};
 
 use super::frame::{Header, Sender};
 use super::pair_rule::{PairRule, Situation, Steps, Times};
+use super::rivals::Rivals;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
@@ -51,6 +52,9 @@ pub(super) struct Partner {
     /// The grant in its last beacon.
     #[cfg_attr(feature = "serde", serde(default))]
     stated_grant: Duration,
+    /// The sender of that beacon.
+    #[cfg_attr(feature = "serde", serde(default))]
+    sender: Option<Sender>,
 }
 
 /// What tells the partner from other hosts with its node address.
@@ -91,6 +95,7 @@ impl Partner {
             doubted_until: None,
             identity: Identity { pair: nodes_digest(&[own, address]), ..Identity::default() },
             stated_grant: Duration::ZERO,
+            sender: None,
         }
     }
 
@@ -126,6 +131,7 @@ impl Partner {
     pub(super) fn beacon(&mut self, now: Instant, own: &Sender, from: &Header<'_>, holds: bool) {
         let (Sender { founded, daemon, .. }, it) = (from.sender, &mut self.identity);
         self.stated_grant = from.grant;
+        self.sender = Some(from.sender);
         it.is_twin = founded != own.founded && founded != 0 && own.founded != 0;
         if founded == own.founded && founded != 0 {
             it.present_until = now + PRESENT_FOR;
@@ -137,6 +143,14 @@ impl Partner {
             // A clone with a partner of its own sends this node only its broadcasts.
             let pause = if daemon == it.daemon { Duration::ZERO } else { PRESENT_FOR };
             it.holders[0] = Holder { daemon, until: now + from.grant + pause };
+        }
+    }
+
+    /// The pair has ended. What only its beacons have blocked stays blocked: it may have stalled, and then cannot answer.
+    pub(super) fn leave_blocks_to(&self, now: Instant, rivals: &mut Rivals) {
+        let Some(holder) = self.sender.filter(|_| !self.rule.has_claims(now)) else { return };
+        for (address, until) in self.rule.blocks(now) {
+            rivals.wait_for(now, address, holder, until);
         }
     }
 

@@ -12,7 +12,7 @@ use super::dead_ports::DeadPorts;
 use super::gateway::Need;
 use super::gateway_reports::{self, Finding, LinkId};
 use super::link::{Contact, Link};
-use super::pair_rule::LinkState;
+use super::pair_slot::LinkState;
 use super::probation::Probation;
 use super::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;

@@ -128,6 +128,9 @@ impl Beacons {
             self.former.hear(now, from.sender.address);
         }
         for &(address, mark) in marks {
+            if mark == Mark::Wanted {
+                self.rivals.hear_wanted(now, address, &from.sender, from.grant);
+            }
             let Mark::Held(age) = mark else { continue };
             let own_age = self.held_since.get(&address).map_or(Duration::ZERO, |since| now.since(*since));
             let weight = if !quorum.leases().serves(address) {

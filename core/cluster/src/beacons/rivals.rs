@@ -163,6 +163,30 @@ impl Rivals {
         *known = Some(Answer { holder, until, log_at, weight: weight.max(before), grant, has_joined: false });
     }
 
+    /// The node of a pair that has held an address lists it as wanted, as it does until its units have stopped.
+    pub(super) fn hear_wanted(&mut self, now: Instant, address: IpAddr, from: &Sender, grant: Duration) {
+        if let Some(Some(answer)) = self.open.get_mut(&address)
+            && (answer.holder.address, answer.holder.daemon) == (from.address, from.daemon)
+        {
+            answer.until = answer.until.max(now + grant + ANSWER_LASTS);
+        }
+    }
+
+    /// Leaves an address to the other node of a pair that has just ended, for as long as its last beacon counts.
+    pub(super) fn wait_for(&mut self, now: Instant, address: IpAddr, holder: Sender, until: Instant) {
+        self.settled.remove(&address);
+        let answer = Answer {
+            holder,
+            until,
+            log_at: now + LOG_AFTER,
+            weight: Weight::Binding,
+            grant: until.since(now),
+            has_joined: false,
+        };
+        self.open.entry(address).or_default().get_or_insert(answer);
+        self.due = now;
+    }
+
     pub(super) fn is_due(&self, now: Instant) -> bool {
         now >= self.due || self.has_heard(now) && now >= self.sweep_at
     }

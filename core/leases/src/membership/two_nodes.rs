@@ -43,7 +43,8 @@ impl Membership {
     pub(super) fn was_left_behind(&self, now: Instant, next: &NodeList, leases: &Leases) -> bool {
         let is_apart = leases.partner().is_some() && now >= leases.apart_at();
         let is_own = next.get(next.made.term.leader).is_some_and(|leader| leader.address == self.me);
-        is_apart && !is_own && !next.has_same_voters(&self.list) && leases.serving().next().is_some()
+        let answers = || leases.serving().next().is_some() || leases.is_releasing();
+        is_apart && !is_own && !next.has_same_voters(&self.list) && answers()
     }
 
     /// Makes a poll due if the pair is about to begin, because until then the loss of either node is an outage. That

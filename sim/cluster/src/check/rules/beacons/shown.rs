@@ -203,7 +203,9 @@ impl<M: Simulated> Wire<'_, M> {
                     self.sent(other, from)
                         .filter(|it| it.at >= self.ago(at_most(it.grant + RIVAL_SILENCE + NOTICE)))
                 };
-                let is_true = addresses.iter().all(|one| recent().any(|it| it.marks(Mark::Held, *one)));
+                // A node of a pair lists an address as wanted until it has left.
+                let names = |it: &Round, one| it.marks(Mark::Held, one) || it.marks(Mark::Wanted, one);
+                let is_true = addresses.iter().all(|one| recent().any(|it| names(it, *one)));
                 shows(is_true, host, format_args!("says that {other} still serves for another cluster"))?;
             }
         }
