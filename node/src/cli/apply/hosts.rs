@@ -88,6 +88,12 @@ impl Hosts {
             failures.extend(hosts.log_in(arguments, file, *node, &mut password)?.map(|why| why + &advice));
         }
         let leaving = hosts.survey.leaving(&file.nodes);
+        for (named, _) in &arguments.ssh {
+            let node = hosts.find("--ssh", named, file)?;
+            if !file.nodes.contains(&node) && !leaving.contains(&node) {
+                return Err(unknown_node("--ssh", named));
+            }
+        }
         for (named, _) in &arguments.witness_instance {
             let node = hosts.find("--witness-instance", named, file)?;
             if node == own || !file.witnesses.contains(&node) && !leaving.contains(&node) {
@@ -136,11 +142,7 @@ impl Hosts {
             self.names.iter().filter(|(_, name)| name.eq_ignore_ascii_case(text)).map(|(node, _)| *node);
         let named = named.max_by_key(|node| file.nodes.contains(node) != (flag == "--remove"));
         let node = text.parse().ok().map(|address: IpAddr| address.to_canonical()).or(named);
-        node.ok_or_else(|| {
-            Failure::usage(format!(
-                "{flag}: unknown node {text} (expected a name or an address from `nodes`)"
-            ))
-        })
+        node.ok_or_else(|| unknown_node(flag, text))
     }
 
     /// Returns why a login has failed, if it has.
@@ -195,4 +197,8 @@ impl Hosts {
     pub(super) fn session(&mut self, node: IpAddr) -> &mut Session {
         self.sessions.get_mut(&node).expect("steps concern only the hosts that have answered")
     }
+}
+
+fn unknown_node(flag: &str, text: &str) -> Failure {
+    Failure::usage(format!("{flag}: unknown node {text} (expected a name or an address from `nodes`)"))
 }

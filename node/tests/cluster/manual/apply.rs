@@ -47,6 +47,7 @@ fn one_command_founds_and_changes_a_cluster() {
     reader.on(0, "standin init --nodes a=10.0.0.1,b=10.0.0.2 --address 192.0.2.10/24");
     fails("standin apply </dev/null", 1, "confirm with `--yes`");
     fails("standin apply --yes --skip c", 64, "unknown node c");
+    fails("standin apply --yes --ssh 10.0.0.22=b", 64, "unknown node 10.0.0.22");
     let output = reader.on(0, "standin apply --yes");
     assert!(output.contains("This founds a new cluster") && output.contains("\nDone.\n"), "{output}");
     assert!(!output.contains(reader.on(0, "cat /etc/standin/key").trim()), "it prints the key");
