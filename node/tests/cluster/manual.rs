@@ -277,6 +277,11 @@ impl Reader {
     }
 
     fn run(&self, block: &str, expected: Option<&str>) {
+        let confirmed = block.replace("standin apply", "standin apply --yes");
+        if confirmed != block {
+            self.start_sshd(1..self.bed.len());
+        }
+        let block = confirmed.as_str();
         let place = block.lines().next().and_then(|first| first.strip_prefix("# On "));
         let place = place.unwrap_or_else(|| panic!("expected `# On HOSTS` as the first line of:\n{block}"));
         let is_meant = |host: &usize| {
