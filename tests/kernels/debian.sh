@@ -15,11 +15,16 @@ cached() (
 )
 
 # apt_for ARCHITECTURE PROGRAM ARGUMENT…: uses the host's sources, with package lists of its own.
+# If `suite` is set, it uses only that release of Debian, from the host's mirror.
 apt_for() {
-    local state=$cache/apt-$1
+    local state=$cache/apt-$1${suite:+-$suite}
     local options=(-o "APT::Architecture=$1" -o "APT::Architectures=$1" -o "Dir::State::lists=$state/lists"
         -o "Dir::Cache::srcpkgcache=$state/sources.bin" -o Dir::Cache::pkgcache= -o APT::Sandbox::User=root)
     mkdir -p "$state/lists/partial"
+    if [[ ${suite:-} ]]; then
+        echo "deb $(mirror) $suite main" >"$state/sources.list"
+        options+=(-o "Dir::Etc::sourcelist=$state/sources.list" -o Dir::Etc::sourceparts=/dev/null)
+    fi
     (
         flock 9
         if [[ ! $(find "$state" -name updated -mmin -60) ]]; then
@@ -29,6 +34,9 @@ apt_for() {
     ) 9>"$state/lock" >&2
     "$2" "${options[@]}" "${@:3}"
 }
+
+# shellcheck disable=SC2016 # apt expands it.
+mirror() { suite='' apt_for amd64 apt-get indextargets --format '$(REPO_URI)' 'Codename: bookworm' | sed -n 1p; }
 
 # lacking ARCHITECTURE ARGUMENT…: prints the packages that `apt-get install` would add.
 lacking() {

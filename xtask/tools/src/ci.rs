@@ -133,8 +133,8 @@ impl Beside {
             let said = File::create(&log)?;
             let mut work = if let Work::Tests(suite) = step.work {
                 tests(root, step.name, suite, &[]).map_err(io::Error::other)?
-            } else if let Work::Kernel(tests) = step.work {
-                kernel_tests(root, tests).map_err(io::Error::other)?
+            } else if let Work::Kernel(options, tests) = step.work {
+                kernel_tests(root, options, tests).map_err(io::Error::other)?
             } else if let Work::Cargo(args) = step.work {
                 let mut cargo = cargo(root);
                 cargo.args(args);
@@ -189,7 +189,7 @@ fn run_step(root: &Path, step: &Step) -> Result<Ended, String> {
             }
             status(&mut tests)
         }
-        Work::Kernel(tests) => run_tool(&mut kernel_tests(root, tests)?)?,
+        Work::Kernel(options, tests) => run_tool(&mut kernel_tests(root, options, tests)?)?,
         Work::Replay => return Ok(recordings::replay(root)),
         Work::Tidy => tidy::run(root, &tidy::Args::default()),
         Work::Madsim(seeds) => madsim::run(root, &madsim::Args::seeds(seeds)),
@@ -198,10 +198,10 @@ fn run_step(root: &Path, step: &Step) -> Result<Ended, String> {
 }
 
 /// The command that boots Debian's kernel, with the programs that the other tests use.
-fn kernel_tests(root: &Path, tests: &[&str]) -> Result<Command, String> {
+fn kernel_tests(root: &Path, options: &[&str], tests: &[&str]) -> Result<Command, String> {
     let daemon = build::as_tested(root, "standind", &["--bin=standind", "--bin=standin"])?;
     let mut run = Command::new(root.join("tests/kernels/run"));
-    run.args(daemon.parent()).args(tests);
+    run.args(options).args(daemon.parent()).args(tests);
     Ok(run)
 }
 
@@ -249,7 +249,9 @@ fn command_line(step: &Step) -> String {
         Work::Build => format!("cargo test --no-run {}", build::WORKSPACE.join(" ")),
         Work::Tests(suite) => suite.description(),
         Work::Run(kind, name, args) => format!("cargo run {kind} {name} -- {}", args.join(" ")),
-        Work::Kernel(tests) => format!("tests/kernels/run target/debug {}", tests.join(" ")),
+        Work::Kernel(options, tests) => {
+            [&["tests/kernels/run"], options, &["target/debug"], tests].concat().join(" ")
+        }
         Work::Replay => "standin-sim replay --each target/recordings".into(),
         Work::Tidy => "cargo xtask tidy".into(),
         Work::Package => "cargo xtask package --debug --try".into(),

@@ -34,8 +34,8 @@ pub(super) enum Work {
     Run(&'static str, &'static str, &'static [&'static str]),
     /// Tests, by cargo-nextest where it is installed.
     Tests(Suite),
-    /// These tests of `tests/kernels/guest`, in one boot of Debian's kernel.
-    Kernel(&'static [&'static str]),
+    /// One boot of a kernel: the options of `tests/kernels/run` that choose it, and the tests of `tests/kernels/guest`.
+    Kernel(&'static [&'static str], &'static [&'static str]),
     /// Replays what the daemons of the tests before it have recorded.
     Replay,
     /// This program's own `tidy`.
@@ -121,7 +121,7 @@ pub(super) const STEPS: &[Step] = &[
     // Three hosts that mostly wait.
     Step { name: "package", work: Work::Package, beside: Some(-10), ..LIVE },
     // The guest's clock counts instructions, so it has no deadline on the host.
-    Step { name: "kernel", work: Work::Kernel(&["fence", "beacons"]), beside: Some(15), ..COMPUTES },
+    Step { name: "kernel", work: Work::Kernel(&[], &["fence", "beacons"]), beside: Some(15), ..COMPUTES },
     // It gets the processor time that the live tests leave.
     Step {
         name: "campaign",
@@ -186,7 +186,13 @@ pub(super) const STEPS: &[Step] = &[
     Step { name: "slowreplay", work: Work::Replay, slow: true, ..COMPUTES },
     Step {
         name: "slowkernel",
-        work: Work::Kernel(&["netem", "conntrack", "ipvs", "isolation"]),
+        work: Work::Kernel(&[], &["netem", "conntrack", "ipvs", "isolation"]),
+        slow: true,
+        ..COMPUTES
+    },
+    Step {
+        name: "oldkernel",
+        work: Work::Kernel(&["--debian-11"], &["fence", "beacons", "failover", "conntrack"]),
         slow: true,
         ..COMPUTES
     },
