@@ -212,7 +212,7 @@ impl Report {
         let Some(worst) = self.worst() else { return "There is no address to serve.\n".into() };
         let mut text = match worst.worst.out {
             Outage::For(span) => {
-                format!("After any single fault, every address answers again within {}", rounded(span))
+                format!("After a single fault, every address answers again within {}", rounded(span))
             }
             lasting @ (Outage::UntilMended | Outage::ForGood) => format!(
                 "If {} ({}), an address is down {}",

@@ -64,7 +64,7 @@ pub(super) const CHECK: &[Spec] = &[
         .read(|value, parsed| value.yes_no().map(|yes| parsed.check_options().invert = yes)),
     Spec::new("alarm")
         .takes("\"all-down\", \"any-down\" or \"never\"")
-        .default("\"all-down\"")
+        .unset("like \"all-down\", with the additions above", "\"all-down\"")
         .says(&[
             "When a check that addresses name is a problem in the status, the log and the metrics:",
             "  all-down  while it is up on no node; for a check that passes on one node only, such as a primary",
