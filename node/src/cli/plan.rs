@@ -68,7 +68,12 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     }
     let restart = (!restart.is_empty()).then(|| restart.join("; "));
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();
-    let stopping = services::stopping_units(status, &config, |address| held(&then, &address));
+    let mut stopping = services::stopping_units(status, &config, |address| held(&then, &address));
+    let is_needed = |unit: &String| {
+        config.addresses.iter().any(|one| one.units.contains(unit) && held(&then, &one.address) == own)
+    };
+    let strays = services::running_new_units(status, &config).into_iter().filter(|unit| !is_needed(unit));
+    stopping.extend(strays.map(|unit| (status.this_node, unit)));
     if as_json {
         let one = |address: &IpAddr| {
             let (from, to) = (held(&now, address), held(&then, address));

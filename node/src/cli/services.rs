@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::net::IpAddr;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use standin_core::cluster::{
@@ -170,6 +171,21 @@ pub(super) fn stopping_units(
     };
     let all = status.addresses.iter().flat_map(|one| &one.services);
     all.filter(is_stopped).map(|one| (one.node, one.name.clone())).collect()
+}
+
+/// The units that run on this host, and that its daemon takes charge of when it loads `config`.
+pub(super) fn running_new_units(status: &Status, config: &Config) -> Vec<String> {
+    let Some(own) = status.node(status.this_node) else { return Vec::new() };
+    let known: BTreeSet<_> =
+        status.addresses.iter().flat_map(|one| &one.services).map(|it| &it.name).collect();
+    let named: BTreeSet<_> = config.addresses_for(own.address).flat_map(|one| &one.units).collect();
+    named.difference(&known).filter(|unit| unit_state(unit) == "active").map(|unit| (*unit).clone()).collect()
+}
+
+/// What `systemctl is-active` prints; nothing without systemd.
+pub(super) fn unit_state(unit: &str) -> String {
+    let output = Command::new("systemctl").args(["is-active", "--", unit]).stdin(Stdio::null()).output();
+    output.map(|output| String::from_utf8_lossy(&output.stdout).trim().into()).unwrap_or_default()
 }
 
 /// Advice for each ordinary check that is down on a standby of an address with units, and up on its holder.

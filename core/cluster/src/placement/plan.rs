@@ -12,7 +12,7 @@ use standin_leases::message::{Lists, Report};
 
 use super::stages::{place_in_stages, placed_on};
 use crate::api::config::Config;
-use crate::api::status::{CheckStatus, NodeStatus, Problem, Status};
+use crate::api::status::{AddressStatus, CheckStatus, NodeStatus, Problem, Status};
 use crate::health::criteria::{Criteria, Ranking};
 
 /// The node that would serve each address of `config` if all nodes of a cluster in this state switched to it at once.
@@ -66,6 +66,11 @@ fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStat
         *problem == Problem::FewerAddresses || recovers && matches!(problem, Problem::Unhealthy { .. })
     });
     let serves_last = status.addresses.iter().any(|one| one.last_resort.contains(&node.number));
+    // That unit may be why the node is not eligible now.
+    let loses_unit = |one: &AddressStatus| {
+        let is_named = |unit| config.addresses.iter().any(|it| it.units.contains(unit));
+        one.services.iter().any(|service| !service.is_check && !is_named(&service.name))
+    };
     let [mut holds, mut wants, mut offers, mut failed] = [const { Vec::new() }; 4];
     for address in config.addresses_for(node.address).map(|one| one.address) {
         let known = status.address(address);
@@ -79,7 +84,7 @@ fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStat
             Some(one) if one.standby.contains(&node.number) => offers.push(address),
             Some(one) if one.eligible.contains(&node.number) => offers.push(address),
             Some(one) if one.last_resort.contains(&node.number) => failed.push(address),
-            Some(one) if !lacks_addresses && one.permits(node.number) => {}
+            Some(one) if !lacks_addresses && one.permits(node.number) && !loses_unit(one) => {}
             _ if is_eligible => offers.push(address),
             _ => failed.extend(serves_last.then_some(address)),
         }
@@ -101,7 +106,7 @@ mod tests {
 
     use super::*;
     use crate::api::config::{AddressConfig, CheckConfig, Probe};
-    use crate::api::status::AddressStatus;
+    use crate::{ServiceState, ServiceStatus};
 
     fn node(number: u8) -> IpAddr {
         [10, 0, 0, number].into()
@@ -149,6 +154,19 @@ mod tests {
         config.addresses[0].checks.push("primary".into());
         config.addresses[1].priority.insert(node(1), 101);
         assert!(plan(&config, &status).into_values().eq([2, 1, 2].map(|number| Some(node(number)))));
+    }
+
+    #[test]
+    fn an_address_stays_if_the_unit_that_fails_everywhere_is_removed() {
+        let (mut config, mut status) = cluster();
+        let name = "web.service".into();
+        let unit =
+            ServiceStatus { node: 0, name, is_check: false, state: ServiceState::Failed, problem: None };
+        status.addresses[0].eligible.clear();
+        status.addresses[0].services.push(unit);
+        assert_eq!(plan(&config, &status)[&floating(0)], Some(node(0)));
+        config.addresses[0].units.push("web.service".into());
+        assert_eq!(plan(&config, &status)[&floating(0)], None);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use nix::fcntl::Flock;
 use standin_core::text::decode;
 
 use super::files::Files;
-use super::protocol::Secret;
+use super::protocol::{SILENCE_MAX, Secret};
 use crate::cluster::sources;
 use crate::os::{instance, lockfile};
 use crate::runtime::cluster_key::key_file;
@@ -49,7 +49,11 @@ pub(super) fn lock() -> Result<Flock<File>, String> {
             Ok(lock) => return Ok(lock),
             Err(_) if start.elapsed() < LOCK_TIMEOUT => sleep(Duration::from_millis(100)),
             Err(_) => {
-                return Err("another `standin apply` is working there, or two nodes are on this host".into());
+                return Err(format!(
+                    "another `standin apply` is working there, or two nodes are on this host (one that has lost its \
+                     connection ends within {} s)",
+                    SILENCE_MAX.as_secs()
+                ));
             }
         }
     }

@@ -8,7 +8,7 @@ use standin_core::cluster::{PeerKey, Status};
 
 use super::hosts::Hosts;
 use super::plan::{Goal, Plan, Step};
-use super::preview::describe;
+use super::preview::{Forecast, describe};
 use super::protocol::{Reload, Request};
 use super::session::catch_interruptions;
 use crate::cli::failure::{Failure, Outcome};
@@ -21,6 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Execution<'a> {
     pub(super) goal: &'a Goal,
     pub(super) plan: &'a Plan,
+    pub(super) forecast: &'a Forecast,
     pub(super) hosts: &'a mut Hosts,
     pub(super) is_private: bool,
     pub(super) is_forced: bool,
@@ -167,6 +168,10 @@ impl Execution<'_> {
                         reload,
                     };
                     self.ask::<Option<String>>(*node, &request)?.map_or(Ok(()), Err)?;
+                }
+                if has_reloaded && let Some(units) = self.forecast.running_units.get(node) {
+                    table::sentence(format_args!("Starting {} there again", units.join(", ")));
+                    self.ask::<()>(*node, &Request::RestartUnits(units.clone()))?;
                 }
             }
         }

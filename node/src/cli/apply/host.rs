@@ -6,9 +6,10 @@ use std::io::{self, BufRead as _, ErrorKind, Write as _};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::thread::sleep;
+use std::sync::mpsc::sync_channel;
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
-use std::{env, fs};
+use std::{env, fs, iter};
 
 use nix::sys::signal::{SigSet, Signal};
 use serde_json::{Value, json};
@@ -17,10 +18,11 @@ use standin_core::leases::node_list_file;
 
 use super::disk::{self, Disk, at};
 use super::files::Files;
-use super::protocol::{Findings, GREETING, HostState, Reload, Request};
+use super::protocol::{Findings, GREETING, HostState, Reload, Request, SILENCE_MAX};
 use crate::cli::client::Client;
-use crate::cli::failure::{OUT, Outcome, WELL};
+use crate::cli::failure::{Failure, OUT, Outcome, WELL};
 use crate::cli::preflight::{self, Scope};
+use crate::cli::services;
 use crate::cluster::control::SOCKET;
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::{IN_FORCE, LastReload, planned_restarts};
@@ -34,17 +36,24 @@ const UNFINISHED: &str = "apply.json";
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a daemon may lack a quorum just after a start, or while the nodes change.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a daemon may take to begin stopping a unit that has left its file.
+const UNIT_STOP_DELAY: Duration = Duration::from_secs(6);
+/// How long that stop may take: systemd's default.
+const UNIT_STOP_TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Answers the requests on standard input until that ends.
-#[expect(clippy::unnecessary_wraps, reason = "like every command")]
+/// Answers the requests on standard input until that ends, or falls silent.
 pub(crate) fn serve() -> Outcome {
     privileges::forbid_core_dumps();
     let _ = SigSet::from_iter([Signal::SIGHUP, Signal::SIGINT]).thread_block();
     let mut disk = None;
     // A login script may have left its last line unfinished.
     let _ = writeln!(io::stdout(), "\n{GREETING}");
-    for line in io::stdin().lock().lines().map_while(Result::ok) {
+    let (sender, lines) = sync_channel(1);
+    let read =
+        move || io::stdin().lock().lines().map_while(Result::ok).try_for_each(|line| sender.send(line));
+    thread::Builder::new().spawn(read).map_err(Failure::refused)?;
+    for line in iter::from_fn(|| lines.recv_timeout(SILENCE_MAX).ok()).filter(|line| !line.is_empty()) {
         // The parser's message could quote a key.
         let request = serde_json::from_str(&line).map_err(|_| "it runs another release".to_owned());
         let reply = request.and_then(|request| carry_out(request, &mut disk));
@@ -75,6 +84,7 @@ fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String>
             start().map(|()| Value::Null)
         }
         (Request::Stop, Some(_)) => stop().map(|()| Value::Null),
+        (Request::RestartUnits(units), Some(_)) => restart_units(&units).map(|()| Value::Null),
         (Request::Status, Some(_)) => Ok(json!(status()?)),
         (Request::Store(unfinished), Some(_)) => {
             let path = instance::state_directory().join(UNFINISHED);
@@ -215,6 +225,7 @@ fn check(disk: &Disk, files: &Files, with_moves: bool) -> Result<Findings, Strin
         findings.warnings.extend(findings.errors.extract_if(.., |error| known.contains(&cause(error))));
     }
     findings.restarts = planned_restarts(&status, LastReload::read().ok().as_ref(), &file);
+    findings.running_units = services::running_new_units(&status, &file.to_config());
     if with_moves {
         let mut plan = Command::new("/proc/self/exe");
         plan.args(instance::name().map(|name| format!("--instance={name}"))).arg("--socket").arg(socket());
@@ -277,5 +288,23 @@ fn stop() -> Result<(), String> {
             "`systemctl disable --now {}` has failed, or has not stopped the daemon",
             instance::unit()
         )),
+    }
+}
+
+/// Waits until the daemon has stopped the units, or it would undo their start.
+fn restart_units(units: &[String]) -> Result<(), String> {
+    let start = Instant::now();
+    let is_pending = |unit: &String| match services::unit_state(unit).as_str() {
+        "inactive" | "failed" => false,
+        "deactivating" => start.elapsed() < UNIT_STOP_TIMEOUT,
+        _ => start.elapsed() < UNIT_STOP_DELAY,
+    };
+    while units.iter().any(is_pending) {
+        sleep(POLL_INTERVAL);
+    }
+    let mut command = Command::new("systemctl");
+    match command.args(["start", "--"]).args(units).stdin(Stdio::null()).output() {
+        Ok(output) if output.status.success() => Ok(()),
+        _ => Err(format!("`systemctl start {}` has failed", units.join(" "))),
     }
 }

@@ -30,9 +30,10 @@ use self::files::Files;
 pub(crate) use self::host::serve;
 use self::hosts::{Hosts, Local};
 use self::plan::{Goal, Plan, Step};
+use self::preview::Forecast;
 use self::protocol::Request;
 use self::session::parse_destination;
-use super::failure::{Failure, Outcome, WELL};
+use super::failure::{Failure, Outcome, well_if};
 use super::verdict::{self, Level};
 use super::{table, terminal};
 use crate::config::words::joined;
@@ -82,7 +83,7 @@ pub(crate) struct Apply {
     /// Remove a host that is no longer in `nodes` without logging in to it
     #[arg(long, value_name = "NODE")]
     remove: Vec<String>,
-    /// Reload even if a failing check leaves an address unserved
+    /// Apply even if that leaves an address unserved
     #[arg(long)]
     force: bool,
 }
@@ -109,17 +110,19 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
         |failure: Failure| printable(Failure { what: failure.what + "\nNothing was changed.", ..failure });
     let (goal, is_private, mut hosts) = gather(arguments).map_err(unchanged)?;
     let plan = plan::plan(&goal, &hosts.survey).map_err(Failure::refused).map_err(unchanged)?;
+    let mut level = None;
     if plan.steps.is_empty() {
         table::item(format_args!("Nothing to do on {}.", hosts.names(hosts.survey.hosts.keys())));
-    } else if review(arguments, &goal, &plan, &mut hosts).map_err(unchanged)? {
-        Execution { goal: &goal, plan: &plan, hosts: &mut hosts, is_private, is_forced: arguments.force }
+    } else if let Some(forecast) = review(arguments, &goal, &plan, &mut hosts).map_err(unchanged)? {
+        let is_forced = arguments.force;
+        Execution { goal: &goal, plan: &plan, forecast: &forecast, hosts: &mut hosts, is_private, is_forced }
             .run()
             .map_err(printable)?;
         table::say("Done.");
-        print_verdict(&goal, &mut hosts);
+        level = print_verdict(&goal, &mut hosts);
     }
     print_left_out(&goal, &plan, &hosts);
-    Ok(WELL)
+    Ok(well_if(level != Some(Level::Outage)))
 }
 
 /// Reads the configuration, and logs in to the hosts. Also returns whether the files are private.
@@ -139,10 +142,19 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, bool, Hosts)> {
     Ok((Goal { files, file, rotates_key: arguments.rotate_key, fresh_key }, is_private, hosts))
 }
 
-/// Checks and shows the plan. Returns whether it is to be carried out.
-fn review(arguments: &Apply, goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<bool> {
-    let moves = preview::check(goal, plan, hosts)?;
-    preview::print(goal, plan, hosts, moves.as_ref());
+/// Checks and shows the plan. Returns none if it is not to be carried out.
+fn review(arguments: &Apply, goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Option<Forecast>> {
+    let forecast = preview::check(goal, plan, hosts)?;
+    preview::print(goal, plan, hosts, &forecast);
+    // The forecast knows nothing of the nodes that join.
+    if !arguments.force
+        && plan.added.is_empty()
+        && let Some(address) = hosts.survey.statuses().next().and_then(|now| forecast.lost_address(now))
+    {
+        return Err(Failure::refused(format!(
+            "no node could serve {address} afterwards: undrain or repair one first, or add `--force`"
+        )));
+    }
     if !arguments.yes {
         table::say("\nSteps:");
         for (at, step) in plan.steps.iter().enumerate() {
@@ -155,10 +167,11 @@ fn review(arguments: &Apply, goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Out
             terminal::confirm("Apply this?", "not applied")?;
         }
     }
-    Ok(!arguments.dry_run)
+    Ok((!arguments.dry_run).then_some(forecast))
 }
 
-fn print_verdict(goal: &Goal, hosts: &mut Hosts) {
+/// Returns none if no daemon answers.
+fn print_verdict(goal: &Goal, hosts: &mut Hosts) -> Option<Level> {
     let mut nodes: Vec<_> =
         goal.file.nodes.iter().copied().filter(|node| hosts.sessions.contains_key(node)).collect();
     nodes.sort_by_key(|node| *node != hosts.survey.local);
@@ -166,16 +179,18 @@ fn print_verdict(goal: &Goal, hosts: &mut Hosts) {
     while let Some(status) =
         nodes.iter().find_map(|node| hosts.session(*node).ask::<Option<Status>>(&Request::Status).ok()?)
     {
-        let is_settled = matches!(Level::of(&status), Level::Healthy | Level::Maintenance);
+        let level = Level::of(&status);
+        let is_settled = matches!(level, Level::Healthy | Level::Maintenance);
         if is_settled || start.elapsed() >= SETTLE_TIMEOUT {
             verdict::print(&status);
             if !is_settled {
                 table::say("`standin status` shows more.");
             }
-            return;
+            return Some(level);
         }
         sleep(Duration::from_millis(100));
     }
+    None
 }
 
 /// What remains for the operator to do.

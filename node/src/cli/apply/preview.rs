@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use similar::TextDiff;
+use standin_core::cluster::Status;
 
 use super::disk::PREVIOUS;
 use super::files::Files;
@@ -20,8 +21,32 @@ use crate::cli::terminal::{Colour, paint};
 /// The most moves that are listed.
 const MOVES_SHOWN: usize = 20;
 
-/// Checks the files on each host that is to load or start them, all at once. Returns the output of `standin plan`.
-pub(super) fn check(goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Option<Value>> {
+/// What the hosts expect of the new files.
+#[derive(Default)]
+pub(super) struct Forecast {
+    /// Each host's output of `standin plan`.
+    plans: Vec<Value>,
+    /// The units that run on each host, and that the files hand to its daemon.
+    pub(super) running_units: BTreeMap<IpAddr, Vec<String>>,
+}
+
+impl Forecast {
+    /// An address that is available now, and that no node could serve.
+    pub(super) fn lost_address(&self, status: &Status) -> Option<IpAddr> {
+        let moves = self.plans.first().into_iter().flat_map(|plan| items(plan, "moves"));
+        let lost =
+            moves.filter(|one| !one["from"].is_null() && one["to"].is_null() && one["removed"] != true);
+        let mut lost = lost.filter_map(|one| one["address"].as_str()?.parse().ok());
+        lost.find(|address| status.unavailable().all(|one| one != *address))
+    }
+}
+
+fn items<'a>(plan: &'a Value, name: &str) -> &'a [Value] {
+    plan[name].as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Checks the files on each host that is to load or start them, all at once.
+pub(super) fn check(goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Forecast> {
     let is_news = |node: &IpAddr| {
         hosts.survey.hosts.get(node).is_some_and(|host| match &host.active {
             Some(active) => active.without_temporary() != goal.files,
@@ -31,7 +56,9 @@ pub(super) fn check(goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Opti
     let nodes: Vec<_> = goal.file.nodes.iter().copied().filter(is_news).collect();
     let request = Request::Check { files: goal.files.clone(), with_moves: !plan.founds };
     nodes.iter().for_each(|node| hosts.session(*node).send(&request));
-    let (mut errors, mut restarts, mut moves) = (Vec::new(), BTreeSet::new(), None);
+    let mut errors = Vec::new();
+    let mut restarts = BTreeSet::new();
+    let mut forecast = Forecast::default();
     let mut warnings: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
     for node in nodes {
         let name = hosts.name(node);
@@ -40,7 +67,10 @@ pub(super) fn check(goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Opti
         errors.extend(found.errors.iter().map(|error| format!("{name}: {error}")));
         found.warnings.into_iter().for_each(|warning| warnings.entry(warning).or_default().push(node));
         restarts.extend(found.restarts);
-        moves = moves.or(found.plan);
+        forecast.plans.extend(found.plan);
+        if !found.running_units.is_empty() {
+            forecast.running_units.insert(node, found.running_units);
+        }
     }
     errors.extend(restarts.iter().map(|change| {
         format!("{change}, which this command does not do: see \"Restart the daemons\" in docs/guides/maintenance.md")
@@ -58,10 +88,10 @@ pub(super) fn check(goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Opti
         );
         lines.for_each(|line| table::say(printable(line)));
     }
-    Ok(moves)
+    Ok(forecast)
 }
 
-pub(super) fn print(goal: &Goal, plan: &Plan, hosts: &Hosts, moves: Option<&Value>) {
+pub(super) fn print(goal: &Goal, plan: &Plan, hosts: &Hosts, forecast: &Forecast) {
     print_differences(goal, hosts);
     if plan.founds {
         table::item(format_args!("This founds a new cluster of {}.", hosts.names(&plan.added)));
@@ -74,7 +104,7 @@ pub(super) fn print(goal: &Goal, plan: &Plan, hosts: &Hosts, moves: Option<&Valu
     if plan.changes_key {
         table::item("The cluster key changes.");
     }
-    moves.iter().for_each(|moves| print_moves(moves, hosts));
+    print_moves(&forecast.plans, hosts);
 }
 
 /// Shows the change from the active files, and whatever else a host has on disk.
@@ -130,19 +160,18 @@ pub(super) fn printable(line: &str) -> String {
     line.replace(|letter: char| letter.is_control() && letter != '\t', "\u{fffd}")
 }
 
-fn print_moves(plan: &Value, hosts: &Hosts) {
-    let items = |name: &str| plan[name].as_array().map_or(&[][..], Vec::as_slice);
+fn print_moves(plans: &[Value], hosts: &Hosts) {
+    let Some(moves) = plans.first().map(|plan| items(plan, "moves")) else { return };
     let name = |node: &Value| {
         node.as_str().and_then(|node| node.parse().ok()).map_or("no node".into(), |node| hosts.name(node))
     };
-    for one in items("units_stopped") {
-        table::item(format_args!(
-            "Unit {} stops on {}.",
-            one["unit"].as_str().unwrap_or_default(),
-            name(&one["node"])
-        ));
+    // Only a host itself knows of the units that its daemon does not control yet.
+    let stopped = plans.iter().flat_map(|plan| items(plan, "units_stopped"));
+    let stopped = stopped.map(|one| (one["unit"].as_str().unwrap_or_default(), name(&one["node"])));
+    for (unit, node) in BTreeSet::from_iter(stopped) {
+        table::item(format_args!("Unit {unit} stops on {node}."));
     }
-    for one in items("moves").iter().take(MOVES_SHOWN) {
+    for one in moves.iter().take(MOVES_SHOWN) {
         let (address, from, to) =
             (one["address"].as_str().unwrap_or_default(), name(&one["from"]), name(&one["to"]));
         table::item(match (one["new"] == true, one["removed"] == true) {
@@ -151,7 +180,7 @@ fn print_moves(plan: &Value, hosts: &Hosts) {
             _ => format!("{address} moves from {from} to {to}."),
         });
     }
-    match items("moves").len() {
+    match moves.len() {
         0 => table::say("No address moves."),
         count if count > MOVES_SHOWN => {
             table::say(format_args!("{} more addresses change.", count - MOVES_SHOWN));

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use standin_core::cluster::Status;
@@ -13,6 +14,10 @@ use super::files::Files;
 
 /// The first line that a host prints. It changes with this protocol.
 pub(super) const GREETING: &str = "standin apply-host 1";
+
+/// `apply` sends an empty line this often. A host gives its lock up after a longer silence, since the other may have lost power.
+pub(super) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 pub(super) type Secret = [u8; 32];
 
@@ -35,6 +40,8 @@ pub(super) enum Request {
     Start { forget_list: bool },
     /// Stops and disables it.
     Stop,
+    /// Starts these units again, which the daemon stops because it has just lost them from its file.
+    RestartUnits(Vec<String>),
     /// Answers with the daemon's status, or with none if it does not run.
     Status,
     /// Stores what a later run has to finish, or removes that.
@@ -85,6 +92,8 @@ pub(super) struct Findings {
     pub(super) warnings: Vec<String>,
     /// The changes that a reload cannot make.
     pub(super) restarts: Vec<String>,
+    /// The units that run already, and that the files hand to the daemon.
+    pub(super) running_units: Vec<String>,
     /// The output of `standin plan --json`.
     pub(super) plan: Option<serde_json::Value>,
 }

@@ -4,13 +4,14 @@ use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use serde::de::DeserializeOwned;
 
-use super::protocol::{GREETING, Request};
+use super::protocol::{GREETING, KEEPALIVE_INTERVAL, Request};
 
 /// The only command that a shell sees. `$0` is the program. sudo's prompt is a line of its own, and its messages come with it.
 const BECOME_ROOT: &str = r#"exec 2>&1; p=$(command -v "$0") || exit 127
@@ -53,7 +54,7 @@ pub(super) fn parse_destination(text: &str) -> Result<String, &'static str> {
 pub(super) struct Session {
     child: Child,
     /// Closing it ends the other side.
-    input: ChildStdin,
+    input: Arc<Mutex<ChildStdin>>,
     lines: Receiver<String>,
 }
 
@@ -83,8 +84,17 @@ impl Session {
             }
         };
         thread::Builder::new().spawn(read).map_err(|error| format!("cannot start a thread: {error}"))?;
-        let mut session = Self { child, input, lines };
+        let mut session = Self { child, input: Arc::new(Mutex::new(input)), lines };
         session.log_in(destination.unwrap_or("this host"), password)?;
+        let input = Arc::downgrade(&session.input);
+        let keep_alive = move || {
+            while input.upgrade().is_some_and(|input| write_line(&input, "")) {
+                thread::sleep(KEEPALIVE_INTERVAL);
+            }
+        };
+        thread::Builder::new()
+            .spawn(keep_alive)
+            .map_err(|error| format!("cannot start a thread: {error}"))?;
         Ok(session)
     }
 
@@ -99,7 +109,7 @@ impl Session {
                 if std::mem::replace(&mut has_tried, true) || password.is_none() {
                     *password = Some(ask_password(place)?);
                 }
-                let _ = writeln!(self.input, "{}", password.as_deref().unwrap_or_default());
+                write_line(&self.input, password.as_deref().unwrap_or_default());
             } else if !line.is_empty() {
                 last = line;
             }
@@ -135,9 +145,8 @@ impl Session {
 
     /// An error shows when the reply is read.
     pub(super) fn send(&mut self, request: &Request) {
-        let line =
-            serde_json::to_string(request).expect("a request has no map with other keys than text") + "\n";
-        let _ = self.input.write_all(line.as_bytes());
+        let line = serde_json::to_string(request).expect("a request has no map with other keys than text");
+        write_line(&self.input, &line);
     }
 
     pub(super) fn receive<T: DeserializeOwned>(&self) -> Result<T, String> {
@@ -154,6 +163,11 @@ impl Session {
         self.send(request);
         self.receive()
     }
+}
+
+/// Returns whether the other side still reads.
+fn write_line(input: &Mutex<ChildStdin>, line: &str) -> bool {
+    input.lock().is_ok_and(|mut input| writeln!(input, "{line}").is_ok())
 }
 
 fn ask_password(place: &str) -> Result<String, String> {

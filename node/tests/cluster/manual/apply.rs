@@ -61,6 +61,9 @@ fn one_command_founds_and_changes_a_cluster() {
         ),
     );
     fails("standin apply --yes new.toml", 78, "previous configuration again");
+    reader.on(0, &format!("standin drain b; sed '1a witnesses = [\"10.0.0.1\"]' {FILE} >new.toml"));
+    fails("standin apply --yes new.toml", 1, "no node could serve 192.0.2.10");
+    reader.on(0, "standin undrain b");
     reader.on(0, &format!("sed -i '1s/]$/, \"10.0.0.3\"]/' {FILE}"));
     fails("standin apply --yes", 1, "10.0.0.3: ssh cannot log in");
     reader.start_sshd([2]);
