@@ -2,7 +2,7 @@
 //! `CONFIG_INET_DIAG_DESTROY`, which some distributions lack).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, UdpSocket};
 
 use nix::errno::Errno;
 use standin_core::cluster::Connection;
@@ -81,6 +81,28 @@ impl ConnectionKiller {
 
 pub(super) fn kill_connections(ends: &[LocalEnd]) -> Result<BTreeMap<IpAddr, Killed>, Errno> {
     kill_some(ends, |_| true)
+}
+
+/// Destroys the client's socket of each of these connections whose client is on this host, and whose server is not.
+pub(super) fn kill_local_clients(connections: &[Connection]) -> Result<(), Errno> {
+    let clients: BTreeSet<_> = connections.iter().map(|one| one.client.ip()).collect();
+    let local = clients.into_iter().filter(|client| UdpSocket::bind((*client, 0)).is_ok());
+    let mut ends: Vec<_> = local.map(LocalEnd::anywhere).collect();
+    if ends.is_empty() {
+        return Ok(());
+    }
+    ends.extend(connections.first().map(|one| LocalEnd::anywhere(one.server.ip())));
+    let mut kernel = TcpSockets::open()?;
+    let sockets = kernel.list(&ends, CONNECTED)?;
+    // A socket's own end counts as its server.
+    let by_ends: BTreeMap<_, _> = sockets.iter().map(|socket| (socket.connection(), socket)).collect();
+    for one in connections.iter().filter(|one| !by_ends.contains_key(one)) {
+        if let Some(socket) = by_ends.get(&Connection::new(one.client, one.server)) {
+            // It may have been closed meanwhile.
+            let _ = kernel.destroy(socket);
+        }
+    }
+    Ok(())
 }
 
 /// Destroys the connections of the addresses that are meant as a `whole`, and the [unsilenced](Which::Unsilenced) ones of

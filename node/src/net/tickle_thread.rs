@@ -11,7 +11,7 @@ use nix::libc;
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::cluster::Connection;
 
-use super::{conntrack, tickle};
+use super::{conntrack, tcp_kill, tickle};
 
 /// The sequence and acknowledgement numbers of a connection's tickles. Any does for a client, but Linux's connection
 /// tracking takes a packet for invalid unless both numbers lie in the past. That holds for exactly one of these.
@@ -102,6 +102,10 @@ fn send(connections: &[Connection], on: &Interface, numbers: [u32; 2]) -> io::Re
             sent = socket.send_to(&packet, &to);
         }
         result = sent.map(drop).and(result);
+    }
+    // An IPv6 client on this host keeps its cached route to the previous holder, and would reply to a tickle that way.
+    if source.is_ipv6() && numbers == NUMBERS[0] {
+        result = tcp_kill::kill_local_clients(connections).map_err(io::Error::from).and(result);
     }
     result
 }

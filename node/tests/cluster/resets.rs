@@ -1,6 +1,7 @@
 //! Idle clients are reset when their address moves.
 
-use std::net::IpAddr;
+use std::io::{ErrorKind, Read as _};
+use std::net::{IpAddr, TcpListener, TcpStream};
 use std::process::Command;
 use std::time::Duration;
 
@@ -90,6 +91,20 @@ fn idle_clients_are_reset_after_a_power_loss_a_drain_and_the_last_hosts_drain() 
     // It would wait for a successor.
     drain.kill().unwrap();
     drain.wait().unwrap();
+}
+
+#[test]
+fn an_idle_ipv6_client_on_the_next_holder_is_reset() {
+    let Some(bed) = cluster("resets-local", 3) else { return };
+    shell(&bed, 1, "ip address add fd78::f1/64 dev eth1 nodad");
+    let listener = bed.inside(0, || TcpListener::bind("[fd78::1]:7")).unwrap().unwrap();
+    let mut client = bed.inside(1, || TcpStream::connect("[fd78::1]:7")).unwrap().unwrap();
+    let _server = listener.accept().unwrap();
+    has_metric(&bed, 1, "standin_connections_standby 1");
+    shell(&bed, 0, &format!("{STANDIN} drain 0"));
+    client.set_read_timeout(Some(RESET_LIMIT)).unwrap();
+    let error = client.read(&mut [0]).unwrap_err();
+    assert_in_time!(error.kind() != ErrorKind::WouldBlock, "the client still waits");
 }
 
 #[test]
