@@ -250,7 +250,7 @@ fn command_line(step: &Step) -> String {
         Work::Tests(suite) => suite.description(),
         Work::Run(kind, name, args) => format!("cargo run {kind} {name} -- {}", args.join(" ")),
         Work::Kernel(options, tests) => {
-            [&["tests/kernels/run"], options, &["target/debug"], tests].concat().join(" ")
+            [&["tests/kernels/run"], *options, &["target/debug"], tests].concat().join(" ")
         }
         Work::Replay => "standin-sim replay --each target/recordings".into(),
         Work::Tidy => "cargo xtask tidy".into(),
