@@ -271,7 +271,9 @@ impl Active {
         let floating =
             file.addresses.iter().chain(&self.file.addresses).map(|one| one.public.address).collect();
         let nodes = file.nodes.iter().flat_map(|node| file.addresses_of_node(*node)).collect();
-        self.addresses = Arc::new(ClusterAddresses { floating, nodes });
+        let ipv4 = served.clone().filter(|one| one.public.address.is_ipv4());
+        let ipv4_interfaces = ipv4.flat_map(|one| one.public.interfaces.iter().cloned()).collect();
+        self.addresses = Arc::new(ClusterAddresses { floating, nodes, ipv4_interfaces });
         self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
         self.metrics.name_nodes(file.names.clone());
         self.edits.activated(&file, &sources, labels);

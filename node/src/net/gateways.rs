@@ -12,7 +12,6 @@ use std::time::Duration;
 use netlink_packet_core::NLM_F_DUMP;
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::libc;
-use standin_core::address_options::is_link_local;
 use standin_core::cluster::GatewayProbe;
 use tokio::sync::oneshot;
 
@@ -31,11 +30,13 @@ const TIMEOUT: Duration = Duration::from_millis(180);
 /// The length of `struct ndmsg`.
 const NEIGHBOUR_HEADER: usize = 12;
 
-/// The addresses that are never a default gateway.
+/// The cluster's addresses. None of them is a default gateway.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterAddresses {
     pub(crate) floating: BTreeSet<IpAddr>,
     pub(crate) nodes: BTreeSet<IpAddr>,
+    /// The interfaces on which this host may serve an IPv4 address.
+    pub(crate) ipv4_interfaces: BTreeSet<String>,
 }
 
 #[derive(Debug, Default)]
@@ -123,7 +124,7 @@ impl Probe {
         if answer.is_none() {
             *lock(memory).failures.entry(self.link.name.clone()).or_default() += 1;
         }
-        let is_numbered = source.is_some() && self.own.iter().any(|(own, _)| !is_link_local(*own));
+        let is_numbered = source.is_some() && self.is_numbered();
         report(match answer {
             Some(_) if is_default && is_numbered && !is_guest => GatewayProbe::Reached,
             Some(_) => GatewayProbe::OtherReached,
@@ -136,6 +137,10 @@ impl Probe {
     /// The next hop to ask, with whether it is a default gateway; and whether the host has any default route.
     fn target(&self, memory: &mut Memory) -> io::Result<(Option<(IpAddr, bool)>, bool)> {
         memory.next_hops.refresh()?;
+        // An IPv6 gateway is of no use to the clients of an IPv4 address.
+        if self.serves_ipv4() && !self.is_numbered() && !memory.next_hops.has_ipv4_default_route() {
+            return Ok((None, false));
+        }
         let is_foreign = |hop| !self.cluster.floating.contains(&hop) && !self.cluster.nodes.contains(&hop);
         let hops = memory.next_hops.on(self.link.index);
         let mut hops: Vec<_> = hops.map(|(hop, is_default)| (hop, is_default && is_foreign(hop))).collect();
@@ -145,6 +150,18 @@ impl Probe {
         hops.truncate(GATEWAYS_MAX);
         let failures = memory.failures.get(&self.link.name).copied().unwrap_or(0);
         Ok((failures.checked_rem(hops.len()).map(|at| hops[at]), memory.next_hops.has_default_route()))
+    }
+
+    fn serves_ipv4(&self) -> bool {
+        self.cluster.ipv4_interfaces.contains(&self.link.name)
+    }
+
+    /// Whether the host has an address of its own on the link: one of IPv4, if it may serve such an address there.
+    fn is_numbered(&self) -> bool {
+        self.own.iter().any(|(own, _)| match own {
+            IpAddr::V4(own) => !own.is_link_local(),
+            IpAddr::V6(own) => !own.is_unicast_link_local() && !self.serves_ipv4(),
+        })
     }
 
     /// The host's own address that is nearest to a gateway.

@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use std::time::Instant;
 
 use netlink_packet_core::{NLM_F_DUMP, Parseable as _};
+use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteType, RouteVia};
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::libc;
@@ -24,6 +25,7 @@ pub(super) struct NextHops {
     /// By the interface's index and the hop: whether it is that of a default route.
     all: BTreeMap<(u32, IpAddr), bool>,
     has_default_route: bool,
+    has_ipv4_default_route: bool,
     valid_until: Option<Instant>,
 }
 
@@ -48,6 +50,7 @@ impl NextHops {
             // Only its holder has the routes of a floating address, so they cannot decide between nodes.
             let is_default = route.header.destination_prefix_length == 0 && route.header.protocol != OWN;
             self.has_default_route |= is_default;
+            self.has_ipv4_default_route |= is_default && route.header.address_family == AddressFamily::Inet;
             for hop in next_hops(0, &route.attributes) {
                 *self.all.entry(hop).or_default() |= is_default;
             }
@@ -63,6 +66,10 @@ impl NextHops {
 
     pub(super) const fn has_default_route(&self) -> bool {
         self.has_default_route
+    }
+
+    pub(super) const fn has_ipv4_default_route(&self) -> bool {
+        self.has_ipv4_default_route
     }
 }
 

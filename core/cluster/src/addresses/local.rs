@@ -151,10 +151,7 @@ impl LocalAddresses {
             }
         }
         self.widen_scopes();
-        let places =
-            self.configured.values().flat_map(|one| one.interfaces.iter().map(move |name| (name, one)));
-        self.own =
-            OwnAddresses::new(places.map(|(name, one)| (name.clone(), one.address.is_ipv6())).collect());
+        self.own = OwnAddresses::new(self.configured.values());
         self.follow_own_addresses(cx);
         self.config_revision += 1;
         self.link_revision += 1;

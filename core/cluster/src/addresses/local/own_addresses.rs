@@ -3,23 +3,52 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use standin_base::time::{Duration, Instant};
+
+use crate::api::config::AddressConfig;
 
 /// A network manager that reconfigures an interface has added the address again by then.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// An interface, and whether the family is IPv6.
-pub(super) type Network = (String, bool);
+/// What an address of the host gives an interface.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum Reach {
+    /// Any network of a family; true for IPv6.
+    Family(bool),
+    /// This network of floating addresses: its first address, and its prefix length.
+    Network(IpAddr, u8),
+}
+
+impl Reach {
+    fn network(address: IpAddr, bits: u8) -> Self {
+        let first = match address {
+            IpAddr::V4(v4) => Ipv4Addr::from(v4.to_bits() & !u32::MAX.unbounded_shr(bits.into())).into(),
+            IpAddr::V6(v6) => Ipv6Addr::from(v6.to_bits() & !u128::MAX.unbounded_shr(bits.into())).into(),
+        };
+        Self::Network(first, bits)
+    }
+
+    /// Whether the host has this with an address and its prefix length.
+    fn is_given_by(self, address: IpAddr, bits: u8) -> bool {
+        match self {
+            Self::Family(is_ipv6) => address.is_ipv6() == is_ipv6,
+            Self::Network(first, own) => {
+                Self::network(first, own.min(bits)) == Self::network(address, own.min(bits))
+            }
+        }
+    }
+}
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct OwnAddresses {
-    /// Where floating addresses may be.
-    served: BTreeSet<Network>,
-    /// Those of them in which the host has had an address since the last reload.
-    expected: BTreeSet<Network>,
-    /// The interfaces that have one now, of any family.
+    /// Where floating addresses may be, and whether the host has had an address there since the last reload.
+    served: BTreeMap<(String, Reach), bool>,
+    /// The interfaces that have one now. Where an IPv4 address may be served, only one of IPv4 counts.
     numbered: BTreeSet<String>,
     /// The interfaces that have a link but lack an expected one, and from when on that counts.
     missing: BTreeMap<String, Instant>,
@@ -27,15 +56,35 @@ pub(super) struct OwnAddresses {
 }
 
 impl OwnAddresses {
-    pub(super) fn new(served: BTreeSet<Network>) -> Self {
+    pub(super) fn new<'a>(floating: impl Iterator<Item = &'a AddressConfig>) -> Self {
+        let mut served = BTreeMap::new();
+        for one in floating {
+            for reach in [Reach::Family(one.address.is_ipv6()), Reach::network(one.address, one.prefix)] {
+                served.extend(one.interfaces.iter().map(|name| ((name.clone(), reach), false)));
+            }
+        }
         Self { served, ..Self::default() }
     }
 
-    /// Takes in where the host has addresses of its own now.
-    pub(super) fn follow(&mut self, now: Instant, present: &BTreeSet<Network>, is_up: impl Fn(&str) -> bool) {
-        self.expected.extend(present.intersection(&self.served).cloned());
-        self.numbered = present.iter().map(|(name, _)| name.clone()).collect();
-        let missing = self.expected.difference(present).map(|(name, _)| name).filter(|name| is_up(name));
+    /// Takes in the host's own addresses, with their interfaces and prefix lengths.
+    pub(super) fn follow(
+        &mut self,
+        now: Instant,
+        own: &[(IpAddr, String, u8)],
+        is_up: impl Fn(&str) -> bool,
+    ) {
+        // A DHCP client falls back on such an address, which has no gateway.
+        let is_fallback = |address: &IpAddr| matches!(address, IpAddr::V4(v4) if v4.is_link_local());
+        let own: Vec<_> = own.iter().filter(|(address, ..)| !is_fallback(address)).collect();
+        let is_present = |(name, reach): &(String, Reach)| {
+            own.iter().any(|(address, on, bits)| on == name && reach.is_given_by(*address, *bits))
+        };
+        let serves_ipv4 = |name: &String| self.served.contains_key(&(name.clone(), Reach::Family(false)));
+        let numbered = own.iter().filter(|(address, name, _)| address.is_ipv4() || !serves_ipv4(name));
+        self.numbered = numbered.map(|(_, name, _)| name.clone()).collect();
+        self.served.iter_mut().for_each(|(place, is_expected)| *is_expected |= is_present(place));
+        let missing = self.served.iter().filter(|(place, is_expected)| **is_expected && !is_present(place));
+        let missing = missing.map(|((name, _), _)| name).filter(|name| is_up(name));
         let counts_from = |name| self.missing.get(name).copied().unwrap_or(now + GRACE);
         self.missing = missing.map(|name| (name.clone(), counts_from(name))).collect();
         self.due = self.missing.values().copied().filter(|at| now < *at).min();
@@ -52,5 +101,34 @@ impl OwnAddresses {
     /// When to [`follow`](Self::follow) again.
     pub(super) const fn next_deadline(&self) -> Option<Instant> {
         self.due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+
+    /// Whether eth0, which serves 192.0.2.10/24, counts as lost and as numbered after its addresses have been replaced.
+    fn after_change(before: &[&str], after: &[&str]) -> (bool, bool) {
+        let floating = AddressConfig::new([192, 0, 2, 10].into(), 24, vec!["eth0".into()]);
+        let mut own = OwnAddresses::new([&floating].into_iter());
+        for addresses in [before, after] {
+            let all: Vec<_> =
+                addresses.iter().map(|text| (text.parse().unwrap(), "eth0".into(), 24)).collect();
+            own.follow(Instant::START, &all, |_| true);
+        }
+        (own.lost(Instant::START + GRACE).count() == 1, own.is_numbered("eth0"))
+    }
+
+    #[test]
+    fn only_an_address_that_reaches_as_far_replaces_a_lost_one() {
+        assert_eq!(after_change(&["192.0.2.1"], &["192.0.2.2"]), (false, true));
+        assert_eq!(after_change(&["192.0.2.1"], &["198.51.100.1"]), (true, true));
+        assert_eq!(after_change(&["192.0.2.1", "198.51.100.1"], &["192.0.2.1"]), (false, true));
+        assert_eq!(after_change(&["198.51.100.1"], &["203.0.113.1"]), (false, true));
+        assert_eq!(after_change(&["198.51.100.1"], &["169.254.3.3"]), (true, false));
+        assert_eq!(after_change(&[], &["2001:db8::1"]), (false, false));
     }
 }

@@ -88,8 +88,9 @@ impl LocalAddresses {
     }
 
     pub(super) fn follow_own_addresses(&mut self, cx: &mut Context<'_>) {
-        let present = self.own_places().map(|(address, name, _)| (name.clone(), address.is_ipv6())).collect();
-        self.own.follow(cx.now, &present, |name| self.kernel.is_up(name));
+        let own: Vec<_> =
+            self.own_places().map(|(address, name, bits)| (address, name.clone(), bits)).collect();
+        self.own.follow(cx.now, &own, |name| self.kernel.is_up(name));
         let known = self.has_existed.len();
         self.has_existed
             .extend(self.interfaces.keys().filter(|name| self.kernel.has_interface(name)).cloned());
