@@ -254,6 +254,23 @@ impl Addresses {
         self.serial_file.written(cx, result);
     }
 
+    /// A job that releases an address has ended. If it has failed while a peer serves that too, as after a pair's split,
+    /// the packet fence ends the conflict.
+    pub(crate) fn removal_finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        address: IpAddr,
+        result: Result<(), AddressError>,
+        peers: &Peers,
+        quorum: &Quorum,
+    ) {
+        let is_shared = || peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
+        if result.is_err() && self.is_unwanted(address, quorum) && is_shared() {
+            self.blocked_revision += u64::from(self.blocked.insert(address));
+        }
+        self.local.job_finished(cx, address, false, result);
+    }
+
     /// A job that adds or removes an address has ended.
     #[inline]
     pub(crate) fn job_finished(

@@ -245,11 +245,11 @@ impl Node {
             }
             (Purpose::RemoveAddress(address), Done::Address(result)) => {
                 self.clients.removal_finished(address, result.is_ok());
-                self.addresses.job_finished(cx, address, false, result);
+                self.addresses.removal_finished(cx, address, result, &self.peers, &self.quorum);
             }
             (Purpose::DetachAddress(address), Done::Address(result)) => {
                 self.clients.address_detached(address);
-                self.addresses.job_finished(cx, address, false, result);
+                self.addresses.removal_finished(cx, address, result, &self.peers, &self.quorum);
             }
             (Purpose::DestroyConnections(address), Done::Finished) => {
                 if self.addresses.sockets_destroyed(address) {
