@@ -173,7 +173,9 @@ impl Leases {
             self.quarantine.stop_deferring();
         }
         let hears_me = self.me.0 >= Members::MAX || report.hears.contains(self.me);
-        if hears_me && self.partner().is_some() {
+        // A late copy must not delay the takeover from a partner that has died since.
+        let is_copy = || report.life == self.grants.incarnation(from) && number <= self.grants.number(from);
+        if hears_me && self.partner().is_some() && !is_copy() {
             self.pair.mutual_at = Some(now);
         }
         if self.mode() == Mode::Pair && !self.is_overtaken(now, from, (report.life, number)) {
