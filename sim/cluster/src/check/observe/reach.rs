@@ -46,6 +46,10 @@ impl Reach {
         self.withholds.update(now, unrouted.is_some(), WITHHELD_MAX);
     }
 
+    pub(crate) fn has_uplink(&self, from: Moment) -> bool {
+        self.lacks_uplink.was(false, from)
+    }
+
     /// Whether it has surely withheld no address since `from`.
     pub(crate) fn is_flawless(&self, from: Moment) -> bool {
         self.lacks_uplink.was(false, from)

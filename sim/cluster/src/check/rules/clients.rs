@@ -98,7 +98,9 @@ impl Tracked {
         let from = seen.horizon(world.now()).filter(|from| seen.lists_changed <= *from)?;
         let nodes = seen.agreed(from)?.0 & seen.hosts.steady(from);
         let informant = nodes.iter().find(|host| self.known_to.contains_key(host))?;
-        nodes.contains(holder).then(|| format!("{informant} knows of that connection"))
+        // Without an uplink it cannot make sure of that.
+        let has_uplink = seen.hosts.get(holder).eligibility.reach.has_uplink(from);
+        (nodes.contains(holder) && has_uplink).then(|| format!("{informant} knows of that connection"))
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
-use standin_cluster::{AddressConfig, Config, Status, Warning};
+use standin_cluster::{AddressConfig, AddressStatus, Config, Status, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -26,7 +26,7 @@ const GRACE: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy)]
 struct Wait {
     since: Moment,
-    /// It has begun with the address's arrival.
+    /// It has begun with the address's arrival, and `start-timeout`, which applies once, has not shown yet.
     is_start: bool,
 }
 
@@ -35,6 +35,10 @@ pub(super) struct ServiceStatus {
     /// The addresses with units that each host served at the last tick.
     served: BTreeMap<(HostId, IpAddr), Option<Wait>>,
     looked: u64,
+}
+
+fn has_failed(address: &AddressStatus) -> bool {
+    address.service_outage.as_ref().is_some_and(|outage| outage.failed)
 }
 
 fn judge(status: &Status, file: &Config, address: IpAddr, is_start: bool, waited: Duration) -> Verdict {
@@ -53,8 +57,7 @@ fn judge(status: &Status, file: &Config, address: IpAddr, is_start: bool, waited
         return Err(Violation::safety("long-start-is-a-problem", what("reports no problem")));
     }
     let limit = members_of_group(file, address).filter_map(|one| one.start_timeout).max();
-    let has_failed = one.service_outage.as_ref().is_some_and(|outage| outage.failed);
-    if is_start && limit.is_some_and(|limit| waited > limit + NOTICED) && !has_failed {
+    if is_start && limit.is_some_and(|limit| waited > limit + NOTICED) && !has_failed(one) {
         return Err(Violation::liveness("start-is-limited", what("has not applied `start-timeout`")));
     }
     Ok(())
@@ -79,14 +82,15 @@ impl Rule for ServiceStatus {
                 {
                     wait = Wait { since: now, is_start: false };
                 }
-                self.served.insert((host, address), lacks_unit.then_some(wait));
                 let waited = now.since(wait.since);
                 if let Some(status) =
                     (lacks_unit && waited > NOTICED).then(|| host::status(world, host)).flatten()
                 {
                     self.looked += 1;
                     judge(&status, &it.file, address, wait.is_start, waited)?;
+                    wait.is_start &= !status.address(address).is_some_and(has_failed);
                 }
+                self.served.insert((host, address), lacks_unit.then_some(wait));
             }
         }
         Ok(())
