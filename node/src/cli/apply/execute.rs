@@ -149,6 +149,7 @@ impl Execution<'_> {
 
     /// Undoes steps, of which the last was refused.
     fn restore(&mut self, steps: &[Step]) -> Result<(), String> {
+        let mut reloaded = Vec::new();
         for (at, step) in steps.iter().enumerate().rev() {
             if let Step::Stop(node) = step {
                 table::sentence(format_args!("Starting {} again", self.hosts.name(*node)));
@@ -169,12 +170,18 @@ impl Execution<'_> {
                     };
                     self.ask::<Option<String>>(*node, &request)?.map_or(Ok(()), Err)?;
                 }
-                if has_reloaded && let Some(units) = self.forecast.running_units.get(node) {
-                    table::sentence(format_args!("Starting {} there again", units.join(", ")));
-                    self.ask::<()>(*node, &Request::RestartUnits(units.clone()))?;
-                }
+                reloaded.extend(has_reloaded.then_some(*node));
             }
         }
-        Ok(())
+        let mut failures = Vec::new();
+        for (node, units) in self.forecast.running_units.iter().filter(|(node, _)| reloaded.contains(node)) {
+            table::sentence(format_args!(
+                "Starting {} on {} again",
+                units.join(", "),
+                self.hosts.name(*node)
+            ));
+            failures.extend(self.ask::<()>(*node, &Request::RestartUnits(units.clone())).err());
+        }
+        if failures.is_empty() { Ok(()) } else { Err(failures.join("\n")) }
     }
 }

@@ -38,7 +38,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(30);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a daemon may take to begin stopping a unit that has left its file.
 const UNIT_STOP_DELAY: Duration = Duration::from_secs(6);
-/// How long that stop may take: systemd's default.
+/// How long the stops may take: systemd's default.
 const UNIT_STOP_TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -294,12 +294,15 @@ fn stop() -> Result<(), String> {
 /// Waits until the daemon has stopped the units, or it would undo their start.
 fn restart_units(units: &[String]) -> Result<(), String> {
     let start = Instant::now();
-    let is_pending = |unit: &String| match services::unit_state(unit).as_str() {
-        "inactive" | "failed" => false,
-        "deactivating" => start.elapsed() < UNIT_STOP_TIMEOUT,
-        _ => start.elapsed() < UNIT_STOP_DELAY,
-    };
-    while units.iter().any(is_pending) {
+    // It stops them one after another.
+    let mut last_stop = start;
+    while start.elapsed() < UNIT_STOP_TIMEOUT && last_stop.elapsed() < UNIT_STOP_DELAY {
+        let states: Vec<_> = units.iter().map(|unit| services::unit_state(unit)).collect();
+        if states.iter().all(|state| state == "inactive" || state == "failed") {
+            break;
+        } else if states.iter().any(|state| state == "deactivating") {
+            last_stop = Instant::now();
+        }
         sleep(POLL_INTERVAL);
     }
     let mut command = Command::new("systemctl");
