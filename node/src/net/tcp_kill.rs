@@ -83,35 +83,42 @@ pub(super) fn kill_connections(ends: &[LocalEnd]) -> Result<BTreeMap<IpAddr, Kil
     kill_some(ends, |_| true)
 }
 
-/// Destroys the client's socket of each of these connections whose client is on this host, and whose server is not.
+/// Destroys the client's socket of each of these connections to one address whose client is on this host, and whose server is not.
 pub(super) fn kill_local_clients(connections: &[Connection]) -> Result<(), Errno> {
     let clients: BTreeSet<_> = connections.iter().map(|one| one.client.ip()).collect();
     let local = clients.into_iter().filter(|client| UdpSocket::bind((*client, 0)).is_ok());
-    let mut ends: Vec<_> = local.map(LocalEnd::anywhere).collect();
-    if ends.is_empty() {
+    let clients: Vec<_> = local.map(LocalEnd::anywhere).collect();
+    if clients.is_empty() {
         return Ok(());
     }
-    ends.extend(connections.first().map(|one| LocalEnd::anywhere(one.server.ip())));
     let mut kernel = TcpSockets::open()?;
-    let sockets = kernel.list(&ends, CONNECTED)?;
-    // A socket's own end counts as its server.
-    let by_ends: BTreeMap<_, _> = sockets.iter().map(|socket| (socket.connection(), socket)).collect();
-    for one in connections.iter().filter(|one| !by_ends.contains_key(one)) {
-        if let Some(socket) = by_ends.get(&Connection::new(one.client, one.server)) {
+    let sockets = kernel.list(&clients, CONNECTED)?;
+    let server = [LocalEnd::anywhere(connections[0].server.ip())];
+    let served = kernel.serving(&server, &translations(&server), CONNECTED)?;
+    let served: BTreeSet<_> = served.into_iter().map(|(_, connection)| connection).collect();
+    for socket in sockets {
+        // A socket's own end counts as its server.
+        let reversed = socket.connection();
+        let connection = Connection::new(reversed.client, reversed.server);
+        if connections.contains(&connection) && !served.contains(&connection) {
             // It may have been closed meanwhile.
-            let _ = kernel.destroy(socket);
+            let _ = kernel.destroy(&socket);
         }
     }
     Ok(())
 }
 
+fn translations(ends: &[LocalEnd]) -> Translations {
+    match conntrack::count() {
+        ..=TRACKED_MAX => conntrack::translations(&ends.iter().map(|end| end.address).collect()),
+        _ => Translations::new(),
+    }
+}
+
 /// Destroys the connections of the addresses that are meant as a `whole`, and the [unsilenced](Which::Unsilenced) ones of
 /// the others.
 fn kill_some(ends: &[LocalEnd], whole: impl Fn(IpAddr) -> bool) -> Result<BTreeMap<IpAddr, Killed>, Errno> {
-    let translations = match conntrack::count() {
-        ..=TRACKED_MAX => conntrack::translations(&ends.iter().map(|end| end.address).collect()),
-        _ => Translations::new(),
-    };
+    let translations = translations(ends);
     let (mut kernel, mut all) = (TcpSockets::open()?, BTreeMap::<_, Killed>::new());
     for (socket, connection) in kernel.serving(ends, &translations, CONNECTED)? {
         let address = connection.server.ip();
