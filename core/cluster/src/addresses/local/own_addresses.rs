@@ -32,6 +32,10 @@ impl Reach {
         Self::Network(first, bits)
     }
 
+    const fn is_ipv6(self) -> bool {
+        matches!(self, Self::Family(true) | Self::Network(IpAddr::V6(_), _))
+    }
+
     /// Whether the host has this with an address and its prefix length.
     fn is_given_by(self, address: IpAddr, bits: u8) -> bool {
         match self {
@@ -46,8 +50,9 @@ impl Reach {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct OwnAddresses {
-    /// Where floating addresses may be, and whether the host has had an address there since the last reload.
-    served: BTreeMap<(String, Reach), bool>,
+    /// Where floating addresses may be, each with the interface's addresses of that family when the host last had an address
+    /// there. While one of those remains, the one that has gone may have been another program's floating address.
+    served: BTreeMap<(String, Reach), Vec<IpAddr>>,
     /// The interfaces that have one now. Where an IPv4 address may be served, only one of IPv4 counts.
     numbered: BTreeSet<String>,
     /// The interfaces that have a link but lack an expected one, and from when on that counts.
@@ -60,7 +65,7 @@ impl OwnAddresses {
         let mut served = BTreeMap::new();
         for one in floating {
             for reach in [Reach::Family(one.address.is_ipv6()), Reach::network(one.address, one.prefix)] {
-                served.extend(one.interfaces.iter().map(|name| ((name.clone(), reach), false)));
+                served.extend(one.interfaces.iter().map(|name| ((name.clone(), reach), Vec::new())));
             }
         }
         Self { served, ..Self::default() }
@@ -76,17 +81,23 @@ impl OwnAddresses {
         // A DHCP client falls back on such an address, which has no gateway.
         let is_fallback = |address: &IpAddr| matches!(address, IpAddr::V4(v4) if v4.is_link_local());
         let own: Vec<_> = own.iter().filter(|(address, ..)| !is_fallback(address)).collect();
-        let is_present = |(name, reach): &(String, Reach)| {
-            own.iter().any(|(address, on, bits)| on == name && reach.is_given_by(*address, *bits))
-        };
         let serves_ipv4 = |name: &String| self.served.contains_key(&(name.clone(), Reach::Family(false)));
         let numbered = own.iter().filter(|(address, name, _)| address.is_ipv4() || !serves_ipv4(name));
         self.numbered = numbered.map(|(_, name, _)| name.clone()).collect();
-        self.served.iter_mut().for_each(|(place, is_expected)| *is_expected |= is_present(place));
-        let missing = self.served.iter().filter(|(place, is_expected)| **is_expected && !is_present(place));
-        let missing = missing.map(|((name, _), _)| name).filter(|name| is_up(name));
+        let mut missing = Vec::new();
+        for ((name, reach), known) in &mut self.served {
+            let there =
+                || own.iter().filter(|(address, on, _)| on == name && address.is_ipv6() == reach.is_ipv6());
+            if there().any(|(address, _, bits)| reach.is_given_by(*address, *bits)) {
+                *known = there().map(|(address, ..)| *address).collect();
+            } else if there().any(|(address, ..)| known.contains(address)) {
+                known.clear();
+            } else if !known.is_empty() && is_up(name) {
+                missing.push(name);
+            }
+        }
         let counts_from = |name| self.missing.get(name).copied().unwrap_or(now + GRACE);
-        self.missing = missing.map(|name| (name.clone(), counts_from(name))).collect();
+        self.missing = missing.into_iter().map(|name| (name.clone(), counts_from(name))).collect();
         self.due = self.missing.values().copied().filter(|at| now < *at).min();
     }
 
@@ -127,6 +138,7 @@ mod tests {
         assert_eq!(after_change(&["192.0.2.1"], &["192.0.2.2"]), (false, true));
         assert_eq!(after_change(&["192.0.2.1"], &["198.51.100.1"]), (true, true));
         assert_eq!(after_change(&["192.0.2.1", "198.51.100.1"], &["192.0.2.1"]), (false, true));
+        assert_eq!(after_change(&["198.51.100.1", "192.0.2.11"], &["198.51.100.1"]), (false, true));
         assert_eq!(after_change(&["198.51.100.1"], &["203.0.113.1"]), (false, true));
         assert_eq!(after_change(&["198.51.100.1"], &["169.254.3.3"]), (true, false));
         assert_eq!(after_change(&[], &["2001:db8::1"]), (false, false));
