@@ -98,9 +98,10 @@ impl Tracked {
         let from = seen.horizon(world.now()).filter(|from| seen.lists_changed <= *from)?;
         let nodes = seen.agreed(from)?.0 & seen.hosts.steady(from);
         let informant = nodes.iter().find(|host| self.known_to.contains_key(host))?;
-        // Without an uplink it cannot make sure of that.
+        // Without an uplink, a node of a pair cannot make sure of that.
         let has_uplink = seen.hosts.get(holder).eligibility.reach.has_uplink(from);
-        (nodes.contains(holder) && has_uplink).then(|| format!("{informant} knows of that connection"))
+        (nodes.contains(holder) && (has_uplink || !is_pair))
+            .then(|| format!("{informant} knows of that connection"))
     }
 }
 

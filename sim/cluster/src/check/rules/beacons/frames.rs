@@ -162,8 +162,14 @@ impl<M: Simulated> Wire<'_, M> {
             && provider::claimed(&here.file).next().is_none();
         for (mark, age, all) in &it.sections {
             for &address in all.iter().filter(|_| *mark == Mark::Held && is_plain) {
+                // A node with kept sockets first asks its peers, for up to 0.1 s.
+                let is_new = || {
+                    let since = earlier(at, NOTICE + SLACK);
+                    let last = self.sent(host, Moment::START).find(|old| old.at <= since);
+                    age.0 == 0 && last.is_none_or(|old| !old.marks(Mark::Held, address))
+                };
                 says(
-                    self.world.host(host).kernel.holds(address),
+                    self.world.host(host).kernel.holds(address) || is_new(),
                     address,
                     "as held, which its kernel lacks,",
                 )?;

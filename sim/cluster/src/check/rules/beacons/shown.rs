@@ -203,8 +203,10 @@ impl<M: Simulated> Wire<'_, M> {
                     self.sent(other, from)
                         .filter(|it| it.at >= self.ago(at_most(it.grant + RIVAL_SILENCE + NOTICE)))
                 };
-                // A node of a pair lists an address as wanted until it has left.
-                let names = |it: &Round, one| it.marks(Mark::Held, one) || it.marks(Mark::Wanted, one);
+                // A node of a pair lists an address as wanted while its units stop.
+                let has_units = seen.hosts.get(other).file.addresses.iter().any(|one| !one.units.is_empty());
+                let names =
+                    |it: &Round, one| it.marks(Mark::Held, one) || has_units && it.marks(Mark::Wanted, one);
                 let is_true = addresses.iter().all(|one| recent().any(|it| names(it, *one)));
                 shows(is_true, host, format_args!("says that {other} still serves for another cluster"))?;
             }
