@@ -274,10 +274,12 @@ impl Moves {
         }
     }
 
-    /// An address has left its holder. Unless that peer has reported the release, its last report may have been delayed.
+    /// An address has left its holder. Unless that peer runs and has reported the release, its reports may have been delayed.
     fn retract_unless_released(&mut self, now: Instant, address: IpAddr, overview: &Overview<'_>) {
         let holder = self.history.holder(address).and_then(|holder| overview.peers.by_member(holder));
-        if let Some((_, peer)) = holder.filter(|(_, peer)| !peer.up || peer.serves(address)) {
+        if let Some((_, peer)) =
+            holder.filter(|(_, peer)| !peer.up || !peer.has_answered || peer.serves(address))
+        {
             self.with_history(now, overview, |history, evidence| {
                 history.retract(now, (address, peer.member), evidence);
             });

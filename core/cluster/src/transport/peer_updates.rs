@@ -125,7 +125,9 @@ impl Peers {
 
     /// A peer has granted the heartbeat with this number.
     pub(crate) fn measure_round_trip(&mut self, now: Instant, from: IpAddr, number: u64, leases: &Leases) {
-        if let Some((peer, sent)) = self.get_mut(from).zip(leases.heartbeat_sent_at(number)) {
+        let Some(peer) = self.get_mut(from) else { return };
+        peer.has_answered = true;
+        if let Some(sent) = leases.heartbeat_sent_at(number) {
             peer.answered(now, sent, leases.tolerated_round_trip());
         }
     }

@@ -80,6 +80,9 @@ pub(crate) struct Peer {
     /// Until then an answer shows that its messages wait in no long queue. A growing one would look like a slow clock.
     #[cfg_attr(feature = "serde", serde(default))]
     prompt_until: Instant,
+    /// It has answered a heartbeat of this daemon, so not all its messages are late copies.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) has_answered: bool,
     pub(crate) loss: Loss,
     /// The serials of its addresses, as last reported.
     pub(crate) serials: BTreeMap<IpAddr, u64>,
