@@ -236,7 +236,7 @@ impl Node {
         let is_due =
             self.own.take_offers_due(changed, self.changes.revision(), &self.quorum, &self.addresses);
         if is_due && self.offers_wait_until().is_some() {
-            self.own.postpone_offers();
+            self.own.postpone_offers(cx.now, &mut self.quorum, &self.addresses);
         } else if is_due {
             self.changes.record(self.own.report_offers(
                 cx.now,

@@ -90,9 +90,15 @@ impl OwnReport {
         self.offers_dirty
     }
 
-    /// They were due, and have not been computed.
-    pub(crate) const fn postpone_offers(&mut self) {
+    /// They were due, but this node keeps what it holds for a moment. Without a link it must not attract other addresses:
+    /// their holders would destroy their sockets.
+    pub(crate) fn postpone_offers(&mut self, now: Instant, quorum: &mut Quorum, addresses: &Addresses) {
         self.offers_dirty = true;
+        let mut lists = Lists::clone(&quorum.leases().lists());
+        for list in [&mut lists.offers, &mut lists.failed, &mut lists.refused] {
+            list.retain(|address| lists.holds.contains(address) || addresses.local().is_reachable(*address));
+        }
+        quorum.leases_mut().offer(now, &lists);
     }
 
     pub(crate) const fn state(&self) -> NodeState {
