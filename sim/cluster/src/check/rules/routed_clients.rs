@@ -22,6 +22,8 @@ use crate::options::{group_of, is_for_addresses, limits_nodes};
 
 /// What a dead port may cost, apart from long grants and the stopping of units.
 const DEAD_PORT: Duration = Duration::from_millis(3_500);
+/// Each further interface adds this, since they take turns at probing.
+const FURTHER_INTERFACE: Duration = Duration::from_secs(1);
 /// An isolated host stays quiet for a minute, by its own clock.
 const QUIET_FOR: Duration = Duration::from_secs(55);
 
@@ -175,7 +177,8 @@ impl Rule for RoutedClients {
     }
 
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
-        let allowance = DEAD_PORT + seen.hosts.unit_delay + seen.hosts.grant_extension().times(2);
+        let turns = FURTHER_INTERFACE.times(seen.layout.interfaces.len().saturating_sub(1) as u64);
+        let allowance = DEAD_PORT + turns + seen.hosts.unit_delay + seen.hosts.grant_extension().times(2);
         let Some(from) = before(world.now(), allowance) else { return Ok(()) };
         for host in seen.hosts.running.iter() {
             if let Some([Some(first), .., Some(sixth)]) =

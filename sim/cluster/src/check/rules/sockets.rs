@@ -5,9 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use standin_base::time::Duration;
 use standin_cluster::{Cluster, Notice};
+use standin_leases::lists::Lists;
 use standin_leases::message::Message;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
@@ -53,6 +55,8 @@ pub(super) struct Sockets {
     destroying: BTreeMap<(IpAddr, HostId), Moment>,
     /// The start of each daemon, and the digest of the lists that it has sent last.
     reported: BTreeMap<HostId, (u32, u64)>,
+    /// The lists that each daemon has sent lately, each with when it was replaced.
+    offered: BTreeMap<HostId, Vec<(Arc<Lists>, Moment)>>,
     /// How many destructions have been judged.
     judged: usize,
     looked: u64,
@@ -62,19 +66,11 @@ const fn on_any_host(address: IpAddr) -> RangeInclusive<(IpAddr, HostId)> {
     (address, HostId(0))..=(address, HostId(u32::MAX))
 }
 
-/// Whether a daemon other than that of `host` has an address in its assignment or, with `or_offers`, could take it.
-fn is_wanted_elsewhere(
-    world: &World<impl Simulated>,
-    host: HostId,
-    address: IpAddr,
-    or_offers: bool,
-) -> bool {
+/// Whether a daemon other than that of `host` has an address in its assignment.
+fn is_assigned_elsewhere(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
     let others = world.members().filter(|other| *other != host);
-    others.filter_map(|other| world.host(other).cluster().and_then(Cluster::leases)).any(|leases| {
-        let lists = leases.lists();
-        lists.holds.contains(&address)
-            || or_offers && (lists.offers.contains(&address) || lists.failed.contains(&address))
-    })
+    let mut leases = others.filter_map(|other| world.host(other).cluster().and_then(Cluster::leases));
+    leases.any(|leases| leases.lists().holds.contains(&address))
 }
 
 /// Whether the manual lets a host destroy the sockets of an address for a reason of its own.
@@ -117,6 +113,15 @@ fn informant(
 }
 
 impl Sockets {
+    /// Whether another daemon offers an address, or has withdrawn that too recently for `host` to know.
+    fn has_possible_successor(&self, world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
+        let others = self.offered.iter().filter(|(other, _)| **other != host && world.host(**other).runs());
+        others.flat_map(|(_, all)| all).any(|(lists, replaced)| {
+            (*replaced == Moment::NEVER || world.now().since(*replaced) < REACTION)
+                && (lists.offers.contains(&address) || lists.failed.contains(&address))
+        })
+    }
+
     fn follow_destructions(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let all = &host::clients(world).destructions;
         for &Destruction { host, address, until, resets_clients } in
@@ -128,7 +133,8 @@ impl Sockets {
                 && it.losses == socket_losses(world, host)
                 && !it.may_end
                 && !has_own_reason(seen, world, (address, host), &it)
-                && !is_wanted_elsewhere(world, host, address, resets_clients);
+                && !is_assigned_elsewhere(world, host, address)
+                && !(resets_clients && self.has_possible_successor(world, host, address));
             if must_stay {
                 let what = format!(
                     "{host} destroys the sockets of {address}, although no other node has been assigned it since {}",
@@ -233,6 +239,10 @@ impl Rule for Sockets {
             && self.reported.insert(sent.host, (sent.life, report.digest)) != Some((sent.life, report.digest))
         {
             lists.holds.iter().for_each(|address| self.assigned(*address, sent.host));
+            let offered = self.offered.entry(sent.host).or_default();
+            offered.iter_mut().for_each(|(_, replaced)| *replaced = sent.at.min(*replaced));
+            offered.retain(|(_, replaced)| sent.at.since(*replaced) < REACTION);
+            offered.push((Arc::clone(lists), Moment::NEVER));
         }
         Ok(())
     }
