@@ -106,7 +106,7 @@ mod tests {
 
     use super::*;
     use crate::api::config::{AddressConfig, CheckConfig, Probe};
-    use crate::{ServiceState, ServiceStatus};
+    use crate::api::service_types::{ServiceState, ServiceStatus};
 
     fn node(number: u8) -> IpAddr {
         [10, 0, 0, number].into()
