@@ -129,12 +129,13 @@ impl Sockets {
         {
             self.destroying.insert((address, host), until);
             let Some(it) = self.tenures.remove(&(address, host)) else { continue };
+            let has_successor = is_assigned_elsewhere(world, host, address)
+                || resets_clients && self.has_possible_successor(world, host, address);
             let must_stay = it.is_known
                 && it.losses == socket_losses(world, host)
                 && !it.may_end
                 && !has_own_reason(seen, world, (address, host), &it)
-                && !is_assigned_elsewhere(world, host, address)
-                && !(resets_clients && self.has_possible_successor(world, host, address));
+                && !has_successor;
             if must_stay {
                 let what = format!(
                     "{host} destroys the sockets of {address}, although no other node has been assigned it since {}",
@@ -264,11 +265,10 @@ impl Rule for Sockets {
     ) -> Verdict {
         if let Notice::Acquired { address, .. } = notice {
             self.follow_destructions(seen, world)?;
-            self.unclaimed.remove(&(*address, host));
             self.acquired(seen, world, (*address, host))?;
         } else if let Notice::Claiming { address } = notice {
             self.unclaimed.insert((*address, host));
-        } else if let Notice::Claimed { address, .. } = notice {
+        } else if let Notice::Claimed { address, .. } | Notice::Acquiring { address, .. } = notice {
             self.unclaimed.remove(&(*address, host));
         } else if let Notice::Released { address } | Notice::AddressFenced { address } = notice
             && let Some(it) = self.tenures.get_mut(&(*address, host))
