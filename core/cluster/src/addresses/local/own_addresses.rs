@@ -52,6 +52,7 @@ impl Reach {
 pub(super) struct OwnAddresses {
     /// Where floating addresses may be, each with the interface's addresses of that family when the host last had an address
     /// there. While one of those remains, the one that has gone may have been another program's floating address.
+    #[cfg_attr(feature = "serde", serde(with = "standin_leases::serde_as::pairs"))]
     served: BTreeMap<(String, Reach), Vec<IpAddr>>,
     /// The interfaces that have one now. Where an IPv4 address may be served, only one of IPv4 counts.
     numbered: BTreeSet<String>,
