@@ -148,7 +148,10 @@ impl Partner {
 
     /// The pair has ended. What only its beacons have blocked stays blocked: it may have stalled, and then cannot answer.
     pub(super) fn leave_blocks_to(&self, now: Instant, rivals: &mut Rivals) {
-        let Some(holder) = self.sender.filter(|_| !self.rule.has_claims(now)) else { return };
+        if self.rule.has_claims(now) {
+            return;
+        }
+        let Some(holder) = self.sender else { return };
         for (address, until) in self.rule.blocks(now) {
             rivals.wait_for(now, address, holder, until);
         }
