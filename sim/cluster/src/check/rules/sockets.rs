@@ -287,7 +287,8 @@ impl Rule for Sockets {
         for (key, it) in &mut self.tenures {
             let is_served = it.released.is_none() && !self.unclaimed.contains(key);
             if calm.is_some_and(|calm| is_served && it.acquired <= calm.from) {
-                (it.is_known, it.may_end) = (true, false);
+                it.is_known = true;
+                it.may_end = world.is_guard_killed(key.1);
             }
             it.is_known &= seen.membership.has_never_changed();
             it.may_end |= it.released.is_some() && has_own_reason(seen, world, *key, it);
