@@ -62,6 +62,17 @@ fn the_hosts_own_address_ends_up_primary_and_its_loss_moves_the_floating_one() {
     survives(&it, [&format!("{down}; sleep 0.1; {up}"), down, &up]);
 }
 
+#[test]
+fn a_link_that_returns_without_the_default_route_is_the_last_resort() {
+    let Some(it) = pair("lost-route", |bed| bed.add_router().unwrap()) else { return };
+    shell(&it.bed, 0, "ip link set eth1 down; sleep 0.2; ip link set eth1 up");
+    shows(|| standin(&it.bed, 1, "status --nagios"), "the host has no default route");
+    it.served_by(&[1]);
+    shell(&it.bed, 0, &format!("ip route add default via {GATEWAY}"));
+    wait_until_healthy(&it.bed, &[0, 1]);
+    it.assert_no_split_brain();
+}
+
 /// Starts a system bus and a network manager on node 0. With `/sys` read-only, neither manager waits for udev.
 fn start_manager(bed: &Testbed, (path, profile): (&str, &str), command: &str) {
     let script = format!(

@@ -80,6 +80,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::Announcements(who, _)
         | Verb::Uplink(who, _)
         | Verb::Gateway(who, _)
+        | Verb::DefaultRoute(who, _)
         | Verb::Firewall(who, _)
         | Verb::MessageCost(who, _)
         | Verb::Udp(who, _) => hosts(world, *who),
@@ -178,6 +179,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         }
         Verb::Announcements(_, pass) => host::faults_mut(world, host).drops_announcements = !pass,
         Verb::Gateway(_, answers) => host::faults_mut(world, host).is_ignored_by_gateway = !answers,
+        Verb::DefaultRoute(_, exists) => host::faults_mut(world, host).lacks_default_route = !exists,
         Verb::Uplink(_, works) => {
             if std::mem::replace(&mut host::faults_mut(world, host).lacks_uplink, !works) == *works {
                 world.report(host, host::interface_problems(layout, !works));

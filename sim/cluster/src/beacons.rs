@@ -162,7 +162,10 @@ fn probe_gateway(
     host: HostId,
     interface: &str,
 ) -> GatewayProbe {
-    if layout.lacks_gateway || !layout.interfaces.iter().any(|name| has_own_address(world, host, name)) {
+    if layout.lacks_gateway
+        || host::faults(world, host).lacks_default_route
+        || !layout.interfaces.iter().any(|name| has_own_address(world, host, name))
+    {
         return GatewayProbe::NoDefaultRoute;
     } else if !has_own_address(world, host, interface) {
         return GatewayProbe::Absent;

@@ -115,6 +115,7 @@ pub(super) struct Faults {
     pub(super) dropped_beacons: Dropped,
     /// The gateway does not answer its probes, but still forwards the client's packets.
     pub(super) is_ignored_by_gateway: bool,
+    pub(super) lacks_default_route: bool,
     pub(super) provider: Option<ProviderFault>,
 }
 

@@ -82,6 +82,8 @@ pub(super) const VERBS: &[&str] = &[
     "uplink-up",
     "gateway-ignore",
     "gateway-answer",
+    "default-route-del",
+    "default-route-add",
     "port-dead",
     "port-fine",
     "beacons-drop",
@@ -188,6 +190,8 @@ pub(crate) enum Verb {
     Uplink(Target, bool),
     /// Whether the gateway answers the host's probes.
     Gateway(Target, bool),
+    /// Whether the host has its default route.
+    DefaultRoute(Target, bool),
     /// Whether the switch port works behind which these hosts are.
     Port(Vec<HostId>, bool),
     Beacons(Target, Dropped),
@@ -336,6 +340,9 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         }
         "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
         "gateway-ignore" | "gateway-answer" => Verb::Gateway(words.who()?, first.text == "gateway-answer"),
+        "default-route-del" | "default-route-add" => {
+            Verb::DefaultRoute(words.who()?, first.text == "default-route-add")
+        }
         "port-dead" | "port-fine" => Verb::Port(host_list(words)?, first.text == "port-fine"),
         "beacons-drop" => {
             let (who, ways) = (
@@ -490,6 +497,7 @@ impl Verb {
             Self::Announcements(who, false) => Self::Announcements(who, true),
             Self::Uplink(who, false) => Self::Uplink(who, true),
             Self::Gateway(who, false) => Self::Gateway(who, true),
+            Self::DefaultRoute(who, false) => Self::DefaultRoute(who, true),
             Self::Port(hosts, false) => Self::Port(hosts, true),
             Self::Beacons(who, dropped) if dropped != Dropped::None => Self::Beacons(who, Dropped::None),
             Self::Udp(who, false) => Self::Udp(who, true),

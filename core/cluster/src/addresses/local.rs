@@ -28,6 +28,8 @@ use crate::context::{Context, Purpose};
 
 /// The problem of an interface whose switch port is dead. Peers recognise it by this text.
 pub(crate) const CUT_OFF: &str = "has a carrier, but is cut off from its network";
+pub(crate) const NO_DEFAULT_ROUTE: &str =
+    "is cut off from other networks, because the host has no default route";
 
 /// An address that this node has acquired and not released.
 #[derive(Clone, Debug)]
@@ -103,6 +105,9 @@ pub(crate) struct LocalAddresses {
     reported_problems: BTreeMap<String, String>,
     #[cfg_attr(feature = "serde", serde(default))]
     cut_off: BTreeSet<String>,
+    /// Those of them that only lack a default route.
+    #[cfg_attr(feature = "serde", serde(default))]
+    without_route: BTreeSet<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     own: OwnAddresses,
     /// The configured interfaces that the host has had since the daemon started.
@@ -118,6 +123,8 @@ pub(crate) struct LocalAddresses {
     link_lost: Option<Instant>,
     announcements: BTreeSet<(Instant, IpAddr)>,
     config_revision: u64,
+    #[cfg_attr(feature = "serde", serde(default))]
+    loaded: Instant,
     link_revision: u64,
     held_revision: u64,
 }
@@ -151,6 +158,7 @@ impl LocalAddresses {
             }
         }
         self.widen_scopes();
+        self.loaded = cx.now;
         self.own = OwnAddresses::new(self.configured.values());
         self.follow_own_addresses(cx);
         self.config_revision += 1;

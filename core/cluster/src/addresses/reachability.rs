@@ -2,7 +2,7 @@
 //! nodes. If none can do better it is still served, and the status has a warning.
 
 use alloc::borrow::Cow;
-use alloc::collections::BTreeSet;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -13,7 +13,7 @@ use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
 
 use super::Addresses;
-use super::local::CUT_OFF;
+use super::local::{CUT_OFF, NO_DEFAULT_ROUTE};
 use crate::api::config::AddressConfig;
 use crate::api::host::RouteFailure;
 use crate::changes::Changed;
@@ -46,7 +46,7 @@ impl Addresses {
     }
 
     /// Beacons show that these interfaces are cut off from their links.
-    pub(crate) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeSet<String>) -> Changed {
+    pub(crate) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeMap<String, bool>) -> Changed {
         Changed::OFFERS.when(self.local.set_cut_off(cx, names))
     }
 
@@ -95,7 +95,8 @@ pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lis
     let mut links = config.links.iter().map(|link| &link.interfaces).chain([&config.interfaces]);
     let of_group = || {
         let mut all = details.interfaces.iter().filter(|_| may_follow_group);
-        all.find(|one| one.problem.as_deref() == Some(CUT_OFF)).map(|one| (one.name.clone(), CUT_OFF.into()))
+        let one = all.find(|one| matches!(one.problem.as_deref(), Some(CUT_OFF | NO_DEFAULT_ROUTE)))?;
+        Some((one.name.clone(), one.problem.clone()?))
     };
     match links.find_map(|names| link_problem(names, details)).or_else(of_group) {
         Some((interface, problem)) => Some(Obstacle::Unreachable { interface, problem }),

@@ -185,8 +185,8 @@ notices! {
     /// what `route-failed` names, then run `standin reload`.
     "routes-missing" Warn RoutesMissing { address: IpAddr } [address] =>
         "{address} lacks routes or rules on this host: leaving the address to other nodes";
-    /// An interface is a bridge or bond without a working uplink, is a port of one, has lost the host's own address, or is
-    /// cut off from its network, so this node leaves its addresses to others. Check the uplink or the switch port.
+    /// An interface is a bridge or bond without a working uplink, is a port of one, has lost the host's own address or default route, or is
+    /// cut off from its network, so this node leaves its addresses to others. Check the uplink, the routes or the switch port.
     /// For a port, name the bridge or bond in `interface`.
     "interface-unreachable" Warn InterfaceUnreachable { interface: String, problem: String } [interface] =>
         "{interface} {problem}: leaving its addresses to other nodes";

@@ -37,7 +37,7 @@ const MUTED_MAX: Duration = Duration::from_secs(60);
 pub(super) enum Need {
     #[default]
     None,
-    /// The host has no address of its own on the link, so it matters whether it has a default route.
+    /// It matters only whether the host has a default route.
     Routes,
     Answer,
 }
@@ -101,13 +101,13 @@ impl Gateway {
         }
     }
 
-    /// When the next probe is due, unless the host's limit delays it.
-    pub(super) fn probe_at(&self) -> Instant {
+    /// When the next probe is due, unless the host's limit delays it. With `awaits_route` the default route may return soon.
+    pub(super) fn probe_at(&self, awaits_route: bool) -> Instant {
         let interval = match (self.need, self.last) {
             (Need::None, _) => return Instant::NEVER,
             (_, None) => return Instant::START,
             _ if self.demotion.is_none() && self.voucher().is_some() => URGENT_EVERY,
-            _ if self.demotion.is_some() => SILENT_EVERY,
+            _ if self.demotion.is_some() || awaits_route => SILENT_EVERY,
             (Need::Routes, _) | (_, Some(GatewayProbe::Absent | GatewayProbe::NoDefaultRoute)) => {
                 ROUTES_EVERY
             }
@@ -122,8 +122,9 @@ impl Gateway {
         self.running = Some((now, self.voucher()));
     }
 
-    pub(super) fn probed(&mut self, now: Instant, result: GatewayProbe) {
-        let Some((asked, voucher)) = self.running.take() else { return };
+    /// Returns when the probe was sent, unless it is no longer awaited.
+    pub(super) fn probed(&mut self, now: Instant, result: GatewayProbe) -> Option<Instant> {
+        let (asked, voucher) = self.running.take()?;
         self.asked = asked;
         self.last = Some(result);
         if matches!(result, GatewayProbe::Reached | GatewayProbe::OtherReached | GatewayProbe::Absent) {
@@ -144,6 +145,7 @@ impl Gateway {
             // Its answer has come between two failed probes, so the gateway has neither just died nor just returned.
             self.demotion = voucher.map(|peer| (peer, now));
         }
+        Some(asked)
     }
 
     /// A missed peer whose probe was answered after this node's had begun to fail.

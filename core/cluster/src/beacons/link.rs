@@ -10,6 +10,7 @@ use standin_leases::lists::Addresses;
 use standin_leases::{Plant, Plants};
 
 use super::conflicts::Conflicts;
+use super::default_route::DefaultRoute;
 use super::frame::{Flags, Header, Mark, Sections, encode};
 use super::gateway::Gateway;
 use super::probation::Probation;
@@ -116,6 +117,8 @@ pub(super) struct Link {
     pub(super) is_cut_off: bool,
     pub(super) gateway: Gateway,
     #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) default_route: DefaultRoute,
+    #[cfg_attr(feature = "serde", serde(default))]
     pub(super) probation: Probation,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) conflicts: Conflicts,
@@ -150,6 +153,7 @@ impl Link {
         if core::mem::replace(&mut self.is_up, is_up) != is_up {
             (self.pinged, self.is_suspect, self.is_cut_off) = (None, false, false);
             self.gateway = Gateway::default();
+            self.default_route.doubt();
             self.probation = if is_up { Probation::Pending } else { Probation::Over };
             self.contacts.values_mut().for_each(|it| (it.misses, it.has_returned) = (0, is_up));
         }

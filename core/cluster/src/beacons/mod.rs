@@ -10,6 +10,7 @@
 
 mod conflicts;
 mod dead_ports;
+mod default_route;
 mod former_partners;
 pub(crate) mod frame;
 mod gateway;

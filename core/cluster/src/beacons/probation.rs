@@ -1,6 +1,6 @@
 //! After a start, an isolation or a carrier's return, a node takes no address from a peer until the link has shown that it works.
 //!
-//! Mostly the first reply shows that. Otherwise failback could be quicker than the rule of the [gateway](super::gateway).
+//! Mostly the first reply shows that, if the host still has its default route. Otherwise failback could be quicker than the rule of the [gateway](super::gateway).
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -47,8 +47,9 @@ impl Beacons {
                 link.pinged.is_some() && link.contacts.values().any(|it| it.replied >= link.pinged);
             let may_be_cut_off = link.gateway.may_be_silent()
                 || link.gateway.lacks_default_route() && !parts.local.has_own_address(&link.name);
+            let works = has_reply || carries_all_heartbeats || !may_be_cut_off;
             let next = match link.probation {
-                _ if has_reply || carries_all_heartbeats || !may_be_cut_off => Probation::Over,
+                _ if works && !link.default_route.may_be_lost() => Probation::Over,
                 Probation::Until(end) if now >= end && !link.gateway.is_undecided() => Probation::Over,
                 Probation::Pending if has_holder => Probation::Until(now + LASTS),
                 Probation::Pending | Probation::Until(_) | Probation::Over => link.probation,

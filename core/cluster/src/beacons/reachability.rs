@@ -112,8 +112,10 @@ impl Neighbours<'_> {
 
     fn follow(&self, link: &mut Link) {
         let peers = self.parts.peers;
+        link.default_route.follow(self.parts.local, &link.name);
         let is_unnumbered = !self.parts.local.has_own_address(&link.name);
-        let misses_all = is_unnumbered && link.gateway.lacks_default_route();
+        let needs_route = is_unnumbered || link.default_route.may_be_lost();
+        let misses_all = needs_route && link.gateway.lacks_default_route();
         let missed = peers.iter().filter(|(at, peer)| misses_all || self.misses(link, *at, peer));
         let mut missed: Vec<IpAddr> = missed.map(|(at, _)| at).collect();
         let is_losing = link.contacts.iter().any(|(at, it)| {
@@ -123,7 +125,9 @@ impl Neighbours<'_> {
             () if link.is_suspect || link.probation.is_running() || is_losing || !missed.is_empty() => {
                 Need::Answer
             }
-            () if is_unnumbered && peers.iter().next().is_some() => Need::Routes,
+            () if (is_unnumbered || link.default_route.needs_probe()) && peers.iter().next().is_some() => {
+                Need::Routes
+            }
             () => Need::None,
         };
         if self.parts.local.has_reported_problem(&link.name) {
@@ -194,9 +198,10 @@ impl Beacons {
     fn probe_next_gateway(&mut self, cx: &mut Context<'_>) {
         let it = &mut self.reachability;
         it.due = None;
-        let next = self.links.values_mut().min_by_key(|link| link.gateway.probe_at());
+        let probe_at = |link: &Link| link.gateway.probe_at(link.default_route.may_be_lost());
+        let next = self.links.values_mut().min_by_key(|link| probe_at(link));
         let Some(link) = next.filter(|_| !it.is_probing) else { return };
-        let due = link.gateway.probe_at().max(it.probed + SPACING);
+        let due = probe_at(link).max(it.probed + SPACING);
         if cx.now < due {
             return it.due = Some(due);
         }
@@ -215,8 +220,10 @@ impl Beacons {
             // No packet was sent.
             it.probed = Instant::START;
         }
-        if let Some(link) = self.links.get_mut(interface) {
-            link.gateway.probed(now, result);
+        if let Some(link) = self.links.get_mut(interface)
+            && let Some(asked) = link.gateway.probed(now, result)
+        {
+            link.default_route.probed(asked, result);
         }
     }
 
@@ -276,11 +283,14 @@ impl Beacons {
         self.partner.as_ref()?.rule.partner_keeps(address)
     }
 
-    /// The interfaces that are cut off from their links.
-    pub(crate) fn cut_off(&self, parts: &Parts<'_>) -> BTreeSet<String> {
-        let is_cut_off = |link: &&Link| link.is_cut_off || link.gateway.demotes();
-        let all = self.links.values().filter(is_cut_off).map(|link| link.name.clone());
-        all.filter(|_| !parts.settings.plants.has(Plant::DeadPortIsKept)).collect()
+    /// The interfaces that are cut off, each with whether that is for lack of a default route.
+    pub(crate) fn cut_off(&self, parts: &Parts<'_>) -> BTreeMap<String, bool> {
+        if parts.settings.plants.has(Plant::DeadPortIsKept) {
+            return BTreeMap::new();
+        }
+        let lacks_route = |link: &Link| !link.is_cut_off && link.gateway.lacks_default_route();
+        let all = self.links.values().filter(|link| link.is_cut_off || link.gateway.demotes());
+        all.map(|link| (link.name.clone(), lacks_route(link))).collect()
     }
 
     /// The interfaces on which announcements have to wait.

@@ -17,7 +17,7 @@ use standin_leases::addresses::reason::{Obstacle, Reason};
 use super::Moves;
 use super::records::{Downtime, Entry, Event};
 use crate::addresses::Addresses;
-use crate::addresses::local::CUT_OFF;
+use crate::addresses::local::{CUT_OFF, NO_DEFAULT_ROUTE};
 use crate::quorum::{Changes, Quorum};
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -300,16 +300,16 @@ fn last_passed(entry: &Entry, reason: &Reason, overview: &Overview<'_>) -> Optio
     details.failed_checks.iter().filter_map(passed).min()
 }
 
-/// A dead switch port takes seconds to detect. It failed after a beacon last crossed it.
+/// A dead switch port takes seconds to detect. It failed after a beacon last crossed it. Nothing dates a lost default route.
 fn date_dead_port(entry: &mut Entry, reason: &Reason, earliest: Instant, overview: &Overview<'_>) {
     if let Reason::Ineligible(_, Obstacle::Unreachable { interface, problem }) = reason
         && let Some((_, at)) = entry.from
-        && problem == CUT_OFF
+        && (problem == CUT_OFF || problem == NO_DEFAULT_ROUTE)
     {
         let peer = Some(at).filter(|at| *at != overview.settings.endpoint.ip());
         (entry.down_since, entry.downtime) = match overview.beacons.last_crossed(interface, peer) {
-            Some(crossed) => (crossed.max(earliest).min(entry.began), Downtime::AtMost),
-            None => (entry.down_since, Downtime::Unknown),
+            Some(crossed) if problem == CUT_OFF => (crossed.max(earliest).min(entry.began), Downtime::AtMost),
+            _ => (entry.down_since, Downtime::Unknown),
         };
     }
 }

@@ -35,7 +35,14 @@ pub(super) fn lasting_faults(it: &mut Script<'_>) {
             }
             (2, _) => it.during(
                 &format!("address-del {host} {}", usual_address(Net::Public, false, host.0)),
-                meanwhile,
+                |it| {
+                    // A DHCP client may fall back on a link-local address.
+                    if it.rng.chance(300_000) {
+                        it.during(&format!("address-add {host} public 169.254.3.3/16"), meanwhile);
+                    } else {
+                        meanwhile(it);
+                    }
+                },
             ),
             (3, _) => it.during(&apart, |it| it.during(&dead_port, Script::rest)),
             (4, _) => it.during("beacons-drop all", |it| {
@@ -43,6 +50,10 @@ pub(super) fn lasting_faults(it: &mut Script<'_>) {
                 it.during("gateway-ignore all", Script::rest);
             }),
             (5, _) => it.during(&format!("gateway-ignore {host}"), meanwhile),
+            (6, _) if it.rng.chance(500_000) => it.during(&format!("default-route-del {host}"), |it| {
+                it.during(&format!("interface-down {host} public"), |it| it.wait(10, 2_000));
+                meanwhile(it);
+            }),
             _ => it.during(&dead_port, meanwhile),
         }
     }

@@ -117,6 +117,9 @@ impl fmt::Display for Verb {
             Self::Gateway(who, answers) => {
                 write!(f, "gateway-{} {who}", if *answers { "answer" } else { "ignore" })
             }
+            Self::DefaultRoute(who, exists) => {
+                write!(f, "default-route-{} {who}", if *exists { "add" } else { "del" })
+            }
             Self::Port(hosts, works) => {
                 write!(f, "port-{}", if *works { "fine" } else { "dead" })?;
                 hosts.iter().try_for_each(|host| write!(f, " {host}"))

@@ -59,6 +59,9 @@ pub(super) struct OwnAddresses {
     /// The interfaces that have a link but lack an expected one, and from when on that counts.
     missing: BTreeMap<String, Instant>,
     due: Option<Instant>,
+    /// When each interface last gained or lost any of the host's addresses.
+    #[cfg_attr(feature = "serde", serde(default))]
+    changes: BTreeMap<String, Instant>,
 }
 
 impl OwnAddresses {
@@ -104,6 +107,14 @@ impl OwnAddresses {
 
     pub(super) fn lost(&self, now: Instant) -> impl Iterator<Item = &String> {
         self.missing.iter().filter(move |(_, from)| now >= **from).map(|(name, _)| name)
+    }
+
+    pub(super) fn record_change(&mut self, now: Instant, interface: &str) {
+        self.changes.insert(interface.into(), now);
+    }
+
+    pub(super) fn last_change(&self, interface: &str) -> Option<Instant> {
+        self.changes.get(interface).copied()
     }
 
     pub(super) fn is_numbered(&self, interface: &str) -> bool {

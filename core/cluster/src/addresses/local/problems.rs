@@ -1,14 +1,15 @@
 //! What is wrong with this host's interfaces, and which addresses other programs keep adding to them.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::address_options::is_link_local;
 use standin_base::host::{Fact, Placed};
 use standin_base::time::{Duration, Instant};
 
-use super::{CUT_OFF, LocalAddresses};
+use super::{CUT_OFF, LocalAddresses, NO_DEFAULT_ROUTE};
 use crate::api::notice::Notice;
 use crate::context::Context;
 
@@ -26,14 +27,18 @@ pub(super) struct Stray {
 }
 
 impl LocalAddresses {
-    /// These interfaces are cut off from their links. Returns whether that is news.
+    /// These interfaces are cut off, each with whether that is for lack of a default route. Returns whether that is news.
     pub(in crate::addresses) fn set_cut_off(
         &mut self,
         cx: &mut Context<'_>,
-        names: BTreeSet<String>,
+        names: BTreeMap<String, bool>,
     ) -> bool {
-        let is_news = core::mem::replace(&mut self.cut_off, names) != self.cut_off;
+        let without_route = names.iter().filter(|(_, lacks)| **lacks).map(|(name, _)| name.clone()).collect();
+        let cut_off = names.into_keys().collect();
+        let is_news = cut_off != self.cut_off || without_route != self.without_route;
         if is_news {
+            self.cut_off = cut_off;
+            self.without_route = without_route;
             self.update_problems(cx);
         }
         is_news
@@ -47,7 +52,8 @@ impl LocalAddresses {
     }
 
     pub(super) fn update_problems(&mut self, cx: &mut Context<'_>) {
-        let cut_off = self.cut_off.iter().map(|name| (name.clone(), CUT_OFF.into()));
+        let cause = |name| if self.without_route.contains(name) { NO_DEFAULT_ROUTE } else { CUT_OFF };
+        let cut_off = self.cut_off.iter().map(|name| (name.clone(), cause(name).into()));
         let unnumbered = self.own.lost(cx.now).map(|name| (name.clone(), OWN_ADDRESS_LOST.into()));
         let problems = cut_off.chain(unnumbered).chain(self.reported_problems.clone()).collect();
         let before = core::mem::replace(&mut self.problems, problems);
@@ -82,9 +88,13 @@ impl LocalAddresses {
             Fact::Interface { name, .. } | Fact::InterfaceGone { name } => name,
             Fact::TimeOfDay { .. } | Fact::Woke { .. } | Fact::Spent(_) => return,
         };
-        if self.interfaces.contains_key(name) {
-            self.follow_own_addresses(cx);
+        if !self.interfaces.contains_key(name) {
+            return;
         }
+        if matches!(fact, Fact::Appeared(place) | Fact::Vanished(place) if !is_link_local(place.address)) {
+            self.own.record_change(cx.now, name);
+        }
+        self.follow_own_addresses(cx);
     }
 
     pub(super) fn follow_own_addresses(&mut self, cx: &mut Context<'_>) {
@@ -144,5 +154,15 @@ impl LocalAddresses {
 
     pub(crate) fn has_own_address(&self, interface: &str) -> bool {
         self.own.is_numbered(interface)
+    }
+
+    /// When the configuration was last loaded.
+    pub(crate) const fn loaded(&self) -> Instant {
+        self.loaded
+    }
+
+    /// When one of the host's own addresses last came to an interface, or left it.
+    pub(crate) fn last_own_change(&self, interface: &str) -> Option<Instant> {
+        self.own.last_change(interface)
     }
 }

@@ -14,6 +14,8 @@ use crate::{beacons, host};
 
 /// The longest delay that the manual allows for, at `timing = "normal"` and longer ones.
 pub(crate) const NOTICE: Duration = Duration::from_millis(100);
+/// By then a daemon has found its default route.
+const FIRST_PROBE: Duration = Duration::from_secs(1);
 /// The loss that must not look like a dead port.
 const LOSS_PPM_MAX: u32 = 300_000;
 
@@ -40,7 +42,25 @@ struct Port {
     reaches_gateway: bool,
     /// An interface with a carrier lacks the host's own address.
     lacks_own_address: bool,
+    lacks_default_route: bool,
     dropped: Dropped,
+}
+
+impl Port {
+    const fn can_probe(self) -> bool {
+        !self.lacks_own_address && !self.lacks_default_route
+    }
+}
+
+/// The first loss of a host's default route. After that, its daemon may have started without one.
+#[derive(Clone, Copy, Debug, Default)]
+enum RouteLoss {
+    #[default]
+    NotYet,
+    Deleted(Moment),
+    /// The host's first interface has lost its carrier since.
+    WithLink(Moment),
+    Over,
 }
 
 #[derive(Debug, Default)]
@@ -55,6 +75,7 @@ pub(crate) struct ClientLink {
     network_revision: u64,
     /// For each host, by the position of the interface in the layout.
     carriers: Vec<[Since<bool>; 2]>,
+    route_losses: Vec<RouteLoss>,
     /// Which of its beacons are dropped, and whether it lacks an uplink.
     faults: Vec<Since<(Dropped, bool)>>,
     /// The delays between all hosts, when one last changed, and by when all frames with earlier delays had arrived.
@@ -73,6 +94,7 @@ impl ClientLink {
             paths: vec![vec![Link::Severed; hosts]; hosts],
             faults: vec![Since::default(); hosts],
             carriers: vec![Default::default(); hosts],
+            route_losses: vec![RouteLoss::NotYet; hosts],
             ..Self::default()
         }
     }
@@ -88,9 +110,22 @@ impl ClientLink {
         for (host, known) in world.members().zip(&mut self.ports) {
             let (it, faults) = (hosts.get(host), host::faults(world, host));
             let is_on = it.file.beacons && !it.file.addresses.is_empty();
+            let had_carrier = self.carriers[host.index()][0].value;
             for (name, carrier) in layout.interfaces.iter().zip(&mut self.carriers[host.index()]) {
                 carrier.set(now, beacons::mac_of(world, host, name).is_some());
             }
+            let has_lost_carrier = had_carrier && !self.carriers[host.index()][0].value;
+            let has_probed = had_carrier && known.value.can_probe() && now.since(known.since) > FIRST_PROBE;
+            let loss = &mut self.route_losses[host.index()];
+            *loss = match (*loss, faults.lacks_default_route) {
+                (RouteLoss::NotYet, false) => RouteLoss::NotYet,
+                (RouteLoss::NotYet, true) if !has_probed => RouteLoss::Over,
+                (RouteLoss::NotYet, true) if has_lost_carrier => RouteLoss::WithLink(now),
+                (RouteLoss::NotYet, true) => RouteLoss::Deleted(now),
+                (RouteLoss::Deleted(since), true) if has_lost_carrier => RouteLoss::WithLink(since),
+                (lasting, true) => lasting,
+                (_, false) => RouteLoss::Over,
+            };
             self.faults[host.index()].set(now, (faults.dropped_beacons, faults.lacks_uplink));
             let passes = |name: &String| faults.sends_beacons(name) && faults.receives_beacons(name);
             let port = Port {
@@ -98,6 +133,7 @@ impl ClientLink {
                 has_beacons: is_on && layout.interfaces.iter().any(passes),
                 is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
                 reaches_gateway: beacons::reaches_gateway(layout, world, host),
+                lacks_default_route: faults.lacks_default_route,
                 lacks_own_address: layout
                     .interfaces
                     .iter()
@@ -180,7 +216,7 @@ impl ClientLink {
     /// Whether all probes of a host have reached the gateway since `from`, or none.
     pub(crate) fn reaches_gateway(&self, host: HostId, from: Moment) -> Option<bool> {
         let Since { value, since } = self.ports[host.index()];
-        let can_probe = value.is_present && !value.lacks_own_address;
+        let can_probe = value.is_present && value.can_probe();
         (can_probe && since.max(self.port_since(host)) <= from).then_some(value.reaches_gateway)
     }
 
@@ -192,6 +228,15 @@ impl ClientLink {
         !self.gateways[host.index()].1
     }
 
+    /// When a host lost its default route, if its link has gone since, and has been back since `from`.
+    pub(crate) fn route_loss(&self, host: HostId, from: Moment) -> Option<Moment> {
+        let is_back = self.has_carrier(host, 0) && self.port_since(host) <= from;
+        match self.route_losses[host.index()] {
+            RouteLoss::WithLink(lost) if is_back => Some(lost),
+            _ => None,
+        }
+    }
+
     pub(crate) fn lacks_own_address(&self, host: HostId) -> bool {
         self.ports[host.index()].value.lacks_own_address
     }
@@ -201,9 +246,9 @@ impl ClientLink {
     pub(crate) fn may_be_outranked(&self, host: HostId, has_paths: bool, has_been: bool) -> bool {
         let own = self.ports[host.index()].value;
         let mut others = (0..).map(HostId).zip(&self.ports).filter(|(other, _)| *other != host);
-        (!own.reaches_gateway || own.lacks_own_address)
+        (!own.reaches_gateway || !own.can_probe())
             && others.any(|(other, Since { value: port, .. })| {
-                let is_missed = own.lacks_own_address
+                let is_missed = !own.can_probe()
                     || !port.is_present
                     || self.passage(host, other).value > Passage::Lossy
                     || has_paths && self.paths[host.index()][other.index()] != Link::Clear;
@@ -226,7 +271,7 @@ impl ClientLink {
                     || path(third) < Link::Severed && path(host) != Link::Clear
             })
         };
-        (!port(host).reaches_gateway || port(host).lacks_own_address)
+        (!port(host).reaches_gateway || !port(host).can_probe())
             && (others().any(|other| is_lost(other) && has_company(other))
                 || port(host).dropped == Dropped::FirstInterface
                 || others().all(is_lost) && may_judge_alone())

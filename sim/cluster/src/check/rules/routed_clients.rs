@@ -61,6 +61,18 @@ fn is_cut_off(seen: &Observer, host: HostId, other: HostId, from: Moment) -> boo
         && are_peers(seen, [host, other], from)
 }
 
+/// Whether the link of a host has been back since `from` without its default route, while `other` has reached the gateway.
+fn has_lost_default_route(seen: &Observer, host: HostId, other: HostId, from: Moment) -> bool {
+    let file = &seen.hosts.get(host).file;
+    let before_loss = seen.client_link.route_loss(host, from).and_then(|lost| seen.horizon(lost));
+    before_loss.is_some_and(|before| are_peers(seen, [host, other], before))
+        && seen.client_link.reaches_gateway(other, from) == Some(true)
+        && seen.hosts.link(host, other).was(Link::Clear, from)
+        && seen.layout.interfaces.len() == 1
+        && file.beacons
+        && !limits_nodes(file)
+}
+
 /// Whether a `serve-last` check of a host has been down since `from`, while only beacons have connected it to its partner.
 fn serves_last_apart(seen: &Observer, host: HostId, other: HostId, from: Moment) -> bool {
     let it = seen.hosts.get(host);
@@ -82,12 +94,14 @@ impl RoutedClients {
         [host, other]: [HostId; 2],
         from: Moment,
     ) -> Verdict {
+        let is_agreed =
+            || seen.agreed(from).is_some_and(|(nodes, _)| nodes.contains(host) && nodes.contains(other));
         let (invariant, fault) = if serves_last_apart(seen, host, other, from) {
             (YIELDS, "with a check that is down")
-        } else if is_cut_off(seen, host, other, from)
-            && seen.agreed(from).is_some_and(|(nodes, _)| nodes.contains(host) && nodes.contains(other))
-        {
+        } else if is_cut_off(seen, host, other, from) && is_agreed() {
             (FAILS_OVER, "without reaching the gateway")
+        } else if has_lost_default_route(seen, host, other, from) && is_agreed() {
+            (YIELDS, "without a default route")
         } else {
             return Ok(());
         };

@@ -1,0 +1,49 @@
+//! Notices that a host has lost the default route that it had on a link.
+//!
+//! The kernel deletes routes together with their link or address, and does not restore them. So each such change is followed by a
+//! probe of the gateway, and so is a start or a reload, which shows whether to expect that route.
+
+use standin_base::time::Instant;
+
+use crate::addresses::local::LocalAddresses;
+use crate::api::beacon_types::GatewayProbe;
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct DefaultRoute {
+    /// When the configuration was loaded.
+    loaded: Instant,
+    /// A probe has found the route since then.
+    is_expected: bool,
+    /// When the last probe was sent that found nothing missing, unless the link has changed since.
+    checked: Option<Instant>,
+}
+
+impl DefaultRoute {
+    pub(super) fn follow(&mut self, local: &LocalAddresses, interface: &str) {
+        if self.loaded != local.loaded() {
+            *self = Self { loaded: local.loaded(), ..Self::default() };
+        } else if local.last_own_change(interface) > self.checked {
+            self.doubt();
+        }
+    }
+
+    pub(super) const fn doubt(&mut self) {
+        self.checked = None;
+    }
+
+    pub(super) fn probed(&mut self, asked: Instant, result: GatewayProbe) {
+        self.is_expected |= matches!(result, GatewayProbe::Reached | GatewayProbe::Silent);
+        if !self.is_expected || result != GatewayProbe::NoDefaultRoute {
+            self.checked = Some(asked);
+        }
+    }
+
+    pub(super) const fn needs_probe(&self) -> bool {
+        self.checked.is_none()
+    }
+
+    pub(super) const fn may_be_lost(&self) -> bool {
+        self.is_expected && self.needs_probe()
+    }
+}
