@@ -134,22 +134,24 @@ impl Probe {
         Ok(())
     }
 
-    /// The next hop to ask, with whether it is a default gateway; and whether the host has any default route.
+    /// The next hop to ask, with whether it is a default gateway; and whether the host has a default route of use.
     fn target(&self, memory: &mut Memory) -> io::Result<(Option<(IpAddr, bool)>, bool)> {
         memory.next_hops.refresh()?;
         // An IPv6 gateway is of no use to the clients of an IPv4 address.
-        if self.serves_ipv4() && !self.is_numbered() && !memory.next_hops.has_ipv4_default_route() {
+        let lacks_ipv4_route = self.serves_ipv4() && !memory.next_hops.has_ipv4_default_route();
+        if lacks_ipv4_route && !self.is_numbered() {
             return Ok((None, false));
         }
+        let has_default_route = memory.next_hops.has_default_route() && !lacks_ipv4_route;
         let is_foreign = |hop| !self.cluster.floating.contains(&hop) && !self.cluster.nodes.contains(&hop);
-        let hops = memory.next_hops.on(self.link.index);
+        let hops = memory.next_hops.on(self.link.index).filter(|(hop, _)| hop.is_ipv4() || !lacks_ipv4_route);
         let mut hops: Vec<_> = hops.map(|(hop, is_default)| (hop, is_default && is_foreign(hop))).collect();
         if hops.iter().any(|(_, is_default)| *is_default) {
             hops.retain(|(_, is_default)| *is_default);
         }
         hops.truncate(GATEWAYS_MAX);
         let failures = memory.failures.get(&self.link.name).copied().unwrap_or(0);
-        Ok((failures.checked_rem(hops.len()).map(|at| hops[at]), memory.next_hops.has_default_route()))
+        Ok((failures.checked_rem(hops.len()).map(|at| hops[at]), has_default_route))
     }
 
     fn serves_ipv4(&self) -> bool {

@@ -65,7 +65,9 @@ fn the_hosts_own_address_ends_up_primary_and_its_loss_moves_the_floating_one() {
 #[test]
 fn a_link_that_returns_without_the_default_route_is_the_last_resort() {
     let Some(it) = pair("lost-route", |bed| bed.add_router().unwrap()) else { return };
-    shell(&it.bed, 0, "ip link set eth1 down; sleep 0.2; ip link set eth1 up");
+    // A router's advertisement restores only the route of IPv6.
+    let bounce = "ip link set eth1 down; sleep 0.2; ip link set eth1 up";
+    shell(&it.bed, 0, &format!("{bounce}; ip -6 route add default via fe80::1 dev eth1"));
     shows(|| standin(&it.bed, 1, "status --nagios"), "the host has no default route");
     it.served_by(&[1]);
     shell(&it.bed, 0, &format!("ip route add default via {GATEWAY}"));
