@@ -233,7 +233,7 @@ impl ClientLink {
         let is_back = self.has_carrier(host, 0) && self.port_since(host) <= from;
         match self.route_losses[host.index()] {
             RouteLoss::WithLink(lost) if is_back => Some(lost),
-            _ => None,
+            RouteLoss::NotYet | RouteLoss::Deleted(_) | RouteLoss::WithLink(_) | RouteLoss::Over => None,
         }
     }
 
