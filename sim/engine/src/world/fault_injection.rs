@@ -226,7 +226,7 @@ impl<M: Machine> World<M> {
     /// for the daemon already. So is the time of day if the clock has left it: what a wrong rate has
     /// done is told when the rate changes again.
     fn clock_changed(&mut self, host: HostId, ahead: Duration) {
-        self.schedule_guard(host);
+        self.guard_follows_clock(host);
         if let Some(process) = &mut self.hosts[host.index()].process {
             let waiting = process.inbox.len();
             process.deadline = None;

@@ -10,6 +10,7 @@ use standin_base::time::{Duration, Instant};
 
 use super::datagrams::source_for;
 use super::ids::HostId;
+use super::time::Moment;
 use super::{Event, World};
 
 /// How long a guard may take to notice its daemon's death and silence the addresses.
@@ -30,6 +31,8 @@ pub(super) struct Guard {
     serial: u32,
     /// Whether that event is under way.
     due: bool,
+    /// When the guard begins to act for that event.
+    wakes: Moment,
     /// The process was killed: only the kernel still acts at the lease's end.
     killed: bool,
     /// How long after the lease's end addresses may stay behind the packet fence.
@@ -145,15 +148,23 @@ impl<M: Machine> World<M> {
         there.guard.end.is_some_and(|end| there.clock.read(self.now) >= end)
     }
 
-    /// The guard looks again: the host's clock has changed, or an address has appeared.
-    pub(super) fn schedule_guard(&mut self, host: HostId) {
+    /// The host's clock has changed. That does not delay a guard that is already at work.
+    pub(super) fn guard_follows_clock(&mut self, host: HostId) {
+        let guard = &self.host(host).guard;
+        if !(guard.due && guard.wakes <= self.now && self.is_lease_over(host)) {
+            self.schedule_guard(host);
+        }
+    }
+
+    /// The guard looks again: the lease or the host's clock has changed, or an address has appeared.
+    fn schedule_guard(&mut self, host: HostId) {
         let there = &mut self.hosts[host.index()];
         let Some(end) = there.guard.end else { return };
         there.guard.serial += 1;
         there.guard.due = true;
         let late = self.guards.span(Duration::ZERO, there.guard.fence);
-        let at = there.clock.when(end).max(self.now) + late;
-        self.schedule.push(at, Event::Guard { host, serial: there.guard.serial });
+        there.guard.wakes = there.clock.when(end).max(self.now);
+        self.schedule.push(there.guard.wakes + late, Event::Guard { host, serial: there.guard.serial });
     }
 
     pub(super) fn guard_due(&mut self, host: HostId, serial: u32) {
