@@ -285,8 +285,8 @@ impl Link {
         }
         if from.flags.contains(Flags::PING) && contact.replies < REPLIES_MAX {
             contact.replies += 1;
-            // A node that has just appeared is asked in return.
-            own.flags.set(Flags::PING, !contact.has_replied(cx.now));
+            // A node that has just appeared or returned is asked in return.
+            own.flags.set(Flags::PING, !contact.has_replied(cx.now) || contact.is_lost());
             self.send(cx, mac, &own, &[]);
         } else if from.flags.contains(Flags::PING) && cx.now >= self.reply_to_all_at {
             // The pings that have used up the replies may be forged, and the real node must not go without one.
