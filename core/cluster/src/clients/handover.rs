@@ -46,7 +46,7 @@ impl Clients {
         };
         let is_abandoned =
             addresses.local().configured(address).is_none() || !is_assigned && !is_looked_after();
-        if is_abandoned && quorum.leases().lease_end().is_some() && !addresses.sockets().has(address) {
+        if is_abandoned && quorum.has_unbroken_lease(cx.now) && !addresses.sockets().has(address) {
             self.resets.close(cx, place);
         }
         self.resets.is_closed(address)

@@ -70,6 +70,8 @@ pub(crate) struct Quorum {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Logged {
     lease_end: Option<Instant>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    lease_lost: Option<Instant>,
     leader: Option<Member>,
     leads: bool,
     /// The nodes whose lease has ended, as the leader knows.
@@ -206,6 +208,11 @@ impl Quorum {
         membership.store_failed(cx.now, name, leases, effects);
     }
 
+    /// Whether this node has a lease, and has not just found the last one expired: the fence has closed in between then.
+    pub(crate) fn has_unbroken_lease(&self, now: Instant) -> bool {
+        self.leases.lease_end().is_some() && self.logged.lease_lost != Some(now)
+    }
+
     /// Logs what has changed about the lease and the leader.
     pub(crate) fn log_changes(&mut self, cx: &mut Context<'_>) -> Changes {
         let (leases, list, logged) = (&self.leases, self.membership.list(), &mut self.logged);
@@ -216,6 +223,7 @@ impl Quorum {
         let lost = before.is_some_and(|before| end.is_none() || end != Some(before) && before <= cx.now);
         let acquired = end.is_some() && (before.is_none() || lost);
         if lost {
+            logged.lease_lost = Some(cx.now);
             cx.notice(Notice::LeaseLost);
         }
         if acquired {
