@@ -50,7 +50,7 @@ pub(super) fn lasting_faults(it: &mut Script<'_>) {
                 it.during("gateway-ignore all", Script::rest);
             }),
             (5, _) => it.during(&format!("gateway-ignore {host}"), meanwhile),
-            (6, _) if it.rng.chance(500_000) => it.during(&format!("default-route-del {host}"), |it| {
+            (6, _) => it.during(&format!("default-route-del {host}"), |it| {
                 it.during(&format!("interface-down {host} public"), |it| it.wait(10, 2_000));
                 meanwhile(it);
             }),

@@ -39,6 +39,7 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
         let rare_verb = match name {
             "replace-disk" => Some("copy-node-list"),
             "change-pair" => Some("removals-refuse"),
+            "lasting-fault" => Some("default-route-del"),
             _ => None,
         };
         let alone = Overrides { families: Some(vec![name.to_owned()]), ..Overrides::default() };
