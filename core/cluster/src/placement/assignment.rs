@@ -153,6 +153,7 @@ impl Assignment {
             withdraw_superseded_moves(report);
         }
         if leases.mode() == Mode::Pair {
+            demote_isolated_partner(&mut reports, beacons);
             resolve_claims(&mut reports, |address| {
                 beacons.partner_keeps(address).unwrap_or_else(|| leases.partner_keeps(address))
             });
@@ -241,6 +242,19 @@ fn claim_kept_addresses(reports: &mut [(Member, Report)], leases: &Leases) {
             let is_free = |address: &IpAddr| *holders.entry(*address).or_insert(*member) == *member;
             lists.holds = lists.leaving.iter().copied().filter(is_free).collect();
         }
+    }
+}
+
+/// A partner that was cut off from the gateway is the last resort for what both hold. Its first report may still offer
+/// that, since its probation begins only when it learns of the other holder.
+fn demote_isolated_partner(reports: &mut [(Member, Report)], beacons: &Beacons) {
+    if is_split(reports)
+        && let [(_, partner), (_, own)] = reports
+    {
+        partner.offer_as_last_resort(|lists, address| {
+            let is_contested = lists.holds.contains(address) && own.lists().offers.contains(address);
+            is_contested && beacons.partner_keeps(*address) == Some(false)
+        });
     }
 }
 
