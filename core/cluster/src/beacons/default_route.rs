@@ -13,16 +13,18 @@ use crate::api::beacon_types::GatewayProbe;
 pub(super) struct DefaultRoute {
     /// When the configuration was loaded.
     loaded: Instant,
-    /// A probe has found the route since then.
+    /// A probe has found the route since then, or the node was demoted for its loss.
     is_expected: bool,
     /// When the last probe was sent that found nothing missing, unless the link has changed since.
     checked: Option<Instant>,
 }
 
 impl DefaultRoute {
-    pub(super) fn follow(&mut self, local: &LocalAddresses, interface: &str) {
+    /// A reload forgets the route, unless the node `is_demoted`: failback would then bring addresses to a host that cannot serve them.
+    pub(super) fn follow(&mut self, local: &LocalAddresses, interface: &str, is_demoted: bool) {
         if self.loaded != local.loaded() {
-            *self = Self { loaded: local.loaded(), ..Self::default() };
+            let is_expected = is_demoted && self.may_be_lost();
+            *self = Self { loaded: local.loaded(), is_expected, checked: None };
         } else if local.last_own_change(interface) > self.checked {
             self.doubt();
         }

@@ -112,7 +112,7 @@ impl Neighbours<'_> {
 
     fn follow(&self, link: &mut Link) {
         let peers = self.parts.peers;
-        link.default_route.follow(self.parts.local, &link.name);
+        link.default_route.follow(self.parts.local, &link.name, link.gateway.demotes());
         let is_unnumbered = !self.parts.local.has_own_address(&link.name);
         let needs_route = is_unnumbered || link.default_route.may_be_lost();
         let misses_all = needs_route && link.gateway.lacks_default_route();
