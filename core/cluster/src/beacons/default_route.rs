@@ -13,18 +13,17 @@ use crate::api::beacon_types::GatewayProbe;
 pub(super) struct DefaultRoute {
     /// When the configuration was loaded.
     loaded: Instant,
-    /// A probe has found the route since then, or the node was demoted for its loss.
+    /// A probe has found the route since then, or it was already lost then.
     is_expected: bool,
     /// When the last probe was sent that found nothing missing, unless the link has changed since.
     checked: Option<Instant>,
 }
 
 impl DefaultRoute {
-    /// A reload forgets the route, unless the node `is_demoted`: failback would then bring addresses to a host that cannot serve them.
-    pub(super) fn follow(&mut self, local: &LocalAddresses, interface: &str, is_demoted: bool) {
+    /// A reload does not forget a loss: failback would then bring addresses to a host that cannot serve them.
+    pub(super) fn follow(&mut self, local: &LocalAddresses, interface: &str) {
         if self.loaded != local.loaded() {
-            let is_expected = is_demoted && self.may_be_lost();
-            *self = Self { loaded: local.loaded(), is_expected, checked: None };
+            *self = Self { loaded: local.loaded(), is_expected: self.may_be_lost(), checked: None };
         } else if local.last_own_change(interface) > self.checked {
             self.doubt();
         }

@@ -112,7 +112,7 @@ impl Neighbours<'_> {
 
     fn follow(&self, link: &mut Link) {
         let peers = self.parts.peers;
-        link.default_route.follow(self.parts.local, &link.name, link.gateway.demotes());
+        link.default_route.follow(self.parts.local, &link.name);
         let is_unnumbered = !self.parts.local.has_own_address(&link.name);
         let needs_route = is_unnumbered || link.default_route.may_be_lost();
         let misses_all = needs_route && link.gateway.lacks_default_route();
@@ -130,7 +130,8 @@ impl Neighbours<'_> {
             }
             () => Need::None,
         };
-        if self.parts.local.has_reported_problem(&link.name) {
+        let awaits_route = misses_all && link.default_route.may_be_lost() && link.gateway.demotes();
+        if self.parts.local.has_reported_problem(&link.name) && !awaits_route {
             // This node is the last resort already, and the kernel knows of the repair before a probe does.
             missed.clear();
         }
