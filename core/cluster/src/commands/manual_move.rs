@@ -10,6 +10,7 @@ use standin_leases::Plant;
 
 use super::Commands;
 use super::move_refusals::check_can_serve;
+use crate::beacons::Beacons;
 use crate::context::Context;
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -18,8 +19,62 @@ use crate::transport::replies::{Requester, WAITING_MAX};
 
 /// How long a move may take.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long it may wait before that for a link on probation. The sum is less than another node waits for the result.
+const POSTPONED_FOR: Duration = Duration::from_secs(1);
+
+/// A move to this node that waits for the end of its probation.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct PostponedMove {
+    address: IpAddr,
+    requester: Requester,
+    deadline: Instant,
+    /// Why it could not begin when it was last tried.
+    refusal: String,
+}
 
 impl Commands {
+    /// Refuses a move, unless this node is on probation: its status is healthy then, and the probation mostly ends at once.
+    pub(crate) fn refuse_or_postpone_move(
+        &mut self,
+        cx: &mut Context<'_>,
+        (requester, address): (Requester, IpAddr),
+        refusal: String,
+        beacons: &Beacons,
+        transport: &mut Transport,
+    ) {
+        if beacons.is_on_probation() && self.postponed.len() < WAITING_MAX {
+            self.postponed.push(PostponedMove {
+                address,
+                requester,
+                deadline: cx.now + POSTPONED_FOR,
+                refusal,
+            });
+        } else {
+            transport.reply(cx, requester, Err(refusal));
+        }
+    }
+
+    /// Returns the postponed moves that can begin, and refuses those whose time is over.
+    pub(crate) fn poll_postponed_moves(
+        &mut self,
+        cx: &mut Context<'_>,
+        overview: &Overview<'_>,
+        transport: &mut Transport,
+    ) -> Vec<(Requester, IpAddr)> {
+        let mut ready = Vec::new();
+        for one in core::mem::take(&mut self.postponed) {
+            if cx.now >= one.deadline {
+                transport.reply(cx, one.requester, Err(one.refusal));
+            } else if let Err(refusal) = check_can_serve(cx.now, one.address, overview) {
+                self.postponed.push(PostponedMove { refusal, ..one });
+            } else {
+                ready.push((one.requester, one.address));
+            }
+        }
+        ready
+    }
+
     /// Lets a request wait for an address. Returns the addresses to ask the leader for, or why the move is refused.
     pub(crate) fn accept_move(
         &mut self,

@@ -17,6 +17,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
 
 use self::force_quorum::Forcing;
+use self::manual_move::PostponedMove;
 use self::reload::Reloads;
 use crate::addresses::Addresses;
 use crate::api::control::{Request, RequestId};
@@ -51,6 +52,8 @@ pub(crate) struct Commands {
     deferred: Vec<(IpAddr, u64, Command, Instant)>,
     /// Moves to this node, with their deadlines.
     moves: Vec<(IpAddr, Requester, Instant)>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    postponed: Vec<PostponedMove>,
     forcing: Forcing,
     reloads: Reloads,
 }

@@ -120,7 +120,15 @@ impl Node {
     fn move_here(&mut self, cx: &mut Context<'_>, requester: Requester, address: IpAddr) {
         let group = match self.commands.accept_move(cx.now, requester, address, &overview!(self)) {
             Ok(group) => group,
-            Err(reason) => return self.transport.reply(cx, requester, Err(reason)),
+            Err(refusal) => {
+                return self.commands.refuse_or_postpone_move(
+                    cx,
+                    (requester, address),
+                    refusal,
+                    &self.beacons,
+                    &mut self.transport,
+                );
+            }
         };
         for member_of_group in group {
             self.own.pin(member_of_group);
@@ -166,6 +174,11 @@ impl Node {
 
     /// Goes on with the requests that wait, and refuses those whose time is over.
     pub(super) fn poll_commands(&mut self, cx: &mut Context<'_>) {
+        for (requester, address) in
+            self.commands.poll_postponed_moves(cx, &overview!(self), &mut self.transport)
+        {
+            self.move_here(cx, requester, address);
+        }
         self.poll_manual_moves(cx);
         self.commands.poll_forwarded(cx, &self.peers, &mut self.transport);
         self.maintenance.poll_stored_drain(cx, &mut self.transport);
