@@ -130,7 +130,7 @@ impl Neighbours<'_> {
             }
             () => Need::None,
         };
-        let awaits_route = misses_all && link.default_route.may_be_lost() && link.gateway.demotes();
+        let awaits_route = misses_all && link.default_route.may_be_lost();
         if self.parts.local.has_reported_problem(&link.name) && !awaits_route {
             // This node is the last resort already, and the kernel knows of the repair before a probe does.
             missed.clear();
