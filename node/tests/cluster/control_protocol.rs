@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use standin_testbed::Testbed;
 
 use super::common::bed::wait;
-use super::{FILE, LIMIT, NODES, STANDIN, hosts, shell, write};
+use super::{FILE, LIMIT, NODES, STANDIN, hosts, shell, status_shows, write};
 
 const SOCKET: &str = "control.socket";
 const READ_ONLY: &str = "control-read-only.socket";
@@ -63,6 +63,8 @@ fn programs_read_watch_and_command_a_cluster_through_its_sockets() {
     bed.start_all().unwrap();
     let text = |bed: &Testbed| bed.shell(0, &format!("{STANDIN} status")).unwrap();
     wait(LIMIT, || text(&bed).ok(), || format!("{:?}", text(&bed)));
+    // A healthy node may not offer its addresses yet.
+    status_shows(&bed, 0, |it| it["addresses"][0]["eligible"] == json!([0, 1, 2]));
     let done = json!({ "version": 1, "result": "done" });
 
     let mut root = Connection::open(&bed, 0, SOCKET);
@@ -77,7 +79,6 @@ fn programs_read_watch_and_command_a_cluster_through_its_sockets() {
     assert_eq!(status["nodes"][2], expected);
     let address = bed.addresses()[0].to_string();
     assert_eq!(status["addresses"][0]["address"], address);
-    assert_eq!(status["addresses"][0]["eligible"], json!([0, 1, 2]));
 
     // A bad line is answered, changes nothing, and leaves the connection open.
     for (line, reason) in [
