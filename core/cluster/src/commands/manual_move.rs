@@ -9,8 +9,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
 use super::Commands;
-use super::move_refusals::check_can_serve;
-use crate::beacons::Beacons;
+use super::move_refusals::{check_can_serve, is_withheld_on_probation};
 use crate::context::Context;
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -19,7 +18,7 @@ use crate::transport::replies::{Requester, WAITING_MAX};
 
 /// How long a move may take.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long it may wait before that for a link on probation. The sum is less than another node waits for the result.
+/// How long it may wait before that for a link on probation.
 const POSTPONED_FOR: Duration = Duration::from_secs(1);
 
 /// A move to this node that waits for the end of its probation.
@@ -29,21 +28,21 @@ pub(super) struct PostponedMove {
     address: IpAddr,
     requester: Requester,
     deadline: Instant,
-    /// Why it could not begin when it was last tried.
+    /// Why it could not begin at once.
     refusal: String,
 }
 
 impl Commands {
-    /// Refuses a move, unless this node is on probation: its status is healthy then, and the probation mostly ends at once.
+    /// Refuses a move, unless a probation is in its way: the status is healthy then, and the probation mostly ends at once.
     pub(crate) fn refuse_or_postpone_move(
         &mut self,
         cx: &mut Context<'_>,
         (requester, address): (Requester, IpAddr),
         refusal: String,
-        beacons: &Beacons,
+        overview: &Overview<'_>,
         transport: &mut Transport,
     ) {
-        if beacons.is_on_probation() && self.postponed.len() < WAITING_MAX {
+        if is_withheld_on_probation(address, overview) && self.postponed.len() < WAITING_MAX {
             self.postponed.push(PostponedMove {
                 address,
                 requester,
@@ -55,7 +54,7 @@ impl Commands {
         }
     }
 
-    /// Returns the postponed moves that can begin, and refuses those whose time is over.
+    /// Returns the postponed moves that can begin, and refuses those that have no reason or no time left to wait.
     pub(crate) fn poll_postponed_moves(
         &mut self,
         cx: &mut Context<'_>,
@@ -64,12 +63,13 @@ impl Commands {
     ) -> Vec<(Requester, IpAddr)> {
         let mut ready = Vec::new();
         for one in core::mem::take(&mut self.postponed) {
-            if cx.now >= one.deadline {
-                transport.reply(cx, one.requester, Err(one.refusal));
-            } else if let Err(refusal) = check_can_serve(cx.now, one.address, overview) {
-                self.postponed.push(PostponedMove { refusal, ..one });
-            } else {
-                ready.push((one.requester, one.address));
+            let is_in_time = cx.now < one.deadline;
+            match check_can_serve(cx.now, one.address, overview) {
+                Ok(()) if is_in_time => ready.push((one.requester, one.address)),
+                Err(_) if is_in_time && is_withheld_on_probation(one.address, overview) => {
+                    self.postponed.push(one);
+                }
+                result => transport.reply(cx, one.requester, result.and(Err(one.refusal))),
             }
         }
         ready

@@ -43,6 +43,12 @@ pub(super) fn check_can_serve(now: Instant, address: IpAddr, overview: &Overview
     problem.map_or(Ok(()), |problem| Err(format!("node {} {problem}", overview.settings.endpoint.ip())))
 }
 
+/// Whether this node may offer an address, with its group, as soon as its probation is over.
+pub(super) fn is_withheld_on_probation(address: IpAddr, overview: &Overview<'_>) -> bool {
+    let (group, view) = (overview.settings.config.group_of(address), overview.own_view());
+    overview.beacons.is_on_probation() && group.iter().any(|one| view.lists.refused.contains(one))
+}
+
 /// Why this node does not offer an address, although it is healthy.
 fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
     let (view, (details, _)) = (overview.own_view(), overview.own.details());

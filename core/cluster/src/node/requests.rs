@@ -125,7 +125,7 @@ impl Node {
                     cx,
                     (requester, address),
                     refusal,
-                    &self.beacons,
+                    &overview!(self),
                     &mut self.transport,
                 );
             }
