@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use standin_testbed::Testbed;
 
 use super::common::bed::wait;
-use super::{FILE, LIMIT, NODES, STANDIN, hosts, shell, status_shows, write};
+use super::{FILE, LIMIT, NODES, STANDIN, hosts, shell, write};
 
 const SOCKET: &str = "control.socket";
 const READ_ONLY: &str = "control-read-only.socket";
@@ -64,7 +64,10 @@ fn programs_read_watch_and_command_a_cluster_through_its_sockets() {
     let text = |bed: &Testbed| bed.shell(0, &format!("{STANDIN} status")).unwrap();
     wait(LIMIT, || text(&bed).ok(), || format!("{:?}", text(&bed)));
     // A healthy node may not offer its addresses yet.
-    status_shows(&bed, 0, |it| it["addresses"][0]["eligible"] == json!([0, 1, 2]));
+    let addresses = || {
+        Connection::open(&bed, 0, SOCKET).ask(json!({ "command": "status" }))["status"]["addresses"].take()
+    };
+    wait(LIMIT, || addresses()[0]["eligible"] == json!([0, 1, 2]), || addresses().to_string());
     let done = json!({ "version": 1, "result": "done" });
 
     let mut root = Connection::open(&bed, 0, SOCKET);

@@ -22,8 +22,7 @@ fn cluster(name: &str) -> Option<Testbed> {
     );
     bed.start_all().unwrap();
     ALL.iter().for_each(|node| status_shows(&bed, *node, |it| it["well"] == true && holder(it) == 0));
-    let has_standby =
-        |it: &Value| it["addresses"][0]["eligible"].as_array().is_some_and(|all| all.len() == 2);
+    let has_standby = |it: &Value| !it["risk_kinds"].to_string().contains("no_standby");
     ALL.iter().for_each(|node| status_shows(&bed, *node, has_standby));
     Some(bed)
 }
