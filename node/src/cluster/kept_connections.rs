@@ -60,6 +60,12 @@ mod tests {
         assert_eq!(parse("192.0.2.10 1798761600000000\r\n192.0.2.1"), expected);
     }
 
+    #[test]
+    fn the_file_of_0_5_0_is_read() {
+        let text = include_str!("../../../tests/frozen/files/6d48baaa/pair/state/kept-connections");
+        assert_eq!(parse(text), BTreeMap::from([([10, 89, 1, 10].into(), 1_798_843_146_166_638)]));
+    }
+
     proptest! {
         #[test]
         fn entries_survive_the_file_beside_any_other_line(all: BTreeMap<IpAddr, i64>, noise in "[^ ]*") {

@@ -46,6 +46,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_file_of_0_5_0_is_read() {
+        let text = include_str!("../../../tests/frozen/incidents/6d48baaa/state/shared-checks");
+        let probe = Probe::Command("test ! -e /run/sick || { echo private text; false; }".into());
+        assert_eq!(named_in(text, &[CheckConfig::new("web".into(), probe)]), ["web"]);
+    }
+
+    #[test]
     fn a_check_is_remembered_until_its_probe_changes() {
         let check = |server: &str| CheckConfig::new("web".into(), Probe::Tcp(server.into()));
         let text = format!("damaged\r\n{}\r\n", line(&check("127.0.0.1:80")));

@@ -85,6 +85,27 @@ fn an_instance_of_55affbe2_starts_with_its_state() {
 }
 
 #[test]
+fn a_node_starts_with_the_history_and_incidents_of_6d48baaa() {
+    let Some(bed) = restored_host("node-0-5", "incidents/6d48baaa", "10.89.0.1") else { return };
+    bed.start(0).unwrap();
+    shows(|| standin(&bed, 0, "status --json"), "this_node");
+    assert!(standin(&bed, 0, "why 10.89.1.12").contains("private text"));
+    assert!(standin(&bed, 0, "incident list").contains("20270101T223320Z"));
+    assert!(shell(&bed, 0, "cat /var/lib/standin/nodes").contains("cluster 1798842797706403"));
+}
+
+#[test]
+fn a_node_of_a_pair_of_6d48baaa_serves_alone() {
+    let Some(bed) = restored_host("pair-0-5", "files/6d48baaa/pair", "10.89.0.1") else { return };
+    bed.start(0).unwrap();
+    shows(|| shell(&bed, 0, "ip address"), "10.89.1.10");
+    let list = shell(&bed, 0, "cat /var/lib/standin/nodes");
+    assert!(list.contains("cluster 1798842815744873 12562147620710869862 quorum 1"), "{list}");
+    assert!(standin(&bed, 0, "why 10.89.1.10 --json").contains("2027-01-01T22:33:37.060413Z"));
+    shell(&bed, 0, "test ! -e /var/lib/standin/kept-connections");
+}
+
+#[test]
 fn the_node_list_and_the_moves_of_earlier_releases_open_whole() {
     // Node numbers that the file's order would not give.
     const LIST: &str = "made 3 1 1798266700344900 4\n1 10.77.0.3 votes stays\n3 10.77.0.1 votes stays\n4 10.77.0.2 votes stays\n";

@@ -110,6 +110,17 @@ fn a_recording_of_0_4_0_keeps_its_account() {
 }
 
 #[test]
+fn a_recording_of_0_5_0_keeps_its_account() {
+    let original = String::from_utf8(sample("6d48baaa/incident.txt")).unwrap();
+    let account = &original[original.find("What happened").unwrap()..original.find("\nAll 1586").unwrap()];
+    let (_, text) = replay(&sample("6d48baaa/incident"), &["--other-build"]);
+    assert!(text.contains(account), "{text}");
+    let (_, text) =
+        replay(&sample("6d48baaa/state/incidents/000001-20270101T223320Z.rec"), &["--other-build"]);
+    assert!(text.contains("at 2.312, moved from 10.89.0.3 to 10.89.0.2"), "{text}");
+}
+
+#[test]
 fn its_account_is_derived_if_its_snapshots_do_not_load() {
     // Of every snapshot, of a running node only, of the configuration, and the whole state.
     for field in ["jobs", "holdings", "hooks", "cluster"] {

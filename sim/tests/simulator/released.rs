@@ -161,7 +161,9 @@ fn the_scenario_language_stays() {
 }
 
 #[test]
-fn a_campaign_file_of_0_4_0_is_merged() {
-    let report = super::output("sim merge tests/frozen/files/55affbe2/campaign.json");
-    assert!(report.contains("8b8cccb89a110934"), "{report}");
+fn campaign_files_of_earlier_releases_are_merged() {
+    for (release, hash) in [("55affbe2", "8b8cccb89a110934"), ("6d48baaa", "f33d2277b46e186f")] {
+        let report = super::output(&format!("sim merge tests/frozen/files/{release}/campaign.json"));
+        assert!(report.contains(hash), "{report}");
+    }
 }

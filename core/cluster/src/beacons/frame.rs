@@ -308,7 +308,15 @@ mod tests {
 
     #[test]
     fn captured_frames_of_0_4_0_are_decoded() {
-        let capture = include_bytes!("../../../../tests/frozen/files/55affbe2/pair/beacons.pcap");
+        decode_capture(include_bytes!("../../../../tests/frozen/files/55affbe2/pair/beacons.pcap"), false);
+    }
+
+    #[test]
+    fn captured_frames_of_0_5_0_are_decoded() {
+        decode_capture(include_bytes!("../../../../tests/frozen/files/6d48baaa/pair/beacons.pcap"), true);
+    }
+
+    fn decode_capture(capture: &[u8], has_trailer: bool) {
         let starts = (0..capture.len()).filter(|at| capture[*at..].starts_with(b"SBCN"));
         let mut held = alloc::collections::BTreeSet::new();
         for start in starts {
@@ -316,6 +324,7 @@ mod tests {
             let length = usize::from(capture[start - 18]) - 14;
             let (header, sections) = decode(&capture[start..][..length]).unwrap();
             assert!(header.sender.is_paired);
+            assert_eq!([header.sender.daemon != 0, header.sender.pair != 0], [has_trailer; 2]);
             for (_, addresses) in sections.into_iter().filter(|(mark, _)| matches!(mark, Mark::Held(_))) {
                 held.extend(addresses.into_iter().map(|address| (header.sender.address, address)));
             }

@@ -168,6 +168,21 @@ mod tests {
         assert_eq!(open(&bytes), Some((Message::decode(&bytes).expect("a message"), None, &[][..])));
     }
 
+    #[test]
+    fn captured_datagrams_of_0_5_0_are_opened() {
+        const GATEWAY_REPORT: u8 = 13;
+        let capture = include_bytes!("../../../../tests/frozen/files/6d48baaa/pair/heartbeats.pcap");
+        let mut has_gateway_report = false;
+        for start in (0..capture.len()).filter(|at| capture[*at..].starts_with(b"AELS")) {
+            // The UDP header's length includes its own 8 bytes.
+            let length = usize::from(u16::from_be_bytes([capture[start - 4], capture[start - 3]])) - 8;
+            let (_, counter, fields) = open(&capture[start..][..length]).expect("an intact datagram");
+            assert!(counter.is_some());
+            has_gateway_report |= field(fields, GATEWAY_REPORT).is_some();
+        }
+        assert!(has_gateway_report);
+    }
+
     proptest! {
         #[test]
         fn refusals_travel_between_a_grant_and_the_counter(lists: [Vec<core::net::IpAddr>; 2], highest: u64, noise: Vec<u8>) {

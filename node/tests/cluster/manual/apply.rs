@@ -88,3 +88,29 @@ fn one_command_founds_and_changes_a_cluster() {
     let moves = reader.on(0, &format!("standin drain {}; standin why", holder.trim()));
     assert!(moves.trim_end().lines().next_back().unwrap().contains("was drained"), "{moves}");
 }
+
+/// The command was killed after web3 had left the node list, while both keys were valid.
+#[test]
+fn a_run_that_6d48baaa_left_unfinished_is_completed() {
+    let Some(reader) = Reader::new("apply-0-5", 3) else { return };
+    for host in 0..3 {
+        reader.on(host, &format!("ip address add 10.89.0.{}/24 dev eth0", host + 1));
+    }
+    for host in 0..2 {
+        let sample =
+            format!("{}/../tests/frozen/files/6d48baaa/apply/{}", env!("CARGO_MANIFEST_DIR"), host + 1);
+        reader.on(host, &format!("cd '{sample}'; cp -r etc/. /etc/standin; cp -r state/. /var/lib/standin"));
+        reader.on(host, "chmod 600 /etc/standin/key; systemctl start standin");
+    }
+    reader.on(0, "until standin status; do sleep 0.1; done");
+    let new_key = reader.on(0, "head -n 1 /etc/standin/key");
+    let backups = reader.on(0, "find /var/lib/standin/previous -name '*.toml' | xargs sha256sum");
+    reader.start_sshd([1, 2]);
+
+    reader.on(0, "standin apply --yes --rotate-key --remove web3 --ssh web2=10.0.0.2 --ssh web3=10.0.0.3");
+    for host in 0..2 {
+        assert_eq!(reader.on(host, "cat /etc/standin/key"), new_key);
+    }
+    reader.on(0, &format!("test ! -e /var/lib/standin/apply.json; printf '{backups}' | sha256sum --check"));
+    reader.on(1, "until standin status; do sleep 0.1; done");
+}
