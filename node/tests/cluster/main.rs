@@ -33,6 +33,7 @@ mod names;
 mod network_managers;
 mod operator;
 mod options;
+mod ordinary_life;
 mod preflight;
 mod private_text;
 mod reload;

@@ -39,6 +39,15 @@ impl Testbed {
         (0..self.len()).try_for_each(|node| self.restore_gateway(node))
     }
 
+    /// Runs `work` on a thread with the router's network; a socket or process created there stays there.
+    ///
+    /// # Errors
+    ///
+    /// There is no router.
+    pub fn inside_router<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T> {
+        netns::inside(&self.space("router"), work)
+    }
+
     /// Adds a node's default route, if there is a router. The kernel deletes it when the interface goes down.
     pub(crate) fn restore_gateway(&self, node: usize) -> Result<()> {
         if netns::identity(&self.space("router")).is_some() {

@@ -34,8 +34,6 @@ scenarios! {
     leader_is_cut_off,
     no_majority_serves_nothing,
     pair_keeps_one_holder,
-    pair_loses_each_host,
-    power_loss_resets_clients,
     split_pair_resets_no_client,
     stalled_holder_is_fenced,
     witness_decides,
