@@ -28,6 +28,8 @@ mod names;
 #[doc(hidden, alias = "internal")]
 pub mod options;
 #[doc(hidden, alias = "internal")]
+pub mod player;
+#[doc(hidden, alias = "internal")]
 pub mod provider;
 mod remedy;
 mod seeds;

@@ -8,6 +8,7 @@ pub mod ci;
 pub mod fuzz;
 pub mod madsim;
 pub mod mutants;
+pub mod outcomes;
 pub mod package;
 pub mod releases;
 pub mod tidy;

@@ -56,6 +56,9 @@ pub(super) fn run_hook(
 ) -> (Duration, Done) {
     let fault = faults(world, host).hooks.get(&name).copied();
     let fault = fault.or_else(|| leases_only::hook_fault(&world.host(host).scripts, &name));
+    if name == "address-up" {
+        super::systemd::count_service_start(world, host);
+    }
     let hooks = &mut activity_mut(world, host).hooks;
     hooks.drain(..(hooks.len() + 1).saturating_sub(HOOKS_KEPT));
     hooks.push_back(name);

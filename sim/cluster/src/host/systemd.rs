@@ -96,10 +96,20 @@ pub(super) struct Systemd {
     next_poll: Moment,
     /// The client is kept informed of the units.
     is_shown: bool,
+    service_starts: u32,
 }
 
 fn systemd_mut(world: &mut World<impl Simulated>, host: HostId) -> &mut Systemd {
     &mut world.attachment(host).get_mut::<State>().systemd
+}
+
+/// How often a host's daemons have started a unit, or an `address-up` hook, which may do the same.
+pub(crate) fn service_starts(world: &World<impl Simulated>, host: HostId) -> u32 {
+    world.host(host).attachment.get::<State>().systemd.service_starts
+}
+
+pub(super) fn count_service_start(world: &mut World<impl Simulated>, host: HostId) {
+    systemd_mut(world, host).service_starts += 1;
 }
 
 /// The units that have processes.
@@ -148,6 +158,9 @@ pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, unit: Strin
     let (now, [takes, _], before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
     if faults(world, host).units.get(&unit) == Some(&UnitEvent::Broken) {
         return (takes, Done::Command(CommandEnd::Exited(1), String::new()));
+    }
+    if before.is_none_or(|run| run.down.is_some()) {
+        count_service_start(world, host);
     }
     let up = before.map_or(now + takes, |run| run.down.map_or(run.up, |at| at + takes));
     let run = Run { up, down: None, by_hand: false, power_losses: world.host(host).power_losses };
