@@ -12,7 +12,7 @@ pub(super) const PREFIX: Ipv6Addr = Ipv6Addr::new(0x2001, 0xdb8, 1, 0, 0, 0, 0, 
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Long enough for the prefix to outlast the router's reboot.
-const PREFIX_SECONDS: u32 = 10;
+const PREFIX_SECONDS: u32 = 14;
 
 /// Advertises [`PREFIX`] until it is dropped.
 pub(super) struct Advertiser {

@@ -49,7 +49,7 @@ impl Flow {
         };
         if !self.is_broken {
             let result = send(&self.client, &self.server).and_then(|()| send(&self.server, &self.client));
-            self.is_broken = result.is_err();
+            self.is_broken = result.inspect_err(|error| println!("  {:?}: {error}", self.client)).is_err();
         }
     }
 

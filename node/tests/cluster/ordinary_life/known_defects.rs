@@ -6,7 +6,7 @@ use super::layouts::{DUAL_STACK, Layout, MASQUERADING_GATEWAY, UNNUMBERED_LINK};
 pub(super) struct KnownDefect {
     pub(super) layouts: &'static [Layout],
     pub(super) event: &'static str,
-    /// Any other harm is a failure.
+    /// The first must occur, and the others may. Any further harm is a failure.
     pub(super) harms: &'static [Harm],
     pub(super) description: &'static str,
 }
@@ -27,7 +27,7 @@ pub(super) const KNOWN_DEFECTS: &[KnownDefect] = &[
     KnownDefect {
         layouts: &[DUAL_STACK],
         event: "prefix-expires",
-        harms: &[Harm::Move, Harm::Hook, Harm::BrokenConnection, Harm::ChangedStatus],
+        harms: &[Harm::ChangedStatus, Harm::Hook, Harm::Move, Harm::BrokenConnection],
         description: "R2: the expiry of an autoconfigured address counts as a fault of the interface, also for IPv4",
     },
 ];

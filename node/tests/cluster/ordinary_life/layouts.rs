@@ -2,6 +2,7 @@
 
 /// How the hosts of a cluster are connected and configured.
 pub(super) struct Layout {
+    /// At most 14 characters, since it also names the namespaces.
     pub(super) name: &'static str,
     /// The nodes' addresses: 10.77.0.x on `eth0`, or 10.78.0.x on `eth1`.
     pub(super) nodes: &'static [&'static str],
@@ -14,7 +15,7 @@ pub(super) struct Layout {
     /// Further options of the floating address 10.78.1.1.
     pub(super) address_options: &'static str,
     /// Another floating address of its group, and its interface.
-    pub(super) second_address: Option<(&'static str, &'static str)>,
+    pub(super) group_member: Option<(&'static str, &'static str)>,
     /// Further commands of `address-up` and `address-down`.
     pub(super) hooks: [&'static str; 2],
     pub(super) fails_back: bool,
@@ -31,7 +32,7 @@ const PAIR: Layout = Layout {
     boot: "ip route add default via $GATEWAY",
     router: "",
     address_options: "",
-    second_address: None,
+    group_member: None,
     hooks: ["", ""],
     fails_back: false,
     is_dual_stack: false,
@@ -48,11 +49,11 @@ pub(super) const ONE_INTERFACE: Layout = Layout {
 };
 
 pub(super) const HEARTBEAT_NETWORK: Layout =
-    Layout { name: "two-networks", nodes: &["10.77.0.1", "10.77.0.2", "10.77.0.3"], ..PAIR };
+    Layout { name: "heartbeat-net", nodes: &["10.77.0.1", "10.77.0.2", "10.77.0.3"], ..PAIR };
 
 pub(super) const DUAL_STACK: Layout = Layout {
     name: "dual-stack",
-    second_address: Some(("fd00::53/64", "eth1")),
+    group_member: Some(("fd00::53/64", "eth1")),
     is_dual_stack: true,
     ..ONE_INTERFACE
 };
@@ -69,7 +70,7 @@ pub(super) const MASQUERADING_GATEWAY: Layout = Layout {
     boot: "ip -4 address flush dev eth1
            sysctl -qw net.ipv4.ip_forward=1
            nft 'table ip nat { chain out { type nat hook postrouting priority 100; oifname eth1 masquerade; }; }'",
-    second_address: Some(("10.77.0.100/24", "eth0")),
+    group_member: Some(("10.77.0.100/24", "eth0")),
     masquerades: true,
     ..UNNUMBERED_LINK
 };
@@ -91,7 +92,7 @@ pub(super) const ROUTE_FROM_HOOKS_WITH_FAILBACK: Layout =
 
 /// The servers exchange heartbeats on the clients' link, and reach the witness another way.
 pub(super) const DISTANT_WITNESS: Layout = Layout {
-    name: "far-witness",
+    name: "witness",
     nodes: &["10.78.0.1", "10.78.0.2", "10.77.0.3"],
     has_witness: true,
     boot: "if [ $NODE = 2 ]; then

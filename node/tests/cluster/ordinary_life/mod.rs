@@ -140,7 +140,9 @@ fn run_cell(site: &mut Site, event: &Event) {
         println!("{cell}: no harm");
         return;
     };
-    assert!(!harms.is_empty(), "{cell} passes now: remove it from known_defects.rs ({})", defect.description);
+    let is_fixed =
+        format!("{cell}: {harms:?}. Remove or correct its entry in known_defects.rs: {}", defect.description);
+    assert_unless_stalled(&site.bed, harms.contains(&defect.harms[0]), &is_fixed);
     let is_known = harms.iter().all(|harm| defect.harms.contains(harm));
     assert_unless_stalled(&site.bed, is_known, &format!("{cell}: {harms:?}, not only {:?}", defect.harms));
     println!("{cell}: {harms:?}, by the known defect {}", defect.description);
@@ -153,10 +155,19 @@ fn run_cell(site: &mut Site, event: &Event) {
 }
 
 fn harms_of(site: &mut Site, event: &Event) -> Vec<Harm> {
+    let mut status_before = Vec::new();
+    let is_ready = comes_true(LIMIT, || {
+        status_before = statuses(site);
+        let is_sound = |status: &String| {
+            status.starts_with("healthy true")
+                && status.contains("risks []")
+                && !status.contains("protected Some(false)")
+        };
+        status_before.iter().all(is_sound) && site.hooks(HOLDER).contains("address-up")
+    });
+    assert_in_time!(is_ready, "before {}: {status_before:#?}, hooks {:?}", event.name, site.hooks(HOLDER));
     let placement_before = placement(site);
     let hooks_before = site.hooks(HOLDER);
-    let status_before = statuses(site);
-    assert!(hooks_before.contains("address-up"), "the hooks leave no record");
     (event.run)(site);
     site.use_connections_for(OBSERVATION);
 
@@ -200,7 +211,7 @@ fn statuses(site: &Site) -> Vec<String> {
     site.nodes().map(summary).collect()
 }
 
-/// The holder loses power, and returns.
+/// The holder loses power and returns, and then the standby loses power.
 fn fail_over(site: &mut Site) {
     let idle = std::mem::take(&mut site.inbound);
     site.bed.power_off(HOLDER).unwrap();
@@ -213,6 +224,10 @@ fn fail_over(site: &mut Site) {
         site.connect_to(HOLDER);
     }
     site.use_connections_for(OBSERVATION);
-    assert_unless_stalled(&site.bed, !site.has_broken_connection(), "a connection broke after the failover");
+    let is_broken = site.has_broken_connection();
+    assert_unless_stalled(&site.bed, !is_broken, "a connection broke after the failover");
+
+    site.bed.power_off(STANDBY).unwrap();
+    site.connect_to(HOLDER);
     println!("{}: the failover works", site.layout.name);
 }

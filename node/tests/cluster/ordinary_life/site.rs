@@ -22,6 +22,8 @@ pub(super) const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 78, 1, 1));
 const ADDRESS_6: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, 0x53));
 const CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 80, 0, 2));
 
+const REQUEST_INTERVAL: Duration = Duration::from_millis(200);
+
 /// Each hook appends its name to this file, which outlasts a reboot.
 const HOOK_LOG: &str = "/var/log/ctdb/hooks";
 
@@ -127,12 +129,13 @@ impl Site {
     pub(super) fn use_connections_for(&mut self, duration: Duration) {
         let end = Instant::now() + duration;
         while Instant::now() < end {
-            sleep(Duration::from_millis(200));
+            sleep(REQUEST_INTERVAL);
             self.inbound.iter_mut().chain(&mut self.masqueraded).for_each(Flow::exchange);
         }
     }
 
-    pub(super) fn has_broken_connection(&self) -> bool {
+    pub(super) fn has_broken_connection(&mut self) -> bool {
+        self.use_connections_for(REQUEST_INTERVAL);
         self.inbound.iter().chain(&self.masqueraded).any(|flow| flow.is_broken)
     }
 
@@ -149,7 +152,7 @@ impl Site {
 }
 
 fn floating(layout: &Layout) -> impl Iterator<Item = (&'static str, &'static str)> {
-    [("10.78.1.1/16", "eth1")].into_iter().chain(layout.second_address)
+    [("10.78.1.1/16", "eth1")].into_iter().chain(layout.group_member)
 }
 
 fn file(layout: &Layout) -> String {
@@ -161,7 +164,7 @@ fn file(layout: &Layout) -> String {
     for ((address, interface), options) in floating(layout).zip([layout.address_options, ""]) {
         text += &format!("[[address]]\naddress = '{address}'\ninterface = '{interface}'\n{options}\n");
         text += &format!("prefer = {:?}\n", &layout.nodes[..=STANDBY]);
-        if layout.second_address.is_some() {
+        if layout.group_member.is_some() {
             text += "group = 'service'\n";
         }
     }
