@@ -1,5 +1,6 @@
 //! Whole seeds, many of them. They are one test program, for each program compiles half of the simulator anew.
 
+mod bursts;
 mod campaigns;
 mod determinism;
 mod facts;

@@ -61,10 +61,12 @@ fn profile(args: &[OsString]) -> &'static str {
     let seeds = value("--seeds").map(|seeds| seeds.replace('_', "").parse().unwrap_or(0));
     let much = ["--hours", "--nodes", "--shrink", "--check-determinism", "accept", "check", "merge", "bench"];
     let folder = args.iter().any(|arg| Path::new(&**arg).is_dir());
+    let has_short_runs = value("--bursts").or(value("--pairs")).is_some();
     match seeds {
-        Some(LONG_CAMPAIGN..) => "sim-lto",
+        Some(LONG_CAMPAIGN..) if !has_short_runs => "sim-lto",
         Some(_) => "sim",
         None if folder || much.iter().any(|option| value(option).is_some()) => "sim",
+        None if value("--pairs").is_some() && value("--seed").is_none() => "sim",
         None => "dev",
     }
 }
@@ -180,6 +182,9 @@ mod tests {
             ("merge part1.json part2.json", "sim"),
             ("--seeds 500", "sim"),
             ("--seeds=19_999", "sim"),
+            ("--pairs", "sim"),
+            ("--pairs --seed 7", "dev"),
+            ("--bursts --seeds 30_000", "sim"),
             ("--seeds many", "sim"),
             ("--seeds 20_000", "sim-lto"),
             ("--seeds=1000000", "sim-lto"),

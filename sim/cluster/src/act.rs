@@ -14,7 +14,7 @@ use standin_sim_engine::world::{News, World};
 use super::host::{self, Faults, NODE_LIST};
 use super::settings::Layout;
 use super::verbs::{Action, Edit, Verb, Whom};
-use super::{beacons, clients, options, provider};
+use super::{clients, options, provider, reach};
 use crate::daemon::{RunsCluster as _, Simulated};
 
 pub(super) fn act(layout: &Layout, world: &mut World<impl Simulated>, action: &Action) {
@@ -107,14 +107,19 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
             about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state });
         }
         &Verb::Move { address, on, .. } => {
+            host::orders_mut(world, host).moves += 1;
             let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);
             about(world, on, &|node| Request::Move { address, node });
         }
         Verb::Stop(_) => {
+            host::orders_mut(world, host).stopped = world.host(host).lives;
             world.restart_after_exit(host, false);
             world.order(host, Order::Stop);
         }
-        Verb::RestartGracefully(_) => world.restart_by(host, Order::Stop),
+        Verb::RestartGracefully(_) => {
+            host::orders_mut(world, host).stopped = world.host(host).lives;
+            world.restart_by(host, Order::Stop);
+        }
         Verb::Restart(_) => world.inject(&Fault::Restart(Target::One(host))),
         Verb::StartDrained(_, drained) => host::files_mut(world, host).drained = *drained,
         Verb::Edit(_, change) => edit(layout, world, host, change),
@@ -180,12 +185,8 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::Announcements(_, pass) => host::faults_mut(world, host).drops_announcements = !pass,
         Verb::Gateway(_, answers) => host::faults_mut(world, host).is_ignored_by_gateway = !answers,
         Verb::DefaultRoute(_, exists) => host::faults_mut(world, host).lacks_default_route = !exists,
-        Verb::Uplink(_, works) => {
-            if std::mem::replace(&mut host::faults_mut(world, host).lacks_uplink, !works) == *works {
-                world.report(host, host::interface_problems(layout, !works));
-            }
-        }
-        Verb::Port(behind, works) => beacons::set_port(layout, world, behind, *works),
+        Verb::Uplink(_, works) => reach::set_uplink(layout, world, host, *works),
+        Verb::Port(behind, works) => reach::set_port(layout, world, behind, *works),
         Verb::Beacons(_, dropped) => host::faults_mut(world, host).dropped_beacons = *dropped,
         Verb::Firewall(_, rule) => world.set_firewall(host, *rule),
         Verb::MessageCost(_, cost) => world.set_message_cost(host, *cost),

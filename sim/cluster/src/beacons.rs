@@ -1,18 +1,18 @@
-//! The clients' link: it carries beacons, its switch ports can fail, and its gateway is where the client is.
+//! The clients' link: it carries beacons, and the probes of its gateway.
 
 pub(crate) mod capture;
 
 use standin_base::machine::JobId;
 use standin_base::time::Duration;
 use standin_cluster::{Beacon, Cluster, Done, Fact, GatewayProbe, Job};
-use standin_sim_engine::kit_helpers::{second_address, usual_address};
 use standin_sim_engine::world::World;
-use standin_sim_engine::world::fault::{CutScope, Fault, interface_name};
+use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::{HostId, Net};
 
 use self::capture::{Mark, Round};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host::{self, Faults};
+use crate::reach::{has_default_route, has_own_address, reaches_gateway};
 use crate::settings::Layout;
 
 /// How long a daemon takes to empty its socket.
@@ -131,41 +131,13 @@ fn send(world: &mut World<impl Simulated>, from: HostId, beacon: &Beacon) {
     copies.into_iter().for_each(|(to, copy)| world.send_frame(from, to, Fact::Beacons(vec![copy])));
 }
 
-/// Whether frames pass between a host and the client.
-pub(crate) fn reaches_client(world: &World<impl Simulated>, host: HostId) -> bool {
-    let (client, network) = (HostId(world.host_count() as u32 - 1), world.network());
-    network.open(Net::Public, host, client) && network.open(Net::Public, client, host)
-}
-
-pub(crate) fn reaches_gateway(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
-    let faults = host::faults(world, host);
-    !layout.lacks_gateway
-        && !faults.lacks_uplink
-        && !faults.is_ignored_by_gateway
-        && reaches_client(world, host)
-}
-
-/// Whether an interface has the host's own address, and with that its default route.
-pub(crate) fn has_own_address(world: &World<impl Simulated>, host: HostId, interface: &str) -> bool {
-    let is_own = |address, HostId(of)| {
-        address == usual_address(Net::Public, false, of) || address == second_address(of)
-    };
-    let mut there = world.host(host).kernel.interface(interface).into_iter().flat_map(|it| &it.addresses);
-    there.any(|it| {
-        is_own(it.address, host) || world.original_of(host).is_some_and(|of| is_own(it.address, of))
-    })
-}
-
 fn probe_gateway(
     layout: &Layout,
     world: &mut World<impl Simulated>,
     host: HostId,
     interface: &str,
 ) -> GatewayProbe {
-    if layout.lacks_gateway
-        || host::faults(world, host).lacks_default_route
-        || !layout.interfaces.iter().any(|name| has_own_address(world, host, name))
-    {
+    if !has_default_route(layout, world, host) {
         return GatewayProbe::NoDefaultRoute;
     } else if !has_own_address(world, host, interface) {
         return GatewayProbe::Absent;
@@ -175,13 +147,4 @@ fn probe_gateway(
     probes[0] = now;
     probes.rotate_left(1);
     if reaches_gateway(layout, world, host) { GatewayProbe::Reached } else { GatewayProbe::Silent }
-}
-
-/// The switch port behind which these hosts are stops forwarding, or works again. They keep their carrier.
-pub(crate) fn set_port(layout: &Layout, world: &mut World<impl Simulated>, behind: &[HostId], works: bool) {
-    let others = (0..world.host_count() as u32).map(HostId).filter(|host| !behind.contains(host));
-    let sides = CutScope::Sides(vec![behind.to_vec(), others.collect()]);
-    for net in [Net::Public].into_iter().chain(layout.one_cable.then_some(Net::Private)) {
-        world.inject(&if works { Fault::Mend(net, sides.clone()) } else { Fault::Cut(net, sides.clone()) });
-    }
 }

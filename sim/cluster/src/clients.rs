@@ -10,7 +10,7 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
-use super::host;
+use super::{host, reach};
 use crate::daemon::Simulated;
 
 /// The service's port. Registered connections of seeds use another.
@@ -23,7 +23,7 @@ const DESTRUCTION: Duration = Duration(100);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Clients {
     pub(super) all: BTreeMap<Connection, Socket>,
-    opened: u32,
+    pub(super) opened: u32,
     /// A host that has tickled a connection although its file has `reset-clients = false`.
     pub(super) tickled_while_disabled: Option<HostId>,
     /// Each time that a daemon has destroyed all sockets of an address, whether there were any or not.
@@ -146,7 +146,7 @@ pub(super) fn start_job(
     } else if let Job::UnwatchConnections(address) = &job {
         host::activity_mut(world, host).watched.remove(address);
     } else if let Job::CloseConnections(place) = &job {
-        if world.host(host).answers_for(place.address) {
+        if can_reset(world, host, place.address) {
             forget(world, &sockets(world, host, place.address));
         }
         destroy(world, host, place.address, Duration::ZERO);
@@ -172,6 +172,11 @@ pub(super) fn start_job(
         return Some(job);
     }
     None
+}
+
+/// Whether a host's packets from an address reach the client, and it gets the answers.
+fn can_reset(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
+    world.host(host).answers_for(address) && reach::reaches_client(world, host)
 }
 
 /// Destroys the sockets of an address; no packet reaches their clients.
@@ -203,7 +208,7 @@ fn tickle(world: &mut World<impl Simulated>, host: HostId, connections: &[Connec
         if !host::active_config(world, host).reset_clients {
             host::clients_mut(world).tickled_while_disabled = Some(host);
         }
-        if !world.host(host).answers_for(connection.server.ip()) {
+        if !can_reset(world, host, connection.server.ip()) {
             host::clients_mut(world).all.insert(*connection, Socket { has_lost_tickle: true, ..socket });
         } else if socket.host != host || !socket.exists(world) {
             reset.push(*connection);

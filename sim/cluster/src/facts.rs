@@ -221,6 +221,7 @@ pub(crate) enum Served {
     Nowhere,
     Twice,
     Answers,
+    AnswersRouted,
 }
 
 /// Reads a fact in the words of an earlier release, if it is one; its first word has been taken.
@@ -245,8 +246,12 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
     Ok(match first.text {
         "address" => {
             let address = ip_address(words)?;
-            let others =
-                [(Served::Nowhere, "nowhere"), (Served::Twice, "twice"), (Served::Answers, "answers")];
+            let others = [
+                (Served::Nowhere, "nowhere"),
+                (Served::Twice, "twice"),
+                (Served::Answers, "answers"),
+                (Served::AnswersRouted, "answers-routed"),
+            ];
             match words.take_if("on") {
                 true => Claim::Address(address, Served::On(words.host()?)),
                 false => {
@@ -503,6 +508,7 @@ impl<M: Simulated> View<'_, M> {
             Served::On(host) => holders == [host],
             Served::Nowhere => holders.is_empty(),
             Served::Twice => holders.len() > 1,
+            Served::AnswersRouted => crate::reach::answers_routed_client(self.layout, world, address),
             Served::Answers => {
                 let seen = world.client_view().into_iter().find(|(watched, _)| *watched == address);
                 seen.map_or(holders.len() == 1, |(_, summary)| summary.served_by.is_some())

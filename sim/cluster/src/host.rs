@@ -4,10 +4,10 @@ mod commands;
 mod driver;
 mod routes;
 pub(super) mod systemd;
+mod wiring;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
-use std::rc::Rc;
 use std::sync::Arc;
 
 use standin_base::host;
@@ -20,13 +20,10 @@ use standin_cluster::{
 };
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
-use standin_sim_engine::kit_helpers::{STRANGER, second_address, usual_address};
 use standin_sim_engine::world::disk::{Disk, DiskJob};
-use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::host_model::HostModel;
-use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::input_text::Payload;
-use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, Translator, World};
@@ -34,6 +31,7 @@ use standin_sim_engine::world::{News, Translator, World};
 use self::commands::{run_check, run_hook};
 use self::routes::sync_routes;
 use self::systemd::Systemd;
+pub(super) use self::wiring::world;
 use super::beacons::{self, Dropped};
 use super::clients::{self, Clients};
 use super::provider::{self, Provider, ProviderFault};
@@ -41,6 +39,7 @@ use super::remedy::Remedy;
 use super::settings::Layout;
 use crate::compat::leases_only;
 use crate::daemon::{RunsCluster as _, Simulated, daemon};
+use crate::oracle::Orders;
 
 /// The stored node list, on the world's disk.
 pub(super) const NODE_LIST: &str = "nodes";
@@ -154,6 +153,7 @@ pub(super) struct Activity {
 #[derive(Clone, Debug, Default)]
 struct State {
     faults: Faults,
+    orders: Orders,
     activity: Activity,
     systemd: Systemd,
     driver: driver::Driver,
@@ -179,6 +179,14 @@ pub(super) fn faults(world: &World<impl Simulated>, host: HostId) -> &Faults {
 
 pub(super) fn faults_mut(world: &mut World<impl Simulated>, host: HostId) -> &mut Faults {
     &mut world.attachment(host).get_mut::<State>().faults
+}
+
+pub(super) fn orders(world: &World<impl Simulated>, host: HostId) -> Orders {
+    world.host(host).attachment.get::<State>().orders
+}
+
+pub(super) fn orders_mut(world: &mut World<impl Simulated>, host: HostId) -> &mut Orders {
+    &mut world.attachment(host).get_mut::<State>().orders
 }
 
 pub(super) fn clients(world: &World<impl Simulated>) -> &Clients {
@@ -272,45 +280,6 @@ pub(super) fn has_routes(world: &World<impl Simulated>, host: HostId, address: I
         it.routes.iter().any(|set| set.address == address && set.routes.len() + set.rules.len() > 0)
     });
     installed && world.host(host).powered && world.host(host).kernel.holds(address)
-}
-
-/// The hosts on their networks, with their files.
-pub(super) fn world<M: Simulated>(
-    seed: u64,
-    layout: &Rc<Layout>,
-    translator: Rc<dyn Translator<M>>,
-) -> World<M> {
-    let mut world = World::new(seed, translator);
-    world.set_host_model(layout.clone());
-    world.one_cable = layout.one_cable;
-    // As the daemon sets it for the streams of other nodes.
-    world.accepted_idle_max = Some(Duration::from_secs(5));
-    for (number, (address, config)) in (0..).zip(layout.hosts.iter().zip(&layout.files)) {
-        let mut kernel = kernel(layout, *address, number);
-        if let Some(second) = layout.interfaces.get(1) {
-            kernel = kernel.plugged(second, Net::Public, second_address(number), 16);
-        }
-        let host = world.add_member(kernel);
-        let files = Files { config: config.clone(), ..Files::default() };
-        world.disk(host).typed.set(files);
-        world.attachment(host).set(State::default());
-    }
-    let stranger = usual_address(Net::Private, layout.hosts[0].is_ipv6(), STRANGER);
-    world.add_stranger(kernel(layout, stranger, STRANGER));
-    layout.vips().into_iter().for_each(|address| world.watch(address));
-    provider_mut(&mut world).latency = layout.provider_latency;
-    provider::follow_files(&mut world);
-    world
-}
-
-fn kernel(layout: &Layout, own: IpAddr, host: u32) -> Kernel {
-    let mut kernel = Kernel::new()
-        .plugged(interface_name(Net::Private), Net::Private, own, if own.is_ipv4() { 16 } else { 64 })
-        .plugged(interface_name(Net::Public), Net::Public, usual_address(Net::Public, false, host), 16);
-    kernel.promote_secondaries = true;
-    kernel.nonlocal_bind = layout.nonlocal_bind;
-    kernel.duplicate_detection = layout.duplicate_detection;
-    kernel
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "the host model takes the other jobs")]
@@ -440,6 +409,7 @@ impl<M: Simulated> HostModel<M> for Layout {
             Job::SyncRoutes(sets) => Some((world.draw_effort(QUICK), sync_routes(world, host, sets))),
             Job::FindHolders(places) => Some((PROBING, find_holders(world, host, &places))),
             Job::AddAddress(_) => {
+                systemd::expect_address(world, host);
                 let Some(after) = leases_only::refuses_addresses(&world.host(host).scripts) else {
                     return Some(what);
                 };

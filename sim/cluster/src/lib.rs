@@ -2,7 +2,7 @@
 //!
 //! `settings` builds the hosts and their files from a run's settings, and `options` edits one file. `host` is what a host
 //! does for its daemon. `verbs` is what operators and hosts can do, and `act` does it; `facts` is what a scenario can
-//! expect. `check` holds the invariants. `seeds` draws
+//! expect. `check` holds the invariants, and `oracle` judges what clients see in the short runs of `bursts`. `seeds` draws
 //! random clusters and what is done to them. `downtime` tells reports why an address is down. `clients` has idle TCP
 //! connections, `beacons` is the clients' link, and `provider` answers the calls of claims. `text` describes messages and inputs.
 //! All of that is generic over `daemon`, so that `wrapped` can
@@ -12,6 +12,8 @@
 
 mod act;
 mod beacons;
+#[doc(hidden, alias = "internal")]
+pub mod bursts;
 mod check;
 mod clients;
 #[doc(hidden, alias = "internal")]
@@ -27,10 +29,12 @@ mod host;
 mod names;
 #[doc(hidden, alias = "internal")]
 pub mod options;
+mod oracle;
 #[doc(hidden, alias = "internal")]
 pub mod player;
 #[doc(hidden, alias = "internal")]
 pub mod provider;
+mod reach;
 mod remedy;
 mod seeds;
 pub(crate) mod settings;
@@ -77,7 +81,7 @@ pub struct ClusterKit {
 #[inline(never)]
 #[must_use]
 pub fn protocol() -> standin_sim_engine::cli::Protocol {
-    standin_sim_engine::cli::Protocol::of::<ClusterKit>()
+    standin_sim_engine::cli::Protocol::with_bursts::<ClusterKit>(bursts::BURSTS)
 }
 
 // `WrappedKit` must forward every item.
@@ -100,6 +104,7 @@ impl Kit for ClusterKit {
     const DENSE_LENGTH: (Duration, Duration) = (Duration::from_secs(12), Duration::from_secs(33));
     const SEQUENCES: &'static [&'static str] = &seeds::SEQUENCE_NAMES;
     const PROMISES: &'static [Promise] = check::PROMISES;
+    const CHECKED_SETTINGS: &'static [(&'static str, &'static str)] = &[("oracle", "true")];
     const SPLIT_BRAIN: Option<&'static str> = Some(
         "Leases permit split brain only in the cases that docs/reference/leases.md lists, such as a partition \
          between the two nodes of a pair that stops their beacons too, a clock that is more than 1% off, \

@@ -113,6 +113,7 @@ pub(crate) struct Scope<'a> {
     pub(crate) hosts: &'a [IpAddr],
     /// The interfaces that floating addresses may be on.
     pub(crate) interfaces: &'a [String],
+    pub(crate) one_network: bool,
 }
 
 /// Sets one of [`OPTIONS`]; `None` if the value is wrong.
@@ -120,6 +121,7 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
     match option {
         "nodes" => config.nodes = scope.nodes(value).filter(|nodes| !nodes.is_empty())?,
         "witnesses" => config.witnesses = scope.nodes(value)?,
+        "second-path" if scope.one_network && value != "none" => return None,
         "second-path" => {
             let all = (0..scope.hosts.len() as u32).map(HostId).collect();
             let hosts = if value == "all" { all } else { host_list(value, scope.hosts.len())? };

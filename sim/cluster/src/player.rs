@@ -2,13 +2,15 @@
 
 use std::rc::Rc;
 
+use standin_base::machine::{Level, Noticed as _};
 use standin_cluster::Cluster;
 use standin_sim_engine::kit::WrongSetting;
 use standin_sim_engine::plan::{Setup, Step, StepAction};
-use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::Fault;
 use standin_sim_engine::world::time::Moment;
+use standin_sim_engine::world::{News, World};
 
+use crate::oracle::{Finding, Record, judge};
 use crate::settings::Layout;
 use crate::{Action, act, host};
 
@@ -17,6 +19,7 @@ use crate::{Action, act, host};
 pub struct Player {
     layout: Rc<Layout>,
     world: World<Cluster>,
+    record: Option<Record>,
 }
 
 impl Player {
@@ -32,7 +35,18 @@ impl Player {
         for host in world.members() {
             world.start(host);
         }
-        Ok(Self { layout, world })
+        Ok(Self { layout, world, record: None })
+    }
+
+    /// Lets the oracle follow a cluster that has just started.
+    pub(crate) fn with_oracle(self) -> Self {
+        Self { record: Some(Record::new(&self.layout)), ..self }
+    }
+
+    /// What the oracle has found so far.
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        let record = self.record.as_ref().expect("the oracle has followed the run");
+        judge(record, &self.world.client_history(), self.world.now())
     }
 
     /// Applies each step at its time.
@@ -49,8 +63,41 @@ impl Player {
 
     /// Lets time pass.
     pub fn run_until(&mut self, until: Moment) {
-        while self.world.advance(until) {
-            self.world.news.clear();
+        self.run_until_events(u64::MAX, until);
+    }
+
+    /// The same, but only until there have been so many moments with log events.
+    pub(crate) fn run_until_events(&mut self, mut events: u64, until: Moment) {
+        while events > 0 {
+            let due = self.record.as_ref().map_or(Moment::NEVER, Record::due);
+            if self.world.advance(until.min(due)) {
+                events -= u64::from(self.world.news.iter().any(|news| matches!(news, News::Notice(..))));
+                self.read_news();
+            } else if due <= until
+                && let Some(record) = &mut self.record
+            {
+                record.tick(&self.world);
+            } else {
+                return;
+            }
+        }
+    }
+
+    fn read_news(&mut self) {
+        if let Some(record) = &mut self.record
+            && self.world.news.iter().any(Record::is_concerned_by)
+        {
+            record.update(&self.world);
+        }
+        for news in std::mem::take(&mut self.world.news) {
+            let is_failure = match &news {
+                News::Notice(_, notice) => notice.level() == Level::Error,
+                News::Spins(..) => true,
+                // It would pass for an injected crash. But no daemon can start without its node's address.
+                News::Exited(host, 1..) => self.world.host(*host).kernel.holds(self.layout.address(*host)),
+                News::Exited(..) | News::Started(_) | News::Changed | News::Meddled(..) => false,
+            };
+            assert!(!is_failure, "{news:?}");
         }
     }
 
@@ -63,6 +110,9 @@ impl Player {
             StepAction::Look => {}
             StepAction::OnLeader(_) => panic!("`{action}` must name its host"),
         }
+        if let Some(record) = &mut self.record {
+            record.update(&self.world);
+        }
     }
 
     /// The hosts, and the client with its history.
@@ -71,7 +121,13 @@ impl Player {
         &self.world
     }
 
-    /// How many of the clients' connections work.
+    /// How many connections clients have opened.
+    #[must_use]
+    pub fn opened_connections(&self) -> usize {
+        host::clients(&self.world).opened as usize
+    }
+
+    /// How many of those work.
     #[must_use]
     pub fn working_connections(&self) -> usize {
         host::clients(&self.world).connected(&self.world)

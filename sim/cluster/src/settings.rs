@@ -16,10 +16,12 @@ use standin_sim_engine::world::ids::{HostId, Net};
 
 use super::options::{self, OPTIONS, Scope};
 use crate::compat::leases_only;
+use crate::oracle::Harm;
 use crate::seeds::Restraint;
 
-/// The settings that describe the hosts, with what each can be. All [`OPTIONS`] are settings too.
+/// The settings that describe the hosts and their judges, with what each can be. All [`OPTIONS`] are settings too.
 pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
+    ("networks", "1 or 2: with 1, heartbeats and clients share a host's only interface"),
     ("ipv6", "true or false: the nodes have IPv6 addresses"),
     ("node-addresses", "one address for each host, with commas between them"),
     ("node-names", "what a rehearsal calls the hosts, with commas between them"),
@@ -31,6 +33,8 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ("first-leader", "a host: `n1`"),
     ("accept_dad", "true or false: the hosts' kernels look for duplicates of new IPv6 addresses"),
     ("ip_nonlocal_bind", "true or false: the hosts' kernels let every address be bound"),
+    ("oracle", "true, false, or one of the oracle's invariants, such as `address-returns`"),
+    ("invariants", "true or false: the usual invariants are checked"),
 ];
 
 /// Floating addresses for each host, unless `vips` is set.
@@ -60,6 +64,11 @@ pub struct Layout {
     pub provider_latency: Option<Duration>,
     /// The hosts whose kernel cannot drop packets.
     pub(super) no_packet_fence: Vec<HostId>,
+    /// They also share its interface.
+    pub(super) one_network: bool,
+    /// The harms for which the oracle fails the run.
+    pub(super) oracle: Vec<Harm>,
+    pub(super) skips_invariants: bool,
     pub(super) duplicate_detection: bool,
     pub(super) nonlocal_bind: bool,
     pub(super) lacks_gateway: bool,
@@ -131,10 +140,24 @@ impl Layout {
     fn set(&mut self, name: &str, value: &str) -> Option<()> {
         let count = self.hosts.len();
         match name {
+            "networks" => {
+                self.one_network = choice(value, "2", "1")?;
+                self.one_cable = self.one_network;
+                self.set("ipv6", "false")?;
+            }
             "ipv6" => {
                 let ipv6 = switch(value)?;
-                self.hosts = (0..count as u32).map(|host| usual_address(Net::Private, ipv6, host)).collect();
+                let net = if self.one_network && !ipv6 { Net::Public } else { Net::Private };
+                self.hosts = (0..count as u32).map(|host| usual_address(net, ipv6, host)).collect();
             }
+            "oracle" => {
+                self.oracle = match switch(value) {
+                    Some(true) => Harm::ALL.into(),
+                    Some(false) => Vec::new(),
+                    None => vec![Harm::ALL.into_iter().find(|harm| harm.invariant() == value)?],
+                };
+            }
+            "invariants" => self.skips_invariants = !switch(value)?,
             "node-addresses" => {
                 let address = |word: &str| word.parse().ok().filter(|address| options::is_unicast(*address));
                 self.hosts = value.split(',').map(address).collect::<Option<_>>()?;
@@ -145,7 +168,7 @@ impl Layout {
                 (value.split(',').count() <= count && !value.split(',').any(str::is_empty)).then_some(())?;
             }
             "gateway" => self.lacks_gateway = !switch(value)?,
-            "cables" => self.one_cable = choice(value, "2", "1")?,
+            "cables" => self.one_cable = choice(value, "2", "1")? || self.one_network,
             "provider-latency" => {
                 let range = Duration::from_millis(10)..=Duration::from_secs(60);
                 self.provider_latency = Some(options::time(value, range)?);
@@ -163,9 +186,14 @@ impl Layout {
         Some(())
     }
 
+    /// Whether the heartbeats of a node with this file have a path on the clients' link.
+    pub(super) fn has_path_on_client_link(&self, file: &Config) -> bool {
+        self.one_network || !file.additional_addresses.is_empty()
+    }
+
     /// For editing the file of a host.
     pub(super) fn scope(&self, host: HostId) -> Scope<'_> {
-        Scope { host, hosts: &self.hosts, interfaces: &self.interfaces }
+        Scope { host, hosts: &self.hosts, interfaces: &self.interfaces, one_network: self.one_network }
     }
 
     pub(super) fn address(&self, host: HostId) -> IpAddr {

@@ -53,6 +53,7 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
     const DENSE_LENGTH: (Duration, Duration) = ClusterKit::DENSE_LENGTH;
     const SEQUENCES: &'static [&'static str] = ClusterKit::SEQUENCES;
     const PROMISES: &'static [Promise] = ClusterKit::PROMISES;
+    const CHECKED_SETTINGS: &'static [(&'static str, &'static str)] = ClusterKit::CHECKED_SETTINGS;
     const SPLIT_BRAIN: Option<&'static str> = ClusterKit::SPLIT_BRAIN;
     const ASSUMPTIONS: &'static [(&'static str, &'static str)] = ClusterKit::ASSUMPTIONS;
     const LEGEND: &'static [ColumnMeaning] = ClusterKit::LEGEND;

@@ -7,6 +7,8 @@
 #![cfg_attr(not(feature = "cli"), allow(dead_code))]
 
 pub mod branches;
+#[doc(hidden, alias = "internal")]
+pub mod bursts;
 pub mod campaign;
 pub mod check;
 mod circumstances;

@@ -1,5 +1,6 @@
 //! What `standin-sim` prints and draws for people, and the copies of that in the README and the manual.
 
+mod bursts;
 mod checks;
 mod empty_passes;
 mod experiments;

@@ -139,6 +139,12 @@ pub(super) const PROMISES: &[Promise] = &[
     ("kept-sockets-go", "sockets", "docs/reference/leases.md, Kept connections"),
     ("last-holder-is-preferred", "last-holder", "docs/reference/leases.md, Kept connections"),
     ("resets-can-be-disabled", "clients", "docs/reference/configuration.md, All options"),
+    ("address-returns", "oracle", "docs/simulator/bursts.md, The oracle"),
+    ("holder-is-left-alone", "oracle", "docs/simulator/bursts.md, The oracle"),
+    ("one-host-answers", "oracle", "docs/simulator/bursts.md, The oracle"),
+    ("connection-is-kept", "oracle", "docs/simulator/bursts.md, The oracle"),
+    ("connection-is-reset", "oracle", "docs/simulator/bursts.md, The oracle"),
+    ("status-recovers", "oracle", "docs/simulator/bursts.md, The oracle"),
 ];
 
 /// How often rules look at what has lasted for a while.

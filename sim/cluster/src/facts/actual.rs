@@ -149,8 +149,17 @@ impl<M: Simulated> View<'_, M> {
     fn placement(&self, address: IpAddr) -> String {
         let world = self.world;
         let holders: Vec<_> = world.members().filter(|host| world.host(*host).answers_for(address)).collect();
-        let is_unreached = !holders.is_empty() && world.client_served_by(address).is_none();
-        let remark = if is_unreached { ", and the client gets no answer" } else { "" };
+        let remark = if holders.is_empty() {
+            ""
+        } else if world.client_served_by(address).is_none() {
+            ", and the client gets no answer"
+        } else if !self.layout.lacks_gateway
+            && !crate::reach::answers_routed_client(self.layout, world, address)
+        {
+            ", and the client behind the gateway gets no answer"
+        } else {
+            ""
+        };
         format!("{address} is on {}{remark}", hosts_in_sentence(&holders))
     }
 

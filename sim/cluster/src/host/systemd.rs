@@ -11,7 +11,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
-use super::{COMMAND, State, active_config, faults, faults_mut};
+use super::{COMMAND, State, active_config, faults, faults_mut, orders_mut};
 use crate::daemon::{Simulated, daemon};
 
 const GUARD_EVERY: Duration = Duration::from_millis(100);
@@ -153,6 +153,12 @@ pub(super) fn show_to_client(world: &mut World<impl Simulated>, host: HostId) {
     }
 }
 
+/// An address is about to arrive, before the units that it may have.
+pub(super) fn expect_address(world: &mut World<impl Simulated>, host: HostId) {
+    systemd_mut(world, host).is_shown |=
+        active_config(world, host).addresses.iter().any(|one| !one.units.is_empty());
+}
+
 pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, unit: String) -> (Duration, Done) {
     poll_guard(world, host);
     let (now, [takes, _], before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
@@ -247,7 +253,10 @@ pub(crate) fn follow_service(world: &mut World<impl Simulated>, host: HostId, na
 
 pub(crate) fn act(world: &mut World<impl Simulated>, host: HostId, unit: &str, event: UnitEvent) {
     match event {
-        UnitEvent::Kill => _ = systemd_mut(world, host).runs.remove(unit),
+        UnitEvent::Kill => {
+            orders_mut(world, host).unit_crashes += u32::from(run_of(world, host, unit).is_some());
+            systemd_mut(world, host).runs.remove(unit);
+        }
         UnitEvent::Start if run_of(world, host, unit).is_some() => {}
         UnitEvent::Start => {
             let run = Run {

@@ -114,6 +114,11 @@ const STAGES: [&[Row]; 5] = [
             (it.layout.files[0].addresses.len() < 10).then(|| rng.between(1, 2).to_string())
         }),
         ("keep-connections", 12, |rng, _| word(pick(rng, &["0s", "2s", "6s"]))),
+        ("networks", 75, |_, it| {
+            let needs_two =
+                it.layout.interfaces.len() > 1 || !it.layout.files[0].additional_addresses.is_empty();
+            if needs_two { None } else { word("1") }
+        }),
     ],
 ];
 

@@ -16,6 +16,7 @@ use crate::kit::WrongSetting;
 use crate::scenario::command::REFUSED;
 
 mod assumptions;
+mod bursts;
 pub mod campaign;
 mod campaign_file;
 mod checkpoint;

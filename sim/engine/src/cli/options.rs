@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::Command;
+use clap::{ArgGroup, Command};
 
 use super::merge::Merge;
 use super::option_values::{
@@ -31,6 +31,7 @@ pub(crate) enum Verb {
     after_help = "Use --help for details, examples and exit statuses.",
     args_conflicts_with_subcommands = true,
     disable_help_subcommand = true,
+    group(ArgGroup::new("campaign").args(["seeds", "pairs"]).multiple(true)),
     mut_arg("trace", |arg| arg.conflicts_with("seeds")),
     mut_arg("trace_from", |arg| arg.requires("trace")),
     mut_arg("only", |arg| arg.requires("trace")),
@@ -83,6 +84,16 @@ pub struct Sim {
     /// Long runs with faults minutes apart, also for a protocol whose seeds are dense by default.
     #[arg(long, help_heading = "Faults", conflicts_with = "dense")]
     pub(crate) sparse: bool,
+    /// Two to five faults in quick succession on a small, settled cluster, judged only by what its clients see.
+    #[arg(long, help_heading = "Faults", conflicts_with_all = NOT_FOR_BURSTS)]
+    pub(crate) bursts: bool,
+    /// The same for every ordered pair of faults, each at one of three distances in time. --seeds runs a sample, and
+    /// --seed one pair.
+    #[arg(long, help_heading = "Faults", conflicts_with = "bursts", conflicts_with_all = NOT_FOR_BURSTS)]
+    pub(crate) pairs: bool,
+    /// Run each pair at all three distances.
+    #[arg(long, help_heading = "Faults", requires = "pairs", conflicts_with_all = ["seed", "seeds", "bursts"])]
+    pub(crate) all_distances: bool,
     /// Also print the settings, all measured times, and the counts of checks, faults and events.
     #[arg(long, short, help_heading = "Output")]
     pub(crate) verbose: bool,
@@ -123,11 +134,11 @@ pub struct Sim {
           help_heading = "Campaigns")]
     pub(crate) from: u64,
     /// Number of seeds to run in parallel, 1 to 1024; by default the number of cores.
-    #[arg(long, value_name = "J", value_parser = small(1, 1024), requires = "seeds",
+    #[arg(long, value_name = "J", value_parser = small(1, 1024), requires = "campaign",
           help_heading = "Campaigns")]
     pub(crate) jobs: Option<u32>,
     /// Start no further seed after M minutes of real time.
-    #[arg(long, value_name = "M", value_parser = minutes, requires = "seeds", help_heading = "Campaigns")]
+    #[arg(long, value_name = "M", value_parser = minutes, requires = "campaign", help_heading = "Campaigns")]
     pub(crate) minutes: Option<Span>,
     /// Run shard I of N of the campaign, for example one per machine; `sim merge` combines the results.
     /// Progress is saved in the --json file, and the same command resumes an interrupted shard.
@@ -139,6 +150,27 @@ pub struct Sim {
     pub(crate) json: Option<PathBuf>,
 }
 
+/// A burst chooses its own cluster and faults. For its trace, run the scenario that `--plan` prints.
+const NOT_FOR_BURSTS: [&str; 17] = [
+    "nodes",
+    "nodes_file",
+    "tunables_file",
+    "public_addresses_file",
+    "settings",
+    "tuned",
+    "hours",
+    "faults",
+    "dense",
+    "sparse",
+    "trace",
+    "trace_json",
+    "state",
+    "check_determinism",
+    "strict",
+    "shard",
+    "json",
+];
+
 /// The command as a program tells it, whose protocols read these configuration files.
 pub(super) fn told(sim: Command, program: Program<'_>, reads: impl Fn(ConfigFile) -> bool) -> Command {
     let examples = EXAMPLES.replace("PROGRAM", program.name);
@@ -149,6 +181,10 @@ pub(super) fn told(sim: Command, program: Program<'_>, reads: impl Fn(ConfigFile
         ("public_addresses_file", ConfigFile::PublicAddresses),
     ] {
         sim = sim.mut_arg(option, |arg| arg.hide(!reads(file)));
+    }
+    let has_bursts = program.protocols.iter().any(|protocol| protocol.bursts.is_some());
+    for option in ["bursts", "pairs", "all_distances"] {
+        sim = sim.mut_arg(option, |arg| arg.hide(!has_bursts));
     }
     let names = program.names();
     let [first, others @ ..] = &names[..] else { return sim };

@@ -10,7 +10,8 @@ use super::campaign::Participant;
 use super::checks::{self, Check};
 use super::plant_bench::{self, Search};
 use super::scenario::{self, Closely};
-use super::{EXIT_STATUS, Refusal, Scenario, Sim, USAGE, options, sim};
+use super::{EXIT_STATUS, Refusal, Scenario, Sim, USAGE, bursts, options, sim};
+use crate::bursts::Bursts;
 use crate::check::Promise;
 use crate::kit::{ConfigFile, Kit};
 use crate::run::note_panic;
@@ -172,7 +173,10 @@ pub struct Protocol {
     pub(super) has_assumptions: bool,
     pub(super) participant: fn(&Sim) -> Result<Participant, Refusal>,
     pub(super) search: Search,
+    pub(super) bursts: Option<(Bursts, RunBursts)>,
 }
+
+type RunBursts = fn(Program<'_>, &Sim, Bursts) -> Result<u8, Refusal>;
 
 impl Protocol {
     /// The protocol of a kit.
@@ -193,7 +197,15 @@ impl Protocol {
             has_assumptions: !K::ASSUMPTIONS.is_empty(),
             participant: Participant::of::<K>,
             search: plant_bench::search::<K>,
+            bursts: None,
         }
+    }
+
+    /// The protocol of a kit that also has `--bursts` and `--pairs`.
+    #[must_use]
+    #[doc(hidden, alias = "internal")]
+    pub const fn with_bursts<K: Kit>(bursts: Bursts) -> Self {
+        Self { bursts: Some((bursts, bursts::run::<K>)), ..Self::of::<K>() }
     }
 
     /// Makes printed commands and scenarios name the protocol even if it is the program's first, because another

@@ -33,6 +33,9 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
         });
         return Ok(0);
     }
+    if args.bursts || args.pairs {
+        return short_runs(program, args);
+    }
     let Some(first) = program.protocols.first() else {
         return Err(Refusal::usage("there is no protocol to simulate".to_owned()));
     };
@@ -49,6 +52,20 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
         (_, Some(asked)) => (program.protocol(asked)?.alone)(program, args),
         (_, None) => (first.alone)(program, args),
     }
+}
+
+/// `--bursts` and `--pairs`, by default with the first protocol that has them.
+fn short_runs(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
+    let capable = program.protocols.iter().find(|protocol| protocol.bursts.is_some()).copied();
+    let asked = args.protocol.as_deref().map(|name| program.protocol(name)).transpose()?;
+    let Some((bursts, run)) = asked.or(capable).and_then(|protocol| protocol.bursts) else {
+        let hint = capable.map(|protocol| format!("; expected --protocol {}", protocol.name));
+        return Err(Refusal::usage(format!(
+            "this protocol has no --bursts or --pairs{}",
+            hint.unwrap_or_default()
+        )));
+    };
+    run(program, args, bursts)
 }
 
 /// The names of the planted bugs; of several protocols' under the name of each.

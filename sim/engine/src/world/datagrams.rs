@@ -158,6 +158,7 @@ impl<M: Machine> World<M> {
         }
         let (has_link, is_blocked) =
             (here.kernel.usable(ours), here.drops_datagrams || self.host(far).drops_datagrams);
+        let net = self.network.of_packets(net);
         let passes = self.filter_datagram(host, far, bytes);
         match self.network.datagram(net, host, far, &mut self.datagrams) {
             _ if !has_link => Err(NO_LINK),

@@ -55,7 +55,7 @@ impl<M: Machine> World<M> {
             Fault::NetworkRestart(who, net, gap) => self.each(*who, |world, host| {
                 // Addresses go first, one by one, and only then the link: so it is reported.
                 let there = &mut world.hosts[host.index()];
-                let Some(name) = there.plug(*net) else { return };
+                let Some(name) = there.plug(world.network.of_interface(*net)) else { return };
                 let Ok(mut facts) = there.kernel.flush(&name) else { return };
                 let Ok(gone) = there.kernel.remove_interface(&name) else { return };
                 facts.extend(gone);
@@ -220,6 +220,9 @@ impl<M: Machine> World<M> {
         }
         self.schedule_kernel(host);
         self.clock_changed(host, slept);
+        for job in std::mem::take(&mut self.hosts[host.index()].sleeping_jobs) {
+            self.schedule.push(self.now, job);
+        }
     }
 
     /// The daemon's deadlines fall at other times now; a jump is told as a fact, before anything that waits
@@ -263,7 +266,7 @@ impl<M: Machine> World<M> {
 
     fn admin(&mut self, host: HostId, net: Net, up: bool) {
         let there = &mut self.hosts[host.index()];
-        if let Some(name) = there.plug(net)
+        if let Some(name) = there.plug(self.network.of_interface(net))
             && let Ok(facts) = there.kernel.set_admin(&name, up)
         {
             self.kernel_changed(host, facts);
@@ -280,7 +283,7 @@ impl<M: Machine> World<M> {
 
     fn carrier(&mut self, host: HostId, net: Net, up: bool) {
         let there = &mut self.hosts[host.index()];
-        if let Some(name) = there.plug(net)
+        if let Some(name) = there.plug(self.network.of_interface(net))
             && let Ok(facts) = there.kernel.set_carrier(&name, up)
         {
             self.kernel_changed(host, facts);
@@ -289,6 +292,7 @@ impl<M: Machine> World<M> {
 
     /// The interface is there again, with what the host itself configures on it.
     pub(super) fn interface_returns(&mut self, host: HostId, net: Net) {
+        let net = self.network.of_interface(net);
         let there = &mut self.hosts[host.index()];
         let Some(name) = there.plug(net) else { return };
         let Some(mac) = there.wiring.interface(&name).map(|interface| interface.mac) else { return };
@@ -413,7 +417,7 @@ impl<M: Machine> World<M> {
     /// The host's own addresses are put back where they are missing.
     fn readdress(&mut self, host: HostId, net: Net) {
         let there = &mut self.hosts[host.index()];
-        let Some(name) = there.plug(net) else { return };
+        let Some(name) = there.plug(self.network.of_interface(net)) else { return };
         let mut facts = Vec::new();
         for placed in there.wiring.addresses().filter(|placed| placed.interface == name) {
             facts.extend(there.kernel.at(self.now).add_address(&placed).unwrap_or_default());

@@ -84,6 +84,8 @@ pub struct Host<M: Machine> {
     /// Whether a daemon has ever asked for a file, and for a lock.
     pub(super) uses_disk: bool,
     pub(super) uses_locks: bool,
+    /// The jobs that became due while it was suspended.
+    pub(super) sleeping_jobs: Vec<super::Event>,
 }
 
 impl<M: Machine> Host<M> {
@@ -120,6 +122,7 @@ impl<M: Machine> Host<M> {
             message_cost: Duration::ZERO,
             uses_disk: false,
             uses_locks: false,
+            sleeping_jobs: Vec::new(),
         }
     }
 

@@ -87,6 +87,10 @@ impl<M: Machine> World<M> {
         let there = &mut self.hosts[host.index()];
         if there.suspended.is_some() {
             // The job sleeps with its host, and ends when that wakes.
+            if self.model.is_some() {
+                return there.sleeping_jobs.push(again(work));
+            }
+            // Polling makes it late, which the recorded traces of the other protocols depend on.
             return self.schedule.push(self.now + ASLEEP, again(work));
         }
         let uses_disk = matches!(

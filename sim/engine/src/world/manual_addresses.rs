@@ -29,7 +29,9 @@ impl<M: Machine> World<M> {
         let Some(address) = self.which(which) else { return };
         let prefix = bits.unwrap_or_else(|| self.usual_bits(address));
         self.each_awake(who, |world, host| {
-            let Some(interface) = world.hosts[host.index()].plug(net) else { return };
+            let Some(interface) = world.hosts[host.index()].plug(world.network.of_interface(net)) else {
+                return;
+            };
             let placed = Placed { interface, address, prefix };
             if let Ok(facts) = world.hosts[host.index()].kernel.at(world.now).add_address(&placed) {
                 world.added_by_hand.push((host, placed.clone()));

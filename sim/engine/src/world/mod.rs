@@ -398,6 +398,12 @@ impl<M: Machine> World<M> {
         self.hosts.iter_mut().for_each(|host| host.skew = 0);
     }
 
+    /// The hosts have only an interface on the public network, which faults of the private one strike too.
+    #[doc(hidden, alias = "internal")]
+    pub const fn share_one_network(&mut self) {
+        self.network.is_shared = true;
+    }
+
     /// The hosts that may run a daemon.
     pub fn members(&self) -> impl Iterator<Item = HostId> + use<M> {
         (0..self.members).map(HostId)

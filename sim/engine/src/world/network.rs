@@ -22,6 +22,14 @@ pub struct Weather {
 impl Weather {
     /// No delay beyond the wire's own, nothing lost.
     pub const CALM: Self = Self { latency: Duration::ZERO, jitter: Duration::ZERO, loss_ppm: 0 };
+
+    fn plus(self, other: Self) -> Self {
+        Self {
+            latency: self.latency + other.latency,
+            jitter: self.jitter + other.jitter,
+            loss_ppm: (self.loss_ppm + other.loss_ppm).min(1_000_000),
+        }
+    }
 }
 
 impl fmt::Display for Weather {
@@ -49,6 +57,9 @@ pub struct Network {
     weather: [Vec<Weather>; 2],
     calm: [bool; 2],
     revision: u64,
+    /// The hosts have one interface, on the public network. The private one stands for their IP packets to each other, which
+    /// meet the faults of both.
+    pub(super) is_shared: bool,
     pub(super) latency: Rng,
     pub(super) loss: Rng,
 }
@@ -58,7 +69,7 @@ impl Network {
     #[must_use]
     pub(super) fn new(latency: Rng, loss: Rng) -> Self {
         let (cuts, weather) = Default::default();
-        Self { hosts: 0, cuts, weather, calm: [true; 2], revision: 0, latency, loss }
+        Self { hosts: 0, cuts, weather, calm: [true; 2], revision: 0, is_shared: false, latency, loss }
     }
 
     /// Makes room for one more host; call before any cut.
@@ -77,7 +88,22 @@ impl Network {
     /// Whether no cut lies on the way from one host to another.
     #[must_use]
     pub fn open(&self, net: Net, from: HostId, to: HostId) -> bool {
-        self.cuts[net as usize][self.cell(from, to)] == 0
+        let is_open = |net: Net| self.cuts[net as usize][self.cell(from, to)] == 0;
+        is_open(net) && (!self.is_shared || is_open(Net::Public))
+    }
+
+    /// The network whose faults apply to an IP packet for an interface on `net`.
+    pub(super) const fn of_packets(&self, net: Net) -> Net {
+        if self.is_shared { Net::Private } else { net }
+    }
+
+    /// The network of the interface that a fault of `net` strikes.
+    pub(super) const fn of_interface(&self, net: Net) -> Net {
+        if self.is_shared { Net::Public } else { net }
+    }
+
+    const fn is_calm(&self, net: Net) -> bool {
+        self.calm[net as usize] && (!self.is_shared || self.calm[Net::Public as usize])
     }
 
     /// Grows with every change of cuts or weather.
@@ -117,19 +143,16 @@ impl Network {
     /// The weather a segment between two hosts meets.
     #[must_use]
     pub fn weather(&self, net: Net, from: HostId, to: HostId) -> Weather {
-        let (one, other) = (self.weather[net as usize][from.index()], self.weather[net as usize][to.index()]);
-        Weather {
-            latency: one.latency + other.latency,
-            jitter: one.jitter + other.jitter,
-            loss_ppm: (one.loss_ppm + other.loss_ppm).min(1_000_000),
-        }
+        let on =
+            |net: Net| self.weather[net as usize][from.index()].plus(self.weather[net as usize][to.index()]);
+        if self.is_shared && net == Net::Private { on(net).plus(on(Net::Public)) } else { on(net) }
     }
 
     /// How long a segment takes; drawn anew each time.
     #[inline]
     pub(super) fn delay(&mut self, net: Option<Net>, from: HostId, to: HostId) -> Duration {
         let Some(net) = net else { return LOOPBACK };
-        if self.calm[net as usize] {
+        if self.is_calm(net) {
             return Duration(WIRE.0 + self.latency.below(WIRE_JITTER));
         }
         let weather = self.weather(net, from, to);
@@ -147,7 +170,7 @@ impl Network {
     #[inline]
     pub(super) fn loses(&mut self, net: Option<Net>, from: HostId, to: HostId) -> bool {
         let Some(net) = net else { return false };
-        if self.calm[net as usize] {
+        if self.is_calm(net) {
             return false;
         }
         let loss = self.weather(net, from, to).loss_ppm;

@@ -10,12 +10,10 @@ use super::timeline::Since;
 use crate::beacons::Dropped;
 use crate::daemon::Simulated;
 use crate::settings::Layout;
-use crate::{beacons, host};
+use crate::{beacons, host, reach};
 
 /// The longest delay that the manual allows for, at `timing = "normal"` and longer ones.
 pub(crate) const NOTICE: Duration = Duration::from_millis(100);
-/// By then a daemon has found its default route.
-const FIRST_PROBE: Duration = Duration::from_secs(1);
 /// The loss that must not look like a dead port.
 const LOSS_PPM_MAX: u32 = 300_000;
 
@@ -52,17 +50,6 @@ impl Port {
     }
 }
 
-/// The first loss of a host's default route. After that, its daemon may have started without one.
-#[derive(Clone, Copy, Debug, Default)]
-enum RouteLoss {
-    #[default]
-    NotYet,
-    Deleted(Moment),
-    /// The host's first interface has lost its carrier since.
-    WithLink(Moment),
-    Over,
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct ClientLink {
     ports: Vec<Since<Port>>,
@@ -75,7 +62,6 @@ pub(crate) struct ClientLink {
     network_revision: u64,
     /// For each host, by the position of the interface in the layout.
     carriers: Vec<[Since<bool>; 2]>,
-    route_losses: Vec<RouteLoss>,
     /// Which of its beacons are dropped, and whether it lacks an uplink.
     faults: Vec<Since<(Dropped, bool)>>,
     /// The delays between all hosts, when one last changed, and by when all frames with earlier delays had arrived.
@@ -94,7 +80,6 @@ impl ClientLink {
             paths: vec![vec![Link::Severed; hosts]; hosts],
             faults: vec![Since::default(); hosts],
             carriers: vec![Default::default(); hosts],
-            route_losses: vec![RouteLoss::NotYet; hosts],
             ..Self::default()
         }
     }
@@ -110,42 +95,29 @@ impl ClientLink {
         for (host, known) in world.members().zip(&mut self.ports) {
             let (it, faults) = (hosts.get(host), host::faults(world, host));
             let is_on = it.file.beacons && !it.file.addresses.is_empty();
-            let had_carrier = self.carriers[host.index()][0].value;
             for (name, carrier) in layout.interfaces.iter().zip(&mut self.carriers[host.index()]) {
                 carrier.set(now, beacons::mac_of(world, host, name).is_some());
             }
-            let has_lost_carrier = had_carrier && !self.carriers[host.index()][0].value;
-            let has_probed = had_carrier && known.value.can_probe() && now.since(known.since) > FIRST_PROBE;
-            let loss = &mut self.route_losses[host.index()];
-            *loss = match (*loss, faults.lacks_default_route) {
-                (RouteLoss::NotYet, false) => RouteLoss::NotYet,
-                (RouteLoss::NotYet, true) if !has_probed => RouteLoss::Over,
-                (RouteLoss::NotYet, true) if has_lost_carrier => RouteLoss::WithLink(now),
-                (RouteLoss::NotYet, true) => RouteLoss::Deleted(now),
-                (RouteLoss::Deleted(since), true) if has_lost_carrier => RouteLoss::WithLink(since),
-                (lasting, true) => lasting,
-                (_, false) => RouteLoss::Over,
-            };
             self.faults[host.index()].set(now, (faults.dropped_beacons, faults.lacks_uplink));
             let passes = |name: &String| faults.sends_beacons(name) && faults.receives_beacons(name);
             let port = Port {
                 dropped: faults.dropped_beacons,
                 has_beacons: is_on && layout.interfaces.iter().any(passes),
                 is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
-                reaches_gateway: beacons::reaches_gateway(layout, world, host),
+                reaches_gateway: reach::reaches_gateway(layout, world, host),
                 lacks_default_route: faults.lacks_default_route,
                 lacks_own_address: layout
                     .interfaces
                     .iter()
                     .zip(&self.carriers[host.index()])
-                    .any(|(name, carrier)| carrier.value && !beacons::has_own_address(world, host, name)),
+                    .any(|(name, carrier)| carrier.value && !reach::has_own_address(world, host, name)),
             };
             let (answers, forwards) = &mut self.gateways[host.index()];
             answers.set(now, port.reaches_gateway);
-            *forwards = port.reaches_gateway || beacons::reaches_client(world, host);
+            *forwards = port.reaches_gateway || reach::reaches_client(world, host);
             differs |= known.set(now, port);
             for (other, known) in world.members().zip(&mut self.paths[host.index()]) {
-                let path = if is_on { hosts.second_path(host, other) } else { Link::Severed };
+                let path = if is_on { hosts.path_on_client_link(host, other) } else { Link::Severed };
                 differs |= std::mem::replace(known, path) != path;
             }
         }
@@ -226,15 +198,6 @@ impl ClientLink {
 
     pub(crate) fn is_behind_dead_port(&self, host: HostId) -> bool {
         !self.gateways[host.index()].1
-    }
-
-    /// When a host lost its default route, if its link has gone since, and has been back since `from`.
-    pub(crate) fn route_loss(&self, host: HostId, from: Moment) -> Option<Moment> {
-        let is_back = self.has_carrier(host, 0) && self.port_since(host) <= from;
-        match self.route_losses[host.index()] {
-            RouteLoss::WithLink(lost) if is_back => Some(lost),
-            RouteLoss::NotYet | RouteLoss::Deleted(_) | RouteLoss::WithLink(_) | RouteLoss::Over => None,
-        }
     }
 
     pub(crate) fn lacks_own_address(&self, host: HostId) -> bool {

@@ -4,7 +4,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 
 use crate::daemon::Simulated;
-use crate::{beacons, host};
+use crate::{host, reach};
 
 /// Whether a host has a fault that shows only when it acquires an address.
 pub(crate) fn fails_on_demand(world: &World<impl Simulated>, host: HostId) -> bool {
@@ -39,7 +39,7 @@ pub(crate) fn lacks_uplink(world: &World<impl Simulated>, host: HostId) -> bool 
 
 /// Whether the client may miss a host's announcements.
 pub(crate) fn is_unheard(world: &World<impl Simulated>, host: HostId) -> bool {
-    !beacons::reaches_client(world, host) || host::faults(world, host).drops_announcements
+    !reach::reaches_client(world, host) || host::faults(world, host).drops_announcements
 }
 
 pub(crate) fn receives_beacons(world: &World<impl Simulated>, host: HostId, interface: &str) -> bool {

@@ -123,9 +123,9 @@ impl Hosts {
         self.links[high].get(low).map(|(link, _)| *link).unwrap_or_default()
     }
 
-    pub(crate) fn second_path(&self, one: HostId, other: HostId) -> Link {
+    pub(crate) fn path_on_client_link(&self, one: HostId, other: HostId) -> Link {
         let (low, high) = (one.index().min(other.index()), one.index().max(other.index()));
-        self.links[high].get(low).map_or(Link::Severed, |(_, paths)| paths.second())
+        self.links[high].get(low).map_or(Link::Severed, |(_, paths)| paths.on_client_link)
     }
 
     /// Whether two hosts have been able to talk ever since `from`.
@@ -351,10 +351,10 @@ impl Observer {
                 // It stays cut off until it reaches a host, and compares an interface with one that has a heartbeat path.
                 let may_judge_alone = || {
                     !known.was(false, from)
-                        || self.layout.interfaces.len() > 1 && !it.file.additional_addresses.is_empty()
+                        || self.layout.interfaces.len() > 1 && self.layout.has_path_on_client_link(&it.file)
                         || !known.was(false, Moment::default()) && is_still_cut_off(world, host)
                 };
-                let has_paths = !it.file.additional_addresses.is_empty();
+                let has_paths = self.layout.has_path_on_client_link(&it.file);
                 let may_be_cut_off = self.client_link.may_be_cut_off(host, may_judge_alone)
                     || self.client_link.may_be_outranked(host, has_paths, !known.was(false, from));
                 known.set(world.now(), may_be_cut_off);

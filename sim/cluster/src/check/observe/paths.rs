@@ -33,6 +33,8 @@ pub(crate) fn ports(
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Paths {
     each: [Since<Link>; 2],
+    /// The one on the clients' link.
+    pub(crate) on_client_link: Link,
     /// In each direction, whether no path carries anything.
     is_silent: [Since<bool>; 2],
     /// In each direction, whether the first path carries everything.
@@ -40,11 +42,6 @@ pub(crate) struct Paths {
 }
 
 impl Paths {
-    /// The path on the clients' link.
-    pub(crate) const fn second(&self) -> Link {
-        self.each[1].value
-    }
-
     /// Whether nothing has passed in some direction since `from`.
     pub(crate) fn are_broken(&self, from: Moment) -> bool {
         self.is_silent.iter().any(|it| it.was(true, from))
@@ -75,6 +72,7 @@ impl Paths {
             };
             self.each[index].set(world.now(), way.max(here[index]).max(there[index]).max(limits[index]));
         }
+        self.on_client_link = self.each[usize::from(!layout.one_network)].value;
         for (way, (from, to)) in [(one, other), (other, one)].into_iter().enumerate() {
             let is_calm =
                 here[0].max(there[0]) == Link::Clear && network.weather(NETS[0], from, to) == Weather::CALM;

@@ -24,7 +24,6 @@ use self::wire::{Logged, PERIOD, Wire};
 use super::address_checks::Demands;
 use super::stability::partner;
 use crate::beacons::capture::{PING, REPLY};
-use crate::beacons::reaches_client;
 use crate::check::observe::assumptions::Assumption;
 use crate::check::observe::client_link::{NOTICE, Passage, delay};
 use crate::check::observe::observer::{Daemon, Holders, Observer};
@@ -34,6 +33,7 @@ use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
 use crate::options::group_of;
 use crate::options::permits;
+use crate::reach::reaches_client;
 
 /// A dead port costs at most 4 s. This is two ticks less: one to see it fail, and one to see the result.
 const DEAD_PORT: Duration = Duration::from_millis(3_500);

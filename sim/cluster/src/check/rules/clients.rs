@@ -100,7 +100,12 @@ impl Tracked {
         let informant = nodes.iter().find(|host| self.known_to.contains_key(host))?;
         // Without an uplink, a node of a pair cannot make sure of that.
         let has_uplink = seen.hosts.get(holder).eligibility.reach.has_uplink(from);
-        (nodes.contains(holder) && (has_uplink || !is_pair))
+        // Alone and without an answer from its gateway, it may be the one that is cut off, and waits for a minute.
+        let may_be_isolated = nodes.len() == 1
+            && seen.hosts.get(holder).file.beacons
+            && !seen.layout.lacks_gateway
+            && seen.client_link.reaches_gateway(holder, from) != Some(true);
+        (nodes.contains(holder) && (!is_pair || has_uplink && !may_be_isolated))
             .then(|| format!("{informant} knows of that connection"))
     }
 }

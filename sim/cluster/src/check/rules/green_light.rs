@@ -24,7 +24,7 @@ use crate::check::observe::times::Times;
 use crate::check::{Coverage, Rule, TICK, Verdict};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::options::{is_for_addresses, members_of_group, permits};
-use crate::{beacons, host, provider};
+use crate::{host, provider, reach};
 
 /// Beyond the usual reaction: the time until a status shows a fault.
 const NOTICED: Duration = Duration::from_secs(3);
@@ -76,7 +76,8 @@ fn fails_unseen(seen: &Observer, world: &World<impl Simulated>, host: HostId, ad
         let is_it = |check: &CheckConfig| check.name == *name && check.alarm != Alarm::Never;
         required(file, address).any(is_it) || !is_for_addresses(file, name) && file.checks.iter().any(is_it)
     };
-    !beacons::reaches_client(world, host) || faults::hides_a_failed_service(world, host, is_watched)
+    let is_behind_dead_port = !reach::reaches_client(world, host) && !faults::lacks_uplink(world, host);
+    is_behind_dead_port || faults::hides_a_failed_service(world, host, is_watched)
 }
 
 /// Whether the majority that is left without `victim` needs a link with more delay or loss than the timing tolerates.
@@ -115,23 +116,6 @@ fn slowdown(world: &World<impl Simulated>, hosts: HostSet) -> Duration {
     hosts.iter().filter_map(delay).max().unwrap_or_default().times(FAILOVER_INPUTS)
 }
 
-/// Tells whether the client reaches the service behind an address.
-fn reachability(world: &World<impl Simulated>) -> impl Fn(IpAddr) -> bool {
-    let mut inactive = Vec::new();
-    for host in world.members() {
-        for one in &host::active_config(world, host).addresses {
-            if !one.units.iter().all(|unit| host::systemd::is_active(world, host, unit)) {
-                inactive.push((host, one.address));
-            }
-        }
-    }
-    move |address| {
-        world
-            .client_served_by(address)
-            .is_some_and(|host| !faults::lacks_uplink(world, host) && !inactive.contains(&(host, address)))
-    }
-}
-
 /// The first of `addresses` that the client does not reach within `limit` after a host has lost power.
 fn lost_with(
     world: &World<impl Simulated>,
@@ -146,9 +130,7 @@ fn lost_with(
     pass(&mut copy, grant);
     while !addresses.is_empty() && copy.now() < world.now() + limit {
         pass(&mut copy, TICK);
-
-        let is_reached = reachability(&copy);
-        addresses.retain(|address| !is_reached(*address));
+        addresses.retain(|address| copy.client_served_by(*address).is_none());
     }
     // A link that flaps is a second fault.
     addresses.first().copied().filter(|_| copy.network().revision() == world.network().revision())
@@ -158,7 +140,6 @@ impl GreenLight {
     fn follow_client(&mut self, seen: &Observer, world: &World<impl Simulated>) {
         let now = world.now();
         self.outages.resize(world.watched().len(), Since::default());
-        let is_reached = reachability(world);
         let has_wrong_entry = |address| {
             !world.public_holders(address).any(|host| world.client_neighbour(address) == Some(host))
         };
@@ -169,7 +150,7 @@ impl GreenLight {
         for (address, outage) in world.watched().iter().zip(&mut self.outages) {
             let is_misled = self.misled.contains_key(address) && has_wrong_entry(*address);
             let is_hidden = |host| is_misled || fails_unseen(seen, world, host, *address);
-            let is_down = !is_reached(*address);
+            let is_down = world.client_served_by(*address).is_none();
             let is_excused = is_down && world.public_holders(*address).any(is_hidden);
             outage.set(now, is_down && !is_excused);
             is_checked &= !is_excused;
@@ -229,7 +210,6 @@ impl GreenLight {
         let nodes = it.nodes.value & seen.hosts.everyone();
         let servers = nodes.filter(|host| !it.file.witnesses.contains(&seen.layout.address(host)));
         let limit = seen.hosts.reaction() + NOTICED + provider::recovery_time(&it.file);
-        let is_reached = reachability(world);
         // A second cluster breaks the assumption `node-list`. It may begin to serve once a node of its list falls silent.
         let rivals =
             (seen.hosts.running - nodes).filter(|_| seen.assumptions.broken.contains(&Assumption::NodeList));
@@ -247,7 +227,7 @@ impl GreenLight {
                     .filter(|host| permits(&it.file, *address, seen.layout.address(host)));
                 let is_hidden =
                     |host| fails_on_demand(world, host) || fails_unseen(seen, world, host, *address);
-                is_reached(*address)
+                world.client_served_by(*address).is_some()
                     && !rest.is_empty()
                     && !rest.iter().any(is_hidden)
                     && !self.may_follow_role(seen, at, *address)

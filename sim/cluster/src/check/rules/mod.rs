@@ -51,9 +51,18 @@ pub(crate) use self::overload::tolerated_message_cost;
 use super::RuleChecker;
 use super::observe::observer::Observer;
 use crate::daemon::Simulated;
+use crate::oracle::Oracle;
 use crate::settings::Layout;
 
 pub(crate) fn all<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
+    let mut checkers = if layout.skips_invariants { Vec::new() } else { invariants(layout) };
+    if !layout.oracle.is_empty() {
+        checkers.push(Box::new(Oracle::new(layout)));
+    }
+    checkers
+}
+
+fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
     let observer = Rc::new(RefCell::new(Observer::new(layout.clone())));
     let one_holder = RuleChecker::<one_holder::OneHolder>::boxed(&observer, true);
     // A leader that assigns at random breaks all promises of placement and availability.

@@ -1,14 +1,10 @@
 //! Served means reachable: a host whose routes fail, whose uplink is down, or that lacks one of an address's links does
 //! not keep the address if another node can serve it.
 
-use std::net::IpAddr;
-
 use standin_cluster::AddressConfig;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
-use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::kernel::Interface;
-use standin_sim_engine::world::time::Moment;
 
 use super::address_checks::Demands;
 use crate::check::observe::observer::{Holders, Observer};
@@ -20,19 +16,6 @@ use crate::host;
 #[derive(Default)]
 pub(super) struct Reachable {
     looked: u64,
-}
-
-/// Whether a daemon has seen the host's own address go from its only interface. Those addresses are all IPv4.
-fn own_address_loss(seen: &Observer, host: HostId, address: IpAddr, from: Moment) -> Option<&'static str> {
-    let it = seen.hosts.get(host);
-    let lacks = it.eligibility.reach.lacks_own_address;
-    let has_seen = seen.horizon(lacks.since).is_some_and(|before| {
-        it.loaded.max(it.daemon.since).max(seen.client_link.port_since(host)) <= before
-    });
-    // A reload makes it forget the loss, even if the file is the same.
-    let is_recent = seen.stepped <= lacks.since;
-    (lacks.was(true, from) && has_seen && is_recent && address.is_ipv4() && seen.layout.interfaces.len() == 1)
-        .then_some("without its own address")
 }
 
 impl Rule for Reachable {
@@ -53,9 +36,7 @@ impl Rule for Reachable {
                 && holders.since <= from
                 && nodes.contains(host)
                 && !world.is_added_by_hand(host, address)
-                && let Some(obstacle) = reach(host)
-                    .obstacle(address, from)
-                    .or_else(|| own_address_loss(seen, host, address, from))
+                && let Some(obstacle) = reach(host).obstacle(address, from)
                 && Demands::of(seen, file, address).are_met(other, from)
             {
                 let what = format!("{host} keeps {address} {obstacle}, although {other} can serve it");

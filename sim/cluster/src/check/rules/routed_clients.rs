@@ -1,4 +1,5 @@
 //! While one host is out of reach of a client behind the gateway, another one serves. It keeps the clients when that host returns.
+//! The oracle judges lost routes.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -55,22 +56,10 @@ fn is_cut_off(seen: &Observer, host: HostId, other: HostId, from: Moment) -> boo
     link.reaches_gateway(host, from) == Some(false)
         && link.reaches_gateway(other, from) == Some(true)
         && link.passage(host, other).was(Passage::Closed, from)
-        && seen.hosts.second_path(host, other) == Link::Severed
+        && seen.hosts.path_on_client_link(host, other) == Link::Severed
         && file.beacons
         && !limits_nodes(file)
         && are_peers(seen, [host, other], from)
-}
-
-/// Whether the link of a host has been back since `from` without its default route, while `other` has reached the gateway.
-fn has_lost_default_route(seen: &Observer, host: HostId, other: HostId, from: Moment) -> bool {
-    let file = &seen.hosts.get(host).file;
-    let before_loss = seen.client_link.route_loss(host, from).and_then(|lost| seen.horizon(lost));
-    before_loss.is_some_and(|before| are_peers(seen, [host, other], before))
-        && seen.client_link.reaches_gateway(other, from) == Some(true)
-        && seen.hosts.link(host, other).was(Link::Clear, from)
-        && seen.layout.interfaces.len() == 1
-        && file.beacons
-        && !limits_nodes(file)
 }
 
 /// Whether a `serve-last` check of a host has been down since `from`, while only beacons have connected it to its partner.
@@ -100,8 +89,6 @@ impl RoutedClients {
             (YIELDS, "with a check that is down")
         } else if is_cut_off(seen, host, other, from) && is_agreed() {
             (FAILS_OVER, "without reaching the gateway")
-        } else if has_lost_default_route(seen, host, other, from) && is_agreed() {
-            (YIELDS, "without a default route")
         } else {
             return Ok(());
         };

@@ -63,7 +63,9 @@ impl<M: Machine> World<M> {
         let net = far.and_then(|far| self.hosts[far.index()].kernel.net_of(to.ip()));
         let ours = from.or_else(|| net.and_then(|net| kernel.source_on(net, to.ip())));
         let reach = match (far, net, ours) {
-            (Some(far), Some(_), Some(ours)) if kernel.usable(ours) => Ok((far, net)),
+            (Some(far), Some(net), Some(ours)) if kernel.usable(ours) => {
+                Ok((far, Some(self.network.of_packets(net))))
+            }
             (None, ..) => Err((UNREACHABLE_AFTER, Why::Unreachable)),
             _ => Err((Duration::ZERO, Why::Unreachable)),
         };

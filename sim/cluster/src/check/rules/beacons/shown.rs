@@ -103,7 +103,7 @@ impl<M: Simulated> Wire<'_, M> {
                 )?;
             }
         }
-        if !file.beacons || !file.additional_addresses.is_empty() || limits_nodes(file) {
+        if !file.beacons || seen.layout.has_path_on_client_link(file) || limits_nodes(file) {
             return Ok(());
         }
         let problems = |host: HostId| {

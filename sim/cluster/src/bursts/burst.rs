@@ -1,0 +1,158 @@
+//! A burst: a few faults of the table, on a copy of a settled cluster with an open connection.
+
+use std::cell::RefCell;
+
+use standin_base::time::Duration;
+use standin_sim_engine::kit::WrongSetting;
+use standin_sim_engine::kit_helpers::usual_address;
+use standin_sim_engine::panics::guarded;
+use standin_sim_engine::plan::{Setup, Step};
+use standin_sim_engine::scenario::parse::parse;
+use standin_sim_engine::world::fault::Target;
+use standin_sim_engine::world::ids::{HostId, Net};
+use standin_sim_engine::world::time::Moment;
+
+use super::table::{self, Kind};
+use crate::oracle::{Finding, Harm, RECOVERY};
+use crate::player::Player;
+use crate::{Action, ClusterKit};
+
+const CONNECT: &str = "at 4s clients-connect 10.1.0.10 1\n";
+/// The faults begin after this.
+pub(super) const SETTLED: Moment = Moment(8_000_000);
+/// How long a cluster is watched after a fault or a repair: longer than the oracle's budgets.
+pub(super) const OBSERVATION: Duration = Duration(RECOVERY.0 + 500_000);
+/// The same for the final power loss.
+const FAILOVER: Duration = Duration::from_secs(2);
+/// How many settled clusters a thread keeps. The pairs need fewer.
+const SETTLED_MAX: usize = 80;
+
+/// One fault, at its place and time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Fault {
+    pub(super) kind: &'static Kind,
+    pub(super) host: Target,
+    pub(super) peer: HostId,
+    pub(super) begin: Moment,
+    pub(super) end: Option<Moment>,
+}
+
+impl Fault {
+    /// One of its kind's steps as a line of a scenario.
+    pub(super) fn line(&self, at: Moment, template: &str, nodes: u32) -> String {
+        let mut action =
+            template.replace("HOST", &self.host.to_string()).replace("PEER", &self.peer.to_string());
+        if let Target::One(host) = self.host {
+            let rest: Vec<_> =
+                (0..nodes).filter(|other| *other != host.0).map(|other| format!("n{other}")).collect();
+            action = action.replace("REST", &rest.join(" "));
+            action = action.replace("OWN", &usual_address(Net::Public, false, host.0).to_string());
+        }
+        format!("at {} {action}\n", Duration(at.0))
+    }
+
+    pub(super) fn strikes(&self, host: HostId) -> bool {
+        self.host == Target::All || self.host == Target::One(host)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Burst {
+    pub(super) setup: Setup,
+    pub(super) faults: Vec<Fault>,
+    pub(super) end: Moment,
+}
+
+impl Burst {
+    /// What the oracle finds, or the message of a crash.
+    pub(super) fn run(&self) -> Result<Vec<Finding>, String> {
+        let mut findings = Vec::new();
+        guarded(|| {
+            let mut player = settled(&self.setup).expect("its settings have been checked");
+            player.play(&steps(self.setup.nodes, &self.lines()));
+            player.run_until(self.end);
+            findings = player.findings();
+        })?;
+        Ok(findings)
+    }
+
+    /// Adds a power loss of the host that serves now. It shows whether the repaired faults have left damage.
+    pub(super) fn end_with_failover(&mut self, player: &mut Player) {
+        let world = player.world();
+        let holder = world.watched().first().and_then(|address| world.client_served_by(*address));
+        let host = holder.unwrap_or(HostId(0));
+        let kind = table::named("power").expect("it is in the table");
+        self.begin(
+            player,
+            Fault { kind, host: Target::One(host), peer: host, begin: world.now(), end: None },
+        );
+        self.wait(player, FAILOVER);
+    }
+
+    /// Adds a fault, and injects it.
+    pub(super) fn begin(&mut self, player: &mut Player, fault: Fault) {
+        self.faults.push(fault);
+        self.apply(player, &fault, fault.kind.begin);
+    }
+
+    /// Repairs a fault now, unless it ends by itself.
+    pub(super) fn repair(&mut self, player: &mut Player, index: usize) {
+        let fault = self.faults[index];
+        if let Some(template) = fault.kind.end {
+            self.faults[index].end = Some(self.end);
+            self.apply(player, &fault, template);
+        }
+    }
+
+    /// Makes the burst longer.
+    pub(super) fn wait(&mut self, player: &mut Player, span: Duration) {
+        self.end = player.world().now() + span;
+        player.run_until(self.end);
+    }
+
+    fn apply(&self, player: &mut Player, fault: &Fault, template: &str) {
+        player.play(&steps(self.setup.nodes, &fault.line(self.end, template, self.setup.nodes)));
+    }
+
+    fn lines(&self) -> String {
+        let mut lines = Vec::new();
+        for fault in &self.faults {
+            let steps = [(fault.begin, fault.kind.begin)].into_iter().chain(fault.end.zip(fault.kind.end));
+            lines.extend(steps.map(|(at, template)| (at, fault.line(at, template, self.setup.nodes))));
+        }
+        lines.sort_by_key(|(at, _)| *at);
+        lines.into_iter().map(|(_, line)| line).collect()
+    }
+
+    /// A scenario that runs in the same way, and fails if it does this harm.
+    pub(super) fn scenario(&self, harm: Option<Harm>) -> String {
+        let Setup { seed, nodes, settings, plant } = &self.setup;
+        let mut text = format!("protocol cluster; nodes {nodes}; seed {seed}\n");
+        text.extend(settings.iter().map(|(name, value)| format!("set {name} {value}\n")));
+        text.extend(plant.iter().map(|plant| format!("plant {plant}\n")));
+        text += &format!("set invariants false; set oracle {}\n", harm.map_or("false", Harm::invariant));
+        format!("{text}{CONNECT}{}end {}\n", self.lines(), Duration(self.end.0))
+    }
+}
+
+pub(super) fn steps(nodes: u32, lines: &str) -> Vec<Step<Action>> {
+    parse::<ClusterKit>(&format!("nodes {nodes}\n{lines}")).expect("the table's steps are valid").steps
+}
+
+/// A cluster at [`SETTLED`]. It depends only on the setup, so that a burst is the same alone and in any campaign.
+pub(super) fn settled(setup: &Setup) -> Result<Player, WrongSetting> {
+    thread_local! {
+        static KNOWN: RefCell<Vec<(Setup, Player)>> = const { RefCell::new(Vec::new()) };
+    }
+    KNOWN.with_borrow_mut(|known| {
+        if let Some((_, player)) = known.iter().find(|(other, _)| other == setup) {
+            return Ok(player.clone());
+        }
+        let mut player = Player::start(setup)?.with_oracle();
+        player.play(&steps(setup.nodes, CONNECT));
+        player.run_until(SETTLED);
+        known.truncate(SETTLED_MAX - 1);
+        known.insert(0, (setup.clone(), player.clone()));
+        Ok(player)
+    })
+}

@@ -1,0 +1,95 @@
+//! The table of faults that bursts draw from, and that pairs enumerate.
+
+/// One kind of fault. In its steps, `HOST` is its host, `PEER` another one, `REST` all others, and `OWN` the host's own address
+/// on the clients' link.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Kind {
+    pub(super) name: &'static str,
+    pub(super) begin: &'static str,
+    /// None if it ends by itself.
+    pub(super) end: Option<&'static str>,
+    /// What it takes from its host. Exceptions use these words for all such faults.
+    pub(super) takes: &'static [&'static str],
+    /// A setting without which it does nothing.
+    pub(super) needs: Option<(&'static str, &'static str)>,
+}
+
+pub(super) const CHECK: (&str, &str) = ("checks", "web every=200ms down-after=1 up-after=1");
+pub(super) const UNIT: (&str, &str) = ("units", "10.1.0.10 db.service");
+
+const DAEMON: &str = "daemon";
+pub(super) const PEERS: &str = "peers";
+pub(super) const CLIENTS: &str = "clients";
+const ROUTES: &str = "routes";
+const ELIGIBILITY: &str = "eligibility";
+
+pub(super) static KINDS: [Kind; 28] = [
+    lasting("power", "power-off HOST", "power-on HOST", &[DAEMON]),
+    lasting("crash", "crash HOST", "start HOST", &[DAEMON]),
+    lasting("stop", "stop HOST", "start HOST", &[DAEMON]),
+    lasting("pause", "pause HOST", "resume HOST", &[DAEMON]),
+    lasting("suspend", "suspend HOST", "wake HOST", &[DAEMON]),
+    momentary("restart", "restart-gracefully HOST", &[DAEMON]),
+    lasting("cable", "cable-pull HOST public", "cable-plug HOST public", &[CLIENTS]),
+    momentary("network-restart", "network-restart HOST public 100ms", &[CLIENTS]),
+    lasting("uplink", "uplink-down HOST", "uplink-up HOST", &[CLIENTS]),
+    lasting("port", "port-dead HOST", "port-fine HOST", &[CLIENTS]),
+    lasting(
+        "route",
+        "default-route-del HOST and interface-down HOST public and interface-up HOST public",
+        "default-route-add HOST",
+        &[ROUTES],
+    ),
+    lasting("own-address", "address-del HOST OWN", "readdress HOST", &[ROUTES]),
+    lasting("isolation", "cut private HOST | REST", "mend private HOST | REST", &[PEERS]),
+    lasting("link", "cut private HOST <-> PEER", "mend private HOST <-> PEER", &[PEERS]),
+    lasting("one-way", "cut private HOST -> PEER", "mend private HOST -> PEER", &[PEERS]),
+    Kind {
+        needs: Some(CHECK),
+        ..lasting("service", "service-stop HOST web", "service-start HOST web", &[ELIGIBILITY])
+    },
+    Kind { needs: Some(UNIT), ..momentary("unit-crash", "unit HOST db.service kill", &[ELIGIBILITY]) },
+    Kind {
+        needs: Some(UNIT),
+        ..lasting(
+            "broken-unit",
+            "service-stop HOST db.service",
+            "service-start HOST db.service",
+            &[ELIGIBILITY],
+        )
+    },
+    lasting("refusal", "addresses-refuse HOST", "addresses-accept HOST", &[ELIGIBILITY]),
+    lasting("drain", "drain HOST", "undrain HOST", &[ELIGIBILITY]),
+    momentary("move", "move 10.1.0.10 HOST on PEER", &[]),
+    momentary("reload", "reload HOST", &[]),
+    lasting("loss", "weather private HOST loss 10%", "weather private HOST calm", &[]),
+    lasting("udp", "firewall HOST in udp", "firewall HOST off", &[]),
+    lasting("tcp", "firewall HOST in tcp", "firewall HOST off", &[]),
+    lasting("gateway", "gateway-ignore HOST", "gateway-answer HOST", &[]),
+    lasting("beacons", "beacons-drop HOST", "beacons-pass HOST", &[]),
+    lasting("disk", "disk-full HOST", "disk-free HOST", &[]),
+];
+
+const fn lasting(
+    name: &'static str,
+    begin: &'static str,
+    end: &'static str,
+    takes: &'static [&'static str],
+) -> Kind {
+    Kind { end: Some(end), ..momentary(name, begin, takes) }
+}
+
+const fn momentary(name: &'static str, begin: &'static str, takes: &'static [&'static str]) -> Kind {
+    Kind { name, begin, end: None, takes, needs: None }
+}
+
+pub(super) fn named(name: &str) -> Option<&'static Kind> {
+    KINDS.iter().find(|kind| kind.name == name)
+}
+
+impl Kind {
+    /// Whether it commonly strikes all hosts at once.
+    pub(super) fn can_strike_all(&self) -> bool {
+        ["power", "pause", "restart", "cable", "service", "reload", "gateway", "beacons"].contains(&self.name)
+    }
+}

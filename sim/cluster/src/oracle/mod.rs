@@ -1,0 +1,151 @@
+//! The oracle: it compares what clients got with what an ideal cluster would have given them.
+//!
+//! It sees the injected faults, the configuration, the clients and the status's verdict; no message, log event or private state.
+//! Only `faults` and `record` look at the simulated hosts. `ideal` says who could serve and how soon, and `rules` has the five
+//! rules. None of them has an exception: those are data, in `bursts/exceptions.txt`.
+
+mod faults;
+mod ideal;
+mod record;
+mod rules;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use standin_base::time::Duration;
+use standin_sim_engine::check::{Checker, Violation};
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+use standin_sim_engine::world::{News, World};
+
+pub(crate) use self::faults::Orders;
+pub(crate) use self::record::{RECOVERY, Record};
+pub(crate) use self::rules::judge;
+use crate::daemon::Simulated;
+use crate::settings::Layout;
+
+/// What an ideal cluster would have spared its clients, or its operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Harm {
+    Split,
+    Outage,
+    Move,
+    Reset,
+    Hang,
+    Alarm,
+}
+
+impl Harm {
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Split, Self::Outage, Self::Move, Self::Reset, Self::Hang, Self::Alarm];
+
+    /// Its name in the file of exceptions.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Split => "split",
+            Self::Outage => "outage",
+            Self::Move => "move",
+            Self::Reset => "reset",
+            Self::Hang => "hang",
+            Self::Alarm => "alarm",
+        }
+    }
+
+    /// The invariant that it violates.
+    pub(crate) const fn invariant(self) -> &'static str {
+        match self {
+            Self::Split => "one-host-answers",
+            Self::Outage => "address-returns",
+            Self::Move => "holder-is-left-alone",
+            Self::Reset => "connection-is-kept",
+            Self::Hang => "connection-is-reset",
+            Self::Alarm => "status-recovers",
+        }
+    }
+
+    pub(crate) const fn violation(self, what: String) -> Violation {
+        match self {
+            Self::Split | Self::Move | Self::Reset => Violation::safety(self.invariant(), what),
+            Self::Outage | Self::Hang | Self::Alarm => Violation::liveness(self.invariant(), what),
+        }
+    }
+}
+
+/// One breach of a rule.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Finding {
+    pub(crate) harm: Harm,
+    /// A move, a reset and an alarm have no length.
+    pub(crate) time: Range<Moment>,
+    /// From when on the run shows it.
+    pub(crate) evident: Moment,
+    /// The host that had served last when it began.
+    pub(crate) holder: Option<HostId>,
+    /// Whether another host has seemed ready to take over, since shortly before that one last served.
+    pub(crate) has_standby: bool,
+    pub(crate) what: String,
+}
+
+impl Finding {
+    pub(crate) const fn length(&self) -> Duration {
+        self.time.end.since(self.time.start)
+    }
+}
+
+/// The oracle as a checker, for scenarios with the setting `oracle`.
+pub(crate) struct Oracle {
+    layout: Rc<Layout>,
+    record: Record,
+}
+
+impl Oracle {
+    pub(crate) fn new(layout: &Rc<Layout>) -> Self {
+        Self { layout: layout.clone(), record: Record::new(layout) }
+    }
+}
+
+impl<M: Simulated> Checker<M> for Oracle {
+    fn name(&self) -> &'static str {
+        "oracle"
+    }
+
+    fn promise(&self) -> &'static str {
+        "In bursts, or with `set oracle`: clients get what an ideal cluster would give them."
+    }
+
+    fn news(&mut self, world: &World<M>, news: &News<M>) -> Result<(), Violation> {
+        if Record::is_concerned_by(news) {
+            self.record.update(world);
+        }
+        Ok(())
+    }
+
+    fn stepped(&mut self, world: &World<M>) {
+        self.record.update(world);
+    }
+
+    fn due(&self) -> Option<Moment> {
+        Some(self.record.due())
+    }
+
+    fn look(&mut self, world: &World<M>) -> Result<(), Violation> {
+        self.record.tick(world);
+        Ok(())
+    }
+
+    fn end(&mut self, world: &World<M>, _: bool) -> Result<(), Violation> {
+        let findings = judge(&self.record, &world.client_history(), world.now());
+        let Some(first) = findings.iter().find(|finding| self.layout.oracle.contains(&finding.harm)) else {
+            return Ok(());
+        };
+        let alike = findings.iter().filter(|finding| finding.harm == first.harm);
+        let lines: Vec<_> = alike.map(|finding| finding.what.as_str()).collect();
+        Err(first.harm.violation(lines.join("\n")).at(first.time.start))
+    }
+
+    fn looked(&self) -> u64 {
+        self.record.periods.len() as u64
+    }
+}

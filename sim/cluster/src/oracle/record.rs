@@ -1,0 +1,182 @@
+//! What the oracle knows of a run, besides the client's history: the faults, the connections and the status's verdict.
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use standin_base::time::Duration;
+use standin_cluster::Connection;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+use standin_sim_engine::world::{News, World};
+
+use super::faults::{Faults, Orders, Trouble};
+use crate::daemon::Simulated;
+use crate::host;
+use crate::settings::{Layout, long_timing};
+
+/// How long after the last repair every status must be healthy. A long `timing` adds to this, and to the next.
+pub(crate) const RECOVERY: Duration = Duration::from_secs(5);
+/// "A restarting node counts as lost until it has run for about a second."
+const START: Duration = Duration::from_secs(1);
+const TICK: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Debug)]
+pub(crate) struct Record {
+    pub(super) layout: Rc<Layout>,
+    /// The faults from each moment on. A momentary one has a period without length.
+    pub(super) periods: Vec<(Moment, Faults)>,
+    pub(super) sessions: Vec<Session>,
+    /// When a host's status was not healthy, [`RECOVERY`] after the last repair.
+    pub(super) alarms: Vec<(Moment, HostId)>,
+    hosts: Vec<KnownHost>,
+    status_due: Option<Moment>,
+    due: Moment,
+}
+
+/// The life of a client's connection.
+#[derive(Clone, Debug)]
+pub(super) struct Session {
+    pub(super) connection: Connection,
+    pub(super) server: HostId,
+    pub(super) opened: Moment,
+    /// From then on it cannot work any more.
+    pub(super) lost: Option<Moment>,
+    /// When its client learnt that.
+    pub(super) reset: Option<Moment>,
+}
+
+/// A host at the last update.
+#[derive(Clone, Copy, Debug, Default)]
+struct KnownHost {
+    /// The number of its running daemon's start.
+    daemon: Option<u32>,
+    started: Moment,
+    power_losses: u32,
+    orders: Orders,
+}
+
+impl Record {
+    pub(crate) fn new(layout: &Rc<Layout>) -> Self {
+        Self {
+            layout: layout.clone(),
+            periods: Vec::new(),
+            sessions: Vec::new(),
+            alarms: Vec::new(),
+            hosts: vec![KnownHost::default(); layout.hosts.len()],
+            status_due: None,
+            due: Moment::START,
+        }
+    }
+
+    /// Whether this calls for an [`update`](Self::update), as each step does.
+    pub(crate) const fn is_concerned_by(news: &News<impl Simulated>) -> bool {
+        !matches!(news, News::Notice(..))
+    }
+
+    /// When to call [`tick`](Self::tick).
+    pub(crate) const fn due(&self) -> Moment {
+        self.due
+    }
+
+    pub(crate) fn tick(&mut self, world: &World<impl Simulated>) {
+        let now = world.now();
+        self.due = now + TICK;
+        self.update(world);
+        if self.status_due.take_if(|due| *due <= now).is_some() {
+            let is_healthy = |host| host::status(world, host).is_some_and(|status| status.is_healthy());
+            self.alarms.extend(world.members().find(|host| !is_healthy(*host)).map(|host| (now, host)));
+        }
+    }
+
+    pub(crate) fn update(&mut self, world: &World<impl Simulated>) {
+        let now = world.now();
+        let mut lasting = Faults::of(&self.layout, world);
+        let mut momentary = lasting.clone();
+        for (host, known) in world.members().zip(&mut self.hosts) {
+            momentary.hosts[host.index()] |= known.update(world, host);
+            if known.daemon.is_some() && now < known.started + START + long_timing(&self.layout.files[0]) {
+                momentary.hosts[host.index()] |= Trouble::STARTING;
+                lasting.hosts[host.index()] |= Trouble::STARTING;
+            }
+        }
+        self.begin_period(now, momentary);
+        self.begin_period(now, lasting);
+        self.follow_connections(world);
+    }
+
+    fn begin_period(&mut self, now: Moment, faults: Faults) {
+        let silence = long_timing(&self.layout.files[0]);
+        let before = self.periods.last().map(|(_, faults)| faults);
+        if before == Some(&faults) {
+            return;
+        }
+        if !faults.are_repaired() {
+            self.status_due = None;
+        } else if !before.is_some_and(Faults::are_repaired) {
+            self.status_due = Some(now + RECOVERY + silence.times(3));
+        }
+        self.periods.push((now, faults));
+    }
+
+    fn follow_connections(&mut self, world: &World<impl Simulated>) {
+        let now = world.now();
+        let open = &host::clients(world).all;
+        for (&connection, socket) in open {
+            if let Err(place) = self.sessions.binary_search_by_key(&connection, |session| session.connection)
+            {
+                self.sessions.insert(
+                    place,
+                    Session { connection, server: socket.host, opened: now, lost: None, reset: None },
+                );
+            }
+        }
+        for session in &mut self.sessions {
+            let socket = open.get(&session.connection);
+            if !socket.is_some_and(|socket| socket.exists(world)) {
+                session.lost.get_or_insert(now);
+            }
+            if socket.is_none() {
+                session.reset.get_or_insert(now);
+            }
+        }
+    }
+
+    /// The periods that touch a time, cut to that.
+    pub(super) fn within(&self, time: Range<Moment>) -> impl Iterator<Item = (Range<Moment>, &Faults)> {
+        let ends = self.periods.iter().skip(1).map(|(start, _)| *start).chain([Moment::NEVER]);
+        let all = self.periods.iter().zip(ends);
+        all.map(move |((start, faults), end)| (time.start.max(*start)..time.end.min(end), faults))
+            .filter(|(part, _)| part.start <= part.end)
+    }
+
+    /// All faults of a time together.
+    pub(super) fn during(&self, time: Range<Moment>) -> Faults {
+        let mut all = Faults::default();
+        self.within(time).for_each(|(_, faults)| all.add(faults));
+        all
+    }
+}
+
+impl KnownHost {
+    /// Returns the momentary faults since the last call.
+    fn update(&mut self, world: &World<impl Simulated>, host: HostId) -> Trouble {
+        let before = *self;
+        let there = world.host(host);
+        self.daemon = there.runs().then_some(there.lives);
+        self.power_losses = there.power_losses;
+        self.orders = host::orders(world, host);
+
+        let mut trouble = Trouble::empty();
+        if self.daemon != before.daemon {
+            self.started = world.now();
+            trouble = Trouble::DAEMON;
+            trouble.set(Trouble::SOCKETS, before.daemon.is_some_and(|ended| ended != self.orders.stopped));
+        }
+        if self.power_losses != before.power_losses {
+            trouble |= Trouble::SOCKETS;
+        }
+        trouble.set(Trouble::MOVE, self.orders.moves != before.orders.moves);
+        trouble.set(Trouble::UNIT, self.orders.unit_crashes != before.orders.unit_crashes);
+        trouble
+    }
+}

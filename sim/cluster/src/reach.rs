@@ -1,0 +1,72 @@
+//! Which hosts the two clients reach: one is on the clients' link, and the other behind the gateway.
+//!
+//! The gateway's neighbour table follows the same announcements as that of the client on the link. So both clients ask the same
+//! host, and differ only in the way back.
+
+use std::net::IpAddr;
+
+use standin_sim_engine::kit_helpers::{second_address, usual_address};
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::fault::{CutScope, Fault};
+use standin_sim_engine::world::ids::{HostId, Net};
+
+use crate::daemon::Simulated;
+use crate::host;
+use crate::settings::Layout;
+
+/// Whether frames pass between a host and the client.
+pub(crate) fn reaches_client(world: &World<impl Simulated>, host: HostId) -> bool {
+    let client = HostId(world.host_count() as u32 - 1);
+    world.network().open(Net::Public, host, client) && world.network().open(Net::Public, client, host)
+}
+
+/// Whether the gateway would answer a host's probes.
+pub(crate) fn reaches_gateway(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
+    !layout.lacks_gateway && !host::faults(world, host).is_ignored_by_gateway && reaches_client(world, host)
+}
+
+/// Whether an interface has the host's own address, and with that its default route.
+pub(crate) fn has_own_address(world: &World<impl Simulated>, host: HostId, interface: &str) -> bool {
+    let is_own = |address, HostId(of)| {
+        address == usual_address(Net::Public, false, of) || address == second_address(of)
+    };
+    let mut there = world.host(host).kernel.interface(interface).into_iter().flat_map(|it| &it.addresses);
+    there.any(|it| {
+        is_own(it.address, host) || world.original_of(host).is_some_and(|of| is_own(it.address, of))
+    })
+}
+
+/// Whether a host has its default route of IPv4. That of IPv6 comes from the router, and is never lost.
+pub(crate) fn has_default_route(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
+    !layout.lacks_gateway
+        && !host::faults(world, host).lacks_default_route
+        && layout.interfaces.iter().any(|name| has_own_address(world, host, name))
+}
+
+/// Whether the client behind the gateway gets answers from an address.
+pub(crate) fn answers_routed_client(layout: &Layout, world: &World<impl Simulated>, address: IpAddr) -> bool {
+    let Some(host) = world.client_served_by(address) else { return false };
+    !layout.lacks_gateway && (address.is_ipv6() || has_default_route(layout, world, host))
+}
+
+/// The switch port behind which these hosts are stops forwarding, or works again. They keep their carrier.
+pub(crate) fn set_port(layout: &Layout, world: &mut World<impl Simulated>, behind: &[HostId], works: bool) {
+    set_connected(world, Net::Public, behind, works);
+    if layout.one_cable {
+        set_connected(world, Net::Private, behind, works);
+    }
+}
+
+/// A host's bridges on the clients' network lose their uplink, or get it back. Unlike a dead port, its daemon can see that.
+pub(crate) fn set_uplink(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, works: bool) {
+    if std::mem::replace(&mut host::faults_mut(world, host).lacks_uplink, !works) == works {
+        set_connected(world, Net::Public, &[host], works);
+        world.report(host, host::interface_problems(layout, !works));
+    }
+}
+
+fn set_connected(world: &mut World<impl Simulated>, net: Net, hosts: &[HostId], is_connected: bool) {
+    let others = (0..world.host_count() as u32).map(HostId).filter(|host| !hosts.contains(host));
+    let sides = CutScope::Sides(vec![hosts.to_vec(), others.collect()]);
+    world.inject(&if is_connected { Fault::Mend(net, sides) } else { Fault::Cut(net, sides) });
+}

@@ -1,0 +1,66 @@
+//! What a protocol supplies for `sim --bursts` and `sim --pairs`: short runs that it draws, judges and shrinks itself.
+
+use crate::kit::WrongSetting;
+use crate::outcome::Verdict;
+use crate::plan::Overrides;
+
+/// A protocol's short runs.
+#[derive(Clone, Copy, Debug)]
+pub struct Bursts {
+    /// How many pairs of faults there are. They are numbered from 1.
+    pub pairs: u64,
+    /// At how many distances in time each can run. The numbers go on with one round for each.
+    pub distances: u64,
+    /// Runs one. Of the overrides, only the planted bug counts.
+    pub run: fn(Series, u64, &Overrides) -> Result<Report, WrongSetting>,
+}
+
+/// How a number becomes a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Series {
+    /// It is a seed.
+    Random,
+    /// It counts through the pairs of faults.
+    Pairs,
+}
+
+/// The result of one run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// The whole run. It fails if the run has.
+    pub scenario: String,
+    /// The earliest first.
+    pub findings: Vec<Shrunk>,
+}
+
+impl Report {
+    /// The first finding that matches no exception.
+    #[must_use]
+    pub fn failure(&self) -> Option<&Shrunk> {
+        self.findings.iter().find(|finding| finding.exception.is_none())
+    }
+}
+
+/// A finding, with only the faults that it needs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shrunk {
+    /// What is wrong.
+    pub verdict: Verdict,
+    /// The names of those faults.
+    pub faults: Vec<String>,
+    /// A scenario that fails in the same way.
+    pub scenario: String,
+    /// Why it does not fail its run.
+    pub exception: Option<Exception>,
+}
+
+/// A harm that is known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Exception {
+    /// Whether it is a known defect, which is to be fixed, or else an accepted limit.
+    pub is_defect: bool,
+    /// Its name.
+    pub name: &'static str,
+    /// Its description for operators.
+    pub sentence: &'static str,
+}

@@ -1,0 +1,87 @@
+//! Bursts and pairs of faults do no harm beyond the listed exceptions, and find planted bugs.
+
+use std::ops::RangeInclusive;
+
+use standin_sim_cluster::ClusterKit;
+use standin_sim_cluster::bursts::BURSTS;
+use standin_sim_engine::bursts::{Report, Series};
+use standin_sim_engine::plan::Overrides;
+use standin_sim_engine::scenario::command::{Show, run_text};
+
+use super::parallel;
+
+fn run(series: Series, number: u64, plant: Option<&str>) -> Report {
+    let overrides = Overrides { plant: plant.map(str::to_owned), ..Overrides::default() };
+    (BURSTS.run)(series, number, &overrides).expect("it can be planted")
+}
+
+fn all_pass(series: Series, numbers: RangeInclusive<u64>) {
+    parallel::for_each(&Vec::from_iter(numbers), |&number| {
+        if let Some(failure) = run(series, number, None).failure() {
+            panic!("{series:?} {number}: {}\n{}", failure.verdict.what(), failure.scenario);
+        }
+    });
+}
+
+#[test]
+fn a_sample_of_bursts_passes() {
+    all_pass(Series::Random, 1..=1_500);
+}
+
+#[test]
+fn a_sample_of_pairs_passes() {
+    all_pass(Series::Pairs, 1..=1_500);
+}
+
+#[test]
+#[ignore = "slow: 30,000 runs"]
+fn slow_every_pair_of_faults_passes() {
+    all_pass(Series::Pairs, 1..=BURSTS.pairs);
+}
+
+#[test]
+#[ignore = "slow: 10,000 runs"]
+fn slow_many_bursts_pass() {
+    all_pass(Series::Random, 1..=10_000);
+}
+
+#[test]
+fn a_finding_repeats_alone_and_as_a_scenario() {
+    let mut findings = 0;
+    for series in [Series::Random, Series::Pairs] {
+        for number in 1..=200 {
+            let report = run(series, number, None);
+            for finding in &report.findings {
+                let verdict =
+                    run_text::<ClusterKit>(&finding.scenario, Show::Verdict).unwrap().outcome.verdict;
+                assert_eq!(verdict.signature(), finding.verdict.signature(), "{}", finding.scenario);
+                assert!(verdict.what().contains(finding.verdict.what()), "{verdict:?}, not {finding:?}");
+                // Another thread has settled no cluster yet.
+                assert_eq!(std::thread::spawn(move || run(series, number, None)).join().unwrap(), report);
+                findings += 1;
+            }
+        }
+    }
+    assert!(findings > 5, "only {findings} findings were tried");
+}
+
+/// So the exceptions are not too wide for them.
+#[test]
+fn bursts_find_planted_bugs() {
+    let plants = [
+        "both-holders-stay",
+        "dead-port-is-kept",
+        "gateway-is-ignored",
+        "late-peer-gets-no-connections",
+        "pair-leader-keeps-all",
+        "release-destroys-sockets",
+        "unreachable-address-is-kept",
+    ];
+    parallel::for_each(&plants, |plant| {
+        let fails = |number, plant| run(Series::Random, number, plant).failure().is_some();
+        assert!(
+            (1..=3_000).any(|number| fails(number, Some(*plant)) && !fails(number, None)),
+            "{plant} was not found"
+        );
+    });
+}
