@@ -100,20 +100,37 @@ impl Client {
         Self::with(bed, addresses, Some(every))
     }
 
+    /// A second client, on the [router](Testbed::add_router) and so on the nodes' link. The nodes answer while the first lives.
+    ///
+    /// # Errors
+    ///
+    /// There is no router, or as [`start`](Self::start).
+    pub fn on_router(bed: &Testbed) -> Result<Self> {
+        Self::in_namespace(&bed.space("router"), bed.addresses(), None, Background::realtime_if(false))
+    }
+
     fn with(bed: &Testbed, addresses: &[Ipv4Addr], precise: Option<Duration>) -> Result<Self> {
+        let responders = responder::start(bed.nodes.iter().map(Node::space), precise.is_some());
+        Self::in_namespace(&bed.space("client"), addresses, precise, responders)
+    }
+
+    fn in_namespace(
+        space: &str,
+        addresses: &[Ipv4Addr],
+        precise: Option<Duration>,
+        responders: Background,
+    ) -> Result<Self> {
         let count = addresses.len();
         if count > ASKED_MAX {
             return Err(Error::new(format!("a client asks {ASKED_MAX} addresses at most, not {count}")));
         }
-        let space = bed.space("client");
-        let socket = netns::inside(&space, || UdpSocket::bind(("0.0.0.0", 0)))?;
+        let socket = netns::inside(space, || UdpSocket::bind(("0.0.0.0", 0)))?;
         let socket = socket.and_then(|socket| {
             setsockopt(&socket, sockopt::SndBufForce, &(count.max(1) * UNRESOLVED_BYTES))?;
             socket.set_read_timeout(Some(EVERY / 2))?;
             socket.set_write_timeout(Some(EVERY / 2)).map(|()| socket)
         });
         let socket = io(space.as_ref(), socket)?;
-        let responders = responder::start(bed.nodes.iter().map(Node::space), precise.is_some());
         let logs: Arc<Logs> =
             Arc::new(addresses.iter().map(|&address| (address, Mutex::default())).collect());
         let hurry_until = Arc::new(Mutex::new(Instant::now()));

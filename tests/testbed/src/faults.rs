@@ -10,7 +10,7 @@ use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::net::if_::InterfaceFlags;
 
 use crate::shell::{ip, ip_batch, run};
-use crate::switch::{Network, bridge, port, private_address};
+use crate::switch::{Network, bridge, mac, port, private_address};
 use crate::testbed::Testbed;
 use crate::{Error, Result, netns};
 
@@ -28,6 +28,26 @@ impl Testbed {
         self.powered(node)?;
         let state = if plugged { "up" } else { "down" };
         ip(&format!("-n {} link set {} {state}", self.space("switch"), port(network, node))).map(drop)
+    }
+
+    /// Until its next boot, a node's `eth1` is a bridge whose uplink has the cable. A guest keeps its carrier up.
+    ///
+    /// # Errors
+    ///
+    /// As said above.
+    pub fn add_bridge(&self, node: usize) -> Result<()> {
+        let lines = [
+            "address flush dev eth1",
+            "link set eth1 down",
+            // By its name the daemon tells this veth from a guest's.
+            "link set eth1 name eth9",
+            &format!("link add eth1 address {} up type bridge", mac(Network::Public, node)),
+            "link set eth9 master eth1 up",
+            "link add guest up master eth1 type veth peer name inside",
+            "link set inside up",
+            &format!("address add {} broadcast + dev eth1", Network::Public.address(node)),
+        ];
+        ip_batch(&self.powered(node)?, &lines.map(String::from))
     }
 
     /// From now on the switch runs spanning tree on a network: a port that gets its link listens for so long, then learns

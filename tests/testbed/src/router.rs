@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::shell::{io, ip, ip_batch};
-use crate::{Result, Testbed, netns};
+use crate::{Network, Result, Testbed, netns};
 
 /// The router takes over the client's switch port and address.
 const GATEWAY: &str = "10.78.255.1";
@@ -48,8 +48,33 @@ impl Testbed {
         netns::inside(&self.space("router"), work)
     }
 
+    /// Deletes a node's own public address, or restores it. As with DHCP, that is the source of its default route, which the
+    /// kernel therefore deletes too.
+    ///
+    /// # Errors
+    ///
+    /// The node has no power, or `ip` fails.
+    pub fn own_address(&self, node: usize, is_there: bool) -> Result<()> {
+        let space = self.powered(node)?;
+        let own = Network::Public.address(node);
+        if is_there {
+            ip(&format!("-n {space} address replace {own} broadcast + dev eth1"))?;
+            return self.restore_gateway(node);
+        }
+        let lines = [
+            format!("route add default via {GATEWAY} src {}", own.trim_end_matches("/16")),
+            "route flush table default".to_owned(),
+            format!("address del {own} dev eth1"),
+        ];
+        ip_batch(&space, &lines)
+    }
+
     /// Adds a node's default route, if there is a router. The kernel deletes it when the interface goes down.
-    pub(crate) fn restore_gateway(&self, node: usize) -> Result<()> {
+    ///
+    /// # Errors
+    ///
+    /// The node has no power or no link.
+    pub fn restore_gateway(&self, node: usize) -> Result<()> {
         if netns::identity(&self.space("router")).is_some() {
             // Not in the main table: the daemon must find a gateway in any.
             ip(&format!("-n {} route replace default via {GATEWAY} table default", self.powered(node)?))?;

@@ -117,7 +117,7 @@ fn plug(lines: &mut Vec<String>, port: &str, network: Network, interface: &str, 
 }
 
 /// A node keeps its hardware address over a power loss, as hardware does.
-fn mac(network: Network, node: usize) -> String {
+pub(crate) fn mac(network: Network, node: usize) -> String {
     let network = match network {
         Network::Private => 0,
         Network::Public => 1,

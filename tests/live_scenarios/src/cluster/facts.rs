@@ -34,7 +34,10 @@ pub(super) fn translate(text: &str, scenario: &ClusterScenario) -> Result<Test, 
             match state {
                 "nowhere" => on_hosts(move |view| view.observer.hosts(address).is_empty()),
                 "twice" => on_hosts(move |view| view.observer.hosts(address).len() > 1),
-                "answers" => on_hosts(move |view| view.answers(address)),
+                "answers" => on_hosts(move |view| view.answers(view.on_link, address)),
+                "answers-routed" if scenario.has_gateway => {
+                    on_hosts(move |view| view.answers(view.routed, address))
+                }
                 _ => return Err(unsupported(text)),
             }
         }
@@ -131,7 +134,8 @@ fn on_status(node: usize, test: impl Fn(&Status) -> bool + 'static) -> Test {
 /// A running cluster, as facts see it.
 pub(super) struct View<'a> {
     bed: &'a SharedBed,
-    client: &'a Client,
+    on_link: &'a Client,
+    routed: &'a Client,
     observer: &'a Observer,
     scenario: &'a ClusterScenario,
     latest: RefCell<BTreeMap<String, Sample>>,
@@ -140,11 +144,11 @@ pub(super) struct View<'a> {
 impl<'a> View<'a> {
     pub(super) fn new(
         bed: &'a SharedBed,
-        client: &'a Client,
+        [on_link, routed]: [&'a Client; 2],
         observer: &'a Observer,
         scenario: &'a ClusterScenario,
     ) -> Self {
-        Self { bed, client, observer, scenario, latest: RefCell::default() }
+        Self { bed, on_link, routed, observer, scenario, latest: RefCell::default() }
     }
 
     /// Evaluates a fact, using no observation from before `since`.
@@ -164,8 +168,8 @@ impl<'a> View<'a> {
     }
 
     /// The last reply of a former holder does not count.
-    fn answers(&self, address: Ipv4Addr) -> bool {
-        self.client.answers(address).is_some_and(|node| self.observer.hosts(address).contains(&node))
+    fn answers(&self, client: &Client, address: Ipv4Addr) -> bool {
+        client.answers(address).is_some_and(|node| self.observer.hosts(address).contains(&node))
     }
 
     fn runs(&self, node: usize) -> bool {

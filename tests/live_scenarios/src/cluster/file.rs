@@ -17,12 +17,14 @@ pub(super) struct File {
     /// The preferred nodes of each simulated address.
     prefer: BTreeMap<String, String>,
     checks: String,
+    one_network: bool,
 }
 
 impl File {
-    pub(super) fn new(nodes: usize) -> Self {
-        let options = [("nodes".into(), node_list(0..nodes))].into();
-        Self { vips: 2 * nodes, options, ..Self::default() }
+    pub(super) fn new(nodes: usize, one_network: bool) -> Self {
+        let mut file = Self { vips: 2 * nodes, one_network, ..Self::default() };
+        file.insert("nodes", file.node_list(0..nodes));
+        file
     }
 
     /// Sets an option whose value the simulator has accepted.
@@ -30,9 +32,11 @@ impl File {
         let entries = value.split(',').map(str::trim).filter(|entry| *entry != "none");
         match name {
             "vips" => self.vips = parse(value)?,
-            "prefer" => self.prefer = entries.map(preference).collect::<Result<_, _>>()?,
+            "prefer" => {
+                self.prefer = entries.map(|entry| self.preference(entry)).collect::<Result<_, _>>()?;
+            }
             "checks" => self.checks = entries.map(check).collect::<Result<_, _>>()?,
-            "witnesses" => self.insert(name, hosts(entries)?),
+            "witnesses" => self.insert(name, self.hosts(entries)?),
             "fence" if value == "auto" => _ = self.options.remove(name),
             "timing" | "fence" => self.insert(name, format!("'{value}'")),
             "beacons" | "reset-clients" => self.insert(name, is_true(value).to_string()),
@@ -61,12 +65,22 @@ impl File {
         }
         text + &self.checks
     }
-}
 
-/// Reads `10.1.0.10@n0+n1`.
-fn preference(entry: &str) -> Result<(String, String), String> {
-    let (address, nodes) = entry.split_once('@').ok_or_else(|| unsupported(entry))?;
-    Ok((address.into(), hosts(nodes.split('+'))?))
+    /// Reads `10.1.0.10@n0+n1`.
+    fn preference(&self, entry: &str) -> Result<(String, String), String> {
+        let (address, nodes) = entry.split_once('@').ok_or_else(|| unsupported(entry))?;
+        Ok((address.into(), self.hosts(nodes.split('+'))?))
+    }
+
+    fn hosts<'a>(&self, names: impl Iterator<Item = &'a str>) -> Result<String, String> {
+        names.map(host).collect::<Result<Vec<_>, _>>().map(|nodes| self.node_list(nodes))
+    }
+
+    fn node_list(&self, nodes: impl IntoIterator<Item = usize>) -> String {
+        let network = if self.one_network { Network::Public } else { Network::Private };
+        let addresses: Vec<_> = nodes.into_iter().map(|node| network.address(node)).collect();
+        format!("{addresses:?}")
+    }
 }
 
 /// The section for `web every=1s`.
@@ -86,13 +100,4 @@ fn check(entry: &str) -> Result<String, String> {
 /// In a scenario, a bare number means seconds.
 fn time(value: &str) -> String {
     if value.parse::<u32>().is_ok() { format!("'{value}s'") } else { format!("'{value}'") }
-}
-
-fn hosts<'a>(names: impl Iterator<Item = &'a str>) -> Result<String, String> {
-    names.map(host).collect::<Result<Vec<_>, _>>().map(node_list)
-}
-
-fn node_list(nodes: impl IntoIterator<Item = usize>) -> String {
-    let addresses: Vec<_> = nodes.into_iter().map(|node| Network::Private.address(node)).collect();
-    format!("{addresses:?}")
 }

@@ -26,6 +26,10 @@ const METRICS: &str = "127.0.0.1:4380";
 pub(crate) struct ClusterScenario {
     pub(crate) live: LiveScenario<ClusterKit>,
     has_gateway: bool,
+    /// Heartbeats use the clients' interface.
+    one_network: bool,
+    /// That interface is a bridge, because the scenario takes its uplink away.
+    has_bridges: bool,
     state: SharedState,
 }
 
@@ -57,9 +61,12 @@ impl SharedState {
 impl ClusterScenario {
     /// The error names each statement that cannot run on real daemons, with its line.
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
+        let live = LiveScenario::<ClusterKit>::load(path)?;
+        let one_network = live.written.setup.settings.contains(&("networks".into(), "1".into()));
+        let has_bridges = live.written.steps.iter().any(|step| step.deed.to_string().contains("uplink-"));
+        let mut file = File::new(live.nodes(), one_network);
         let mut this =
-            Self { live: LiveScenario::load(path)?, has_gateway: true, state: SharedState::default() };
-        let mut file = File::new(this.live.nodes());
+            Self { live, has_gateway: true, one_network, has_bridges, state: SharedState::default() };
         let mut refused = Vec::new();
         for (line, statement) in statements(path) {
             let result = match words(&statement)[..] {
@@ -67,6 +74,7 @@ impl ClusterScenario {
                     this.has_gateway = is_true(value);
                     Ok(())
                 }
+                ["set", "networks", _] => Ok(()),
                 ["set", name, ref value @ ..] => file.set(name, &value.join(" ")),
                 ["exits", "none"] => Err(unsupported(&statement)),
                 _ => Ok(()),
@@ -92,8 +100,9 @@ impl ClusterScenario {
     pub(crate) fn play(&self, name: &str, options: &Options, slack: Duration) -> Result<i32, Error> {
         runner::announce(name, &self.live, options, slack)?;
         let Cluster { bed, client, observer } = self.create(name, options)?;
+        let on_router = self.has_gateway.then(|| Client::on_router(&bed)).transpose()?;
         let bed = SharedBed::new(bed);
-        let view = View::new(&bed, &client, &observer, self);
+        let view = View::new(&bed, [on_router.as_ref().unwrap_or(&client), &client], &observer, self);
         let start = Instant::now();
         let result = runner::follow(
             &bed,
@@ -116,6 +125,9 @@ impl ClusterScenario {
         let mut bed = Testbed::without_ctdb(name, options)?;
         bed.set_arguments(&["--config", CLUSTER_FILE, "--log", "json"])?;
         bed.write_files(&self.state.lock().hosts[0].file.text())?;
+        if self.has_bridges {
+            (0..bed.len()).try_for_each(|node| bed.add_bridge(node))?;
+        }
         if self.has_gateway {
             bed.add_router()?;
         }

@@ -3,6 +3,7 @@
 use standin_sim::cluster::{Action, ClusterKit};
 use standin_sim::plan::StepAction;
 use standin_sim::scenario::command::prepare;
+use standin_sim::world::fault::Fault;
 use standin_testbed::{Connection, Error, Network, Testbed};
 
 use super::file::{FAILING_CHECKS, File};
@@ -26,12 +27,30 @@ fn translate(action: &StepAction<Action>, scenario: &ClusterScenario) -> Result<
     let text = action.to_string();
     match action {
         StepAction::Look => in_order([]),
-        StepAction::Fault(one) => fault(one, &scenario.live),
+        StepAction::Fault(one) => host_fault(one, scenario),
         StepAction::Joined(all) => in_order(all.iter().map(|one| translate(one, scenario))),
         StepAction::Protocol(_) if !words(&text).contains(&"leader") => {
             in_order(text.split(" and ").map(|one| verb(one, scenario)))
         }
         StepAction::Protocol(_) | StepAction::OnLeader(_) => on_leader(&text, scenario),
+    }
+}
+
+fn host_fault(one: &Fault, scenario: &ClusterScenario) -> Result<Work, String> {
+    let text = one.to_string();
+    let is_own = |who, address| host(who).is_ok_and(|node| format!("198.18.0.{}", node + 1) == address);
+    match words(&text)[..] {
+        ["address-del", who, address] if scenario.has_gateway && is_own(who, address) => {
+            Ok(each(vec![host(who)?], |bed, node| bed.own_address(node, false)))
+        }
+        ["readdress", who] => Ok(each(vec![host(who)?], |bed, node| bed.own_address(node, true))),
+        ["power-on" | "cable-pull", ..] if scenario.has_bridges => {
+            Err(unsupported(&text) + " together with `uplink-down`")
+        }
+        ref all if scenario.one_network && all.contains(&"private") => {
+            Err(unsupported(&text) + " with `networks 1`")
+        }
+        _ => fault(one, &scenario.live),
     }
 }
 
@@ -106,6 +125,10 @@ fn verb(text: &str, scenario: &ClusterScenario) -> Result<Work, String> {
             script(hosts(who)?, format!("mkdir -p {FAILING_CHECKS}; touch {FAILING_CHECKS}/{name}"))
         }
         ["check-fine", who, name] => script(hosts(who)?, format!("rm -f {FAILING_CHECKS}/{name}")),
+        ["uplink-down", who] => each(hosts(who)?, |bed, node| bed.cable(node, Network::Public, false)),
+        ["uplink-up", who] => each(hosts(who)?, |bed, node| bed.cable(node, Network::Public, true)),
+        ["default-route-del", who] => script(hosts(who)?, "ip route flush table all exact 0.0.0.0/0".into()),
+        ["default-route-add", who] => each(hosts(who)?, Testbed::restore_gateway),
         ["announcements-drop", who] => script(hosts(who)?, DROP_ARP.into()),
         [verb @ ("port-dead" | "port-fine"), ref names @ ..] => {
             let nodes = names.iter().copied().map(host).collect::<Result<Vec<_>, _>>()?;
