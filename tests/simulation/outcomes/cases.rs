@@ -38,7 +38,10 @@ const CIRCUMSTANCES: &[(&str, Steps)] = &[
     ("standby-recovered", &[(5_000, "service-stop n1 web"), (6_000, "service-start n1 web")]),
     (
         "standby-refused",
-        &[(5_000, "addresses-refuse n1 and move 10.1.0.10 n1"), (5_500, "addresses-accept n1")],
+        &[
+            (5_000, "addresses-refuse n1 and move 10.1.0.10 n1"),
+            (5_500, "addresses-accept n1 and clients-connect 10.1.0.10 1"),
+        ],
     ),
     ("lossy", &[(5_000, "weather private n1 loss 10%")]),
     ("no-beacons", &[(4_000, "beacons-drop all")]),

@@ -72,7 +72,7 @@ fn totals(player: &Player) -> Harm {
     [
         seen.out.total.0 / 1_000,
         servers(player).len() as u64,
-        1 - player.working_connections() as u64,
+        (player.opened_connections() - player.working_connections()) as u64,
         player.hung_connections() as u64,
         player.service_starts().into(),
         seen.twice.count.into(),

@@ -18,10 +18,12 @@ pub(super) struct Cell {
 }
 
 impl Cell {
-    /// Whether a quarter of these runs are worse than all of the others, or all of them worse than a quarter of the others.
+    /// Whether one of its numbers exceeds the next higher one of the other cell.
     /// Chance hardly ever does that, even where a race decides.
     pub(super) const fn is_worse_than(self, other: Self, tolerance: u64) -> bool {
-        self.upper_quartile > other.most + tolerance || self.least > other.lower_quartile + tolerance
+        self.upper_quartile > other.most + tolerance
+            || self.lower_quartile > other.upper_quartile + tolerance
+            || self.least > other.lower_quartile + tolerance
     }
 
     /// Whether a few runs give no reason to measure this cell again.
@@ -125,6 +127,7 @@ fn a_cell_is_worse_only_beyond_chance_and_tolerance() {
         ("0", "0/0/0/1", 0, false),
         ("0", "0/0/1/1", 0, true),
         ("0/0/0/1", "0/0/1/1", 0, false),
+        ("0/0/0/1", "0/1/1/1", 0, true),
         ("0/0/1/1", "1", 0, true),
     ] {
         let [before, after] = [before, after].map(|word| Cell::parse(word).unwrap());
