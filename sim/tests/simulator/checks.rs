@@ -67,12 +67,15 @@ fn planted_bugs_stand_under_their_protocol_unless_it_is_the_only_one() {
 
 #[test]
 fn every_promise_of_the_source_has_a_check_and_a_page_that_explains_it() {
-    check_promises::<CtdbKit>();
-    check_promises::<GossipKit>();
-    check_promises::<ClusterKit>();
+    check_promises::<CtdbKit>(&[]);
+    check_promises::<GossipKit>(&[]);
+    // The oracle names its invariants in one `match`.
+    let oracle = read_all(&root().join("sim/cluster/src/oracle/mod.rs"));
+    let arms = oracle.split_once("fn invariant").unwrap().1.split_once('}').unwrap().0;
+    check_promises::<ClusterKit>(&Vec::from_iter(arms.split('"').skip(1).step_by(2)));
 }
 
-fn check_promises<K: Kit>() {
+fn check_promises<K: Kit>(raised_elsewhere: &[&str]) {
     let mut source = read_all(&root().join("sim").join(K::NAME).join("src/check"));
     source.retain(|c| !c.is_whitespace());
     let raised = source.split("Violation::").skip(1).filter_map(|call| {
@@ -80,7 +83,8 @@ fn check_promises<K: Kit>() {
         call.split('"').next()
     });
     let listed: BTreeSet<&str> = K::PROMISES.iter().map(|(promise, ..)| *promise).collect();
-    assert_eq!(raised.collect::<BTreeSet<_>>(), listed, "{}", K::NAME);
+    let raised: BTreeSet<_> = raised.chain(raised_elsewhere.iter().copied()).collect();
+    assert_eq!(raised, listed, "{}", K::NAME);
     let checks = listed_checks(K::NAME, "list");
     for (promise, of, place) in K::PROMISES.iter().chain(OF_EVERY_RUN) {
         assert!(checks.iter().any(|(name, _)| name == of), "{promise}: {of}");
