@@ -5,6 +5,7 @@ at any later time, repeatedly, or never. One address stands for all. Voters, dae
 so there may be any number of them. Times are real numbers on one true clock; prove.py has the lemma that allows this.
 
 Assumed: any two majorities share a voter, one daemon votes for a node at a time, and the fence obeys `open_until`.
+changes.py replaces the first assumption, for voters that change.
 """
 
 import itertools
@@ -68,6 +69,10 @@ class Step:
         """The state afterwards."""
         return replace(state, **self.changes)
 
+    def extended(self, condition: BoolRef | bool, **changes: Function) -> "Step":
+        """This step with a further condition, and further changes."""
+        return Step(self.arguments, And(self.condition, condition), self.changes | changes)
+
 
 def updated(old: Function, keys: Sequence[ExprRef], value: ExprRef | bool) -> Function:
     """`old`, but with `value` wherever the first arguments are `keys`."""
@@ -83,12 +88,12 @@ class Model:
     """The rule, perhaps `without` one guard. A `finite` model has three voters, for finding examples."""
 
     instances = itertools.count()
+    FINITE_SIZES = {"voter": 3, "daemon": 2, "heartbeat": 3, "majority": 3}
 
-    def __init__(self, without: Guard | None = None, finite: bool = False) -> None:
+    def __init__(self, without: Enum | None = None, finite: bool = False) -> None:
         self.without = without
         self.values: dict[SortRef, list[ExprRef]] = {}
-        sizes = {"voter": 3, "daemon": 2, "heartbeat": 3, "majority": 3}
-        sorts = [self._sort(name, size if finite else None) for name, size in sizes.items()]
+        sorts = [self._sort(name, finite) for name in ("voter", "daemon", "heartbeat", "majority")]
         self.Voter, self.Daemon, self.Heartbeat, self.Majority = sorts
 
         # `Heartbeat`, and when it is sent, if ever.
@@ -99,7 +104,10 @@ class Model:
         self.sent_at = z3.Function("sent_at", self.Heartbeat, REAL)
         self.member = z3.Function("member", self.Voter, self.Majority, BOOL)
         self.silence = z3.Real("silence")
-        self.axioms = [self.silence > 0, self.every([self.Heartbeat], lambda h: self.length(h) > 0), self._majorities()]
+
+    def axioms(self) -> list[BoolRef | bool]:
+        """What holds in every state."""
+        return [self.silence > 0, self.every([self.Heartbeat], lambda h: self.length(h) > 0), self._majorities()]
 
     # The steps of a holder.
 
@@ -215,7 +223,7 @@ class Model:
         then = z3.FreshReal()
         return Step([then], then > s.now(), {"now": lambda: then})
 
-    STEPS = ("send", "open", "close", "die", "reserve", "release", "death_notice", "restart", "wait")
+    STEPS: tuple[str, ...] = ("send", "open", "close", "die", "reserve", "release", "death_notice", "restart", "wait")
 
     # What is to be proved.
 
@@ -305,15 +313,15 @@ class Model:
         variables = [z3.FreshConst(sort) for sort in sorts]
         return z3.ForAll(variables, claim(*variables))
 
-    def guard(self, guard: Guard, kept: ExprRef, otherwise: ExprRef | bool = True) -> ExprRef | bool:
+    def guard(self, guard: Enum, kept: ExprRef, otherwise: ExprRef | bool = True) -> ExprRef | bool:
         """`kept`, unless this model lacks the guard."""
         return otherwise if guard == self.without else kept
 
-    def _sort(self, name: str, size: int | None) -> SortRef:
+    def _sort(self, name: str, finite: bool) -> SortRef:
         unique = f"{name}_{next(self.instances)}"
-        if size is None:
+        if not finite:
             return z3.DeclareSort(unique)
-        sort, values = z3.EnumSort(unique, [f"{name}{index}" for index in range(size)])
+        sort, values = z3.EnumSort(unique, [f"{name}{index}" for index in range(self.FINITE_SIZES[name])])
         self.values[sort] = values
         return sort
 

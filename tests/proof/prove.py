@@ -1,14 +1,13 @@
-"""Proves the theorem of permits.py by induction, and shows that it is not empty and needs each guard."""
+"""Proves "one holder" for permits.py and changes.py, and shows that each model can serve and needs each guard."""
 
 import sys
-from dataclasses import replace
+from enum import Enum
 
 import z3
-from permits import Guard, Model, State, Step
-from z3 import And, BoolRef, Not
-
-# A limit of work instead of time, so that the result is the same on every machine.
-EFFORT = 20_000_000
+from changes import ChangeGuard, ChangingModel
+from permits import Guard, Model
+from solver import Run, follows, unproved
+from z3 import And, Not
 
 ACQUIRE = " send reserve reserve open "
 HANDOVERS = ["wait", "close send release", "close die death_notice", "restart wait"]
@@ -26,6 +25,16 @@ COUNTEREXAMPLES = {
     Guard.MAJORITY: ACQUIRE,
 }
 
+# Three voters get a fourth, and three of these four move on. Then one of the old voters is removed.
+ADD_VOTER = " renewed wait commit activate activate activate renewed "
+REMOVE_VOTER = " commit activate activate "
+CHANGE_COUNTEREXAMPLES = {
+    ChangeGuard.LEADER_WAITS: "renewed wait" + ACQUIRE + "commit activate activate activate renewed" + REMOVE_VOTER,
+    ChangeGuard.SAME_LIST: ADD_VOTER + "wait" + ACQUIRE + REMOVE_VOTER,
+    ChangeGuard.AGREEMENT: "renewed wait" + ACQUIRE + REMOVE_VOTER,
+    ChangeGuard.NO_RETURN: ADD_VOTER + "restart wait" + ACQUIRE + "activate" + REMOVE_VOTER,
+}
+
 
 def require(holds: bool, claim: str) -> None:
     """Prints a claim, and ends the program if it is false."""
@@ -34,51 +43,52 @@ def require(holds: bool, claim: str) -> None:
         sys.exit(1)
 
 
-def follows(facts: list[BoolRef], goal: BoolRef) -> bool:
-    """Whether Z3 proves the goal. An unknown result is no proof."""
-    solver = z3.Solver()
-    solver.set(rlimit=EFFORT)
-    return solver.check(And(*facts, Not(goal))) == z3.unsat
+def require_proof(model: Model, claim: str) -> None:
+    """The induction succeeds."""
+    failure = unproved(model)
+    require(failure is None, claim + (f": not at `{failure}`" if failure else ""))
 
 
-def unproved(model: Model) -> str | None:
-    """The first part of the induction that fails."""
-    state = model.any_state()
-    if not follows([*model.axioms, model.start(state)], And(model.invariants(state))):
-        return "start"
-    known = model.axioms + model.invariants(state)
-    for name in model.STEPS:
-        step = getattr(model, name)(state)
-        if not all(follows([*known, step.condition], goal) for goal in model.invariants(step.apply(state))):
-            return name
-    return None if follows(known, model.one_holder(state)) else "one_holder"
+def require_split_brain(kind: type[Model], guard: Enum, outline: str) -> None:
+    """Without the guard the induction fails, and a second daemon can acquire the address after these steps."""
+    model = kind(without=guard, finite=True)
+    run = Run(model, outline + ACQUIRE)
+    split, failure = run.example(Not(model.one_holder(run.states[-1]))), unproved(kind(without=guard))
+    require(bool(split and failure), f"split brain, and no proof at `{failure}`, unless {guard.value}")
+    if "--verbose" in sys.argv:
+        print(f"       {split}")
 
 
-class Run:
-    """All runs of a finite model that consist of these kinds of steps."""
+def check_fixed_voters() -> None:
+    """The claims about permits.py."""
+    require_proof(Model(), "one holder, for any number of voters")
+    for handover in HANDOVERS:
+        model = Model(finite=True)
+        run = Run(model, ACQUIRE + handover + ACQUIRE)
+        moments = zip([run.states[len(ACQUIRE.split())], run.states[-1]], model.values[model.Daemon])
+        both_serve = And([state.now() < state.open_until(daemon) for state, daemon in moments])
+        require(run.example(both_serve) is not None, f"the address can move after: {handover}")
+    for guard in Guard:
+        require_split_brain(Model, guard, COUNTEREXAMPLES[guard])
 
-    def __init__(self, model: Model, outline: str) -> None:
-        self.states: list[State] = [model.any_state()]
-        self.steps: list[tuple[str, Step]] = []
-        self.solver = z3.Solver()
-        self.solver.add(*model.axioms, model.start(self.states[0]))
-        for name in outline.split():
-            step, fresh = getattr(model, name)(self.states[-1]), vars(model.any_state())
-            self.solver.add(step.condition)
-            # Naming each new value keeps the formulas small.
-            for key, value in step.changes.items():
-                sorts = [fresh[key].domain(index) for index in range(fresh[key].arity())]
-                self.solver.add(model.every(sorts, lambda *at, new=fresh[key], value=value: new(*at) == value(*at)))
-            self.states.append(replace(self.states[-1], **{key: fresh[key] for key in step.changes}))
-            self.steps.append((name, step))
 
-    def example(self, condition: BoolRef) -> str | None:
-        """One that meets a condition."""
-        if self.solver.check(condition) != z3.sat:
-            return None
-        found = self.solver.model()
-        calls = ((name, [str(found.eval(one, True)) for one in step.arguments]) for name, step in self.steps)
-        return " ".join(f"{name}({', '.join(arguments)})" for name, arguments in calls)
+def check_changing_voters() -> None:
+    """The claims about changes.py."""
+    require_proof(ChangingModel(), "one holder, through any number of changes of the voters")
+
+    model = ChangingModel(finite=True)
+    run = Run(model, ACQUIRE + ADD_VOTER + "wait" + REMOVE_VOTER + ACQUIRE)
+    before, after = run.states[len(ACQUIRE.split())], run.states[-1]
+    old, new = model.values[model.Daemon]
+    both_serve = And(before.now() < before.open_until(old), after.now() < after.open_until(new))
+    are_disjoint = model.every(
+        [model.Voter], lambda v: Not(And(model.member(v, before.majority(old)), model.member(v, after.majority(new))))
+    )
+    example = run.example(And(both_serve, are_disjoint))
+    require(example is not None, "the address can move to a disjoint majority after two changes")
+
+    for guard in ChangeGuard:
+        require_split_brain(ChangingModel, guard, CHANGE_COUNTEREXAMPLES[guard])
 
 
 def main() -> None:
@@ -86,23 +96,8 @@ def main() -> None:
     length = z3.Real("length")
     on_fast_clock, on_slow_clock = length * z3.Q(103, 100) / z3.Q(101, 100), length / z3.Q(99, 100)
     require(follows([length > 0], on_fast_clock >= on_slow_clock), "`with_drift` covers two clocks that are each 1 % off")
-    failure = unproved(Model())
-    require(failure is None, "one holder, for any number of voters" + (f": not at `{failure}`" if failure else ""))
-
-    for handover in HANDOVERS:
-        model = Model(finite=True)
-        run = Run(model, ACQUIRE + handover + ACQUIRE)
-        moments = zip([run.states[len(ACQUIRE.split())], run.states[-1]], model.values[model.Daemon])
-        both_serve = And([state.now() < state.open_until(daemon) for state, daemon in moments])
-        require(run.example(both_serve) is not None, f"the address can move after: {handover}")
-
-    for guard in Guard:
-        model = Model(without=guard, finite=True)
-        run = Run(model, COUNTEREXAMPLES[guard] + ACQUIRE)
-        split, failure = run.example(Not(model.one_holder(run.states[-1]))), unproved(Model(without=guard))
-        require(bool(split and failure), f"split brain, and no proof at `{failure}`, unless {guard.value}")
-        if "--verbose" in sys.argv:
-            print(f"       {split}")
+    check_fixed_voters()
+    check_changing_voters()
 
 
 if __name__ == "__main__":
