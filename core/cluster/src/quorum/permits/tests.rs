@@ -1,8 +1,8 @@
-//! The real rule under the steps of the proof, drawn at random, and what it must allow.
+//! Single cases of the rule, and what it must allow.
+
+mod random_steps;
 
 use alloc::vec;
-
-use standin_base::rng::Rng;
 
 use super::*;
 use crate::testing::host;
@@ -53,145 +53,6 @@ fn permits(voters: u8) -> Permits {
     let mut permits = Permits::default();
     permits.set_voters((0..voters).map(host).collect());
     permits
-}
-
-#[derive(Clone)]
-enum Message {
-    Heartbeat(Sent),
-    Grant { voter: u8, of: Sent, refused: Addresses },
-    DeathNotice(u8, u64),
-}
-
-struct Node {
-    /// Its clock's rate, in percent.
-    rate: u64,
-    last: Sent,
-    silent_until: Instant,
-    reservations: Reservations,
-    permits: Permits,
-    /// What its daemon has added to the kernel.
-    added: Addresses,
-    /// What earlier daemons have left there, and the deadline of their fence.
-    left: Vec<(Addresses, Instant)>,
-}
-
-impl Node {
-    const fn clock(&self, time: Instant) -> Instant {
-        Instant(time.0 * self.rate / 100)
-    }
-
-    /// How many of its daemons answer for an address.
-    fn holders(&self, time: Instant, address: IpAddr) -> usize {
-        let all = self
-            .left
-            .iter()
-            .map(|(added, end)| (added, *end))
-            .chain([(&self.added, self.permits.deadline())]);
-        all.filter(|(added, end)| added.contains(&address) && self.clock(time).since(*end) < FENCE).count()
-    }
-
-    fn send(&mut self, now: Instant, rng: &mut Rng) -> Message {
-        if rng.chance(200_000) {
-            let kinds = [100, 101].map(|address| (address, rng.below(4)));
-            let list = |kind| kinds.iter().filter(|it| it.1 == kind).map(|it| host(it.0)).collect();
-            self.last.lists = Lists { holds: list(0), leaving: list(1), ..Lists::default() };
-        }
-        self.last.incarnation += u64::from(rng.chance(50_000));
-        self.last.number += 1;
-        self.last.leaving_is_open = rng.chance(300_000);
-        self.last.length = if rng.chance(300_000) { FENCE.times(3) } else { LONGEST };
-        let named = self.last.heartbeat().named();
-        self.added.retain(|address| named.contains(address));
-        self.permits.send(now, &self.last.heartbeat(), FENCE);
-        Message::Heartbeat(self.last.clone())
-    }
-
-    fn receive(&mut self, now: Instant, message: &Message, denies: bool) -> Option<Message> {
-        match message {
-            Message::Heartbeat(of) if denies || now < self.silent_until => {
-                self.reservations.release(now, &of.heartbeat());
-            }
-            Message::Heartbeat(of) => {
-                let refused = self.reservations.reserve(now, &of.heartbeat());
-                return Some(Message::Grant { voter: self.last.node, of: of.clone(), refused });
-            }
-            Message::Grant { voter, of, refused } if of.incarnation == self.last.incarnation => {
-                self.permits.granted(host(*voter), of.number, refused.clone());
-            }
-            Message::Grant { .. } => {}
-            Message::DeathNotice(node, incarnation) => {
-                self.reservations.death_notice(host(*node), *incarnation);
-            }
-        }
-        None
-    }
-
-    fn restart(&mut self, now: Instant, voters: u8, has_guard: bool) -> Option<Message> {
-        let notice = Message::DeathNotice(self.last.node, self.last.incarnation);
-        let left = (core::mem::take(&mut self.added), self.permits.deadline());
-        self.left.extend((!has_guard).then_some(left));
-        (self.reservations, self.permits) = (Reservations::default(), permits(voters));
-        (self.last.incarnation, self.last.number) = (self.last.incarnation + 1_000_000, 0);
-        self.silent_until = now + with_drift(LONGEST);
-        has_guard.then_some(notice)
-    }
-}
-
-/// Returns how often an address was acquired.
-fn run(seed: u64) -> usize {
-    let rng = &mut Rng::new(seed, 0);
-    let voters = rng.between(2, 5) as u8;
-    let node = |node| Node {
-        rate: rng.between(99, 101),
-        last: Sent::new(node, 0, &[], &[]),
-        silent_until: Instant::START,
-        reservations: Reservations::default(),
-        permits: permits(voters),
-        added: Addresses::new(),
-        left: Vec::new(),
-    };
-    // The last one has no vote.
-    let mut nodes: Vec<Node> = (0..=voters).map(node).collect();
-    let (mut time, mut acquired, mut network) = (at(1_000), 0, Vec::<(u8, Message)>::new());
-    for step in 0..3_000 {
-        time += Duration(rng.below(3_000));
-        let mut who = rng.below(nodes.len() as u64) as u8;
-        // Mostly the newest message arrives. Any other may arrive late, or again.
-        let arrival = match rng.below(10) {
-            0 => None,
-            1 => rng.index(network.len().min(40)).map(|age| network[network.len() - 1 - age].clone()),
-            _ => rng.index(network.len().min(3)).map(|age| network.remove(network.len() - 1 - age)),
-        };
-        who = arrival.as_ref().map_or(who, |(to, _)| *to);
-        let node = &mut nodes[usize::from(who)];
-        let now = node.clock(time);
-        let sent = match arrival {
-            Some((_, message)) => node.receive(now, &message, rng.chance(100_000)),
-            None if rng.chance(15_000) => node.restart(now, voters, rng.chance(500_000)),
-            None => Some(node.send(now, rng)),
-        };
-        match &sent {
-            Some(grant @ Message::Grant { of, .. }) => network.push((of.node, grant.clone())),
-            Some(message) => {
-                network.extend((0..=voters).filter(|_| rng.chance(850_000)).map(|to| (to, message.clone())));
-            }
-            None => {}
-        }
-        let address = host(100 + rng.below(2) as u8);
-        acquired += usize::from(node.permits.open(now, &[address]) && node.added.insert(address));
-        node.permits.extend(now + Duration(rng.below(LONGEST.0)));
-        for address in [100, 101].map(host) {
-            let holders: usize = nodes.iter().map(|node| node.holders(time, address)).sum();
-            assert!(holders <= 1, "seed {seed}, step {step}: {address} has {holders} holders");
-        }
-    }
-    acquired
-}
-
-#[test]
-fn arbitrary_requests_delays_duplicates_and_restarts_leave_one_holder() {
-    let acquired: usize = (0..100).map(run).sum();
-    assert!(acquired > 500, "only {acquired} acquisitions");
 }
 
 /// Whether a voter with these earlier grants refuses address 100 to node 9 at some time.
