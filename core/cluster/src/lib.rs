@@ -12,7 +12,7 @@
 //! | `quorum/` | this node's lease and node list; its timing and its fence | `Quorum` `Pace` |
 //! | `health/` | health checks, and the scores of single addresses | `HealthChecks` |
 //! | `shutdown` | the stages of a graceful stop | `Shutdown` |
-//! | `addresses/` | addresses on this host: announcements, routes, claims, systemd units, serial numbers | `Addresses` |
+//! | `addresses/` | addresses on this host: their life cycle, announcements, routes, claims, systemd units, serial numbers | `Addresses` |
 //! | `beacons/` | evidence from the clients' link: a pair's rule, other clusters, dead ports | `Beacons` |
 //! | `hooks` | the order in which hooks run | `Hooks` |
 //! | `clients/` | the connections of clients, which the next holder resets | `Clients` |
@@ -81,6 +81,8 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Leases;
 use standin_leases::node_list::NodeList;
 
+#[doc(hidden, alias = "internal")]
+pub use self::addresses::life_cycle::AddressState;
 pub use self::api::beacon_types::{
     BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus, GatewayProbe,
 };
@@ -397,6 +399,18 @@ impl Cluster {
     #[doc(hidden, alias = "internal")]
     pub fn leases(&self) -> Option<&Leases> {
         self.node().map(|node| node.quorum().leases())
+    }
+
+    /// Where an address is in its life cycle on this host.
+    #[doc(hidden, alias = "internal")]
+    pub fn address_state(&self, address: IpAddr) -> AddressState {
+        self.node().map_or(AddressState::Absent, |node| node.address_state(address))
+    }
+
+    /// Whether the sockets of a released address may still exist.
+    #[doc(hidden, alias = "internal")]
+    pub fn keeps_sockets_of(&self, address: IpAddr) -> bool {
+        self.node().is_some_and(|node| node.keeps_sockets_of(address))
     }
 
     /// Whether the host has, or may have, an address that is not assigned to this node.

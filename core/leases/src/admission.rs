@@ -65,6 +65,13 @@ impl Leases {
         self.holdings.state(address) == Some(State::Releasing)
     }
 
+    /// Whether the last assignment has an address, admitted or not.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn is_assigned(&self, address: IpAddr) -> bool {
+        self.holdings.assigned().contains(&address)
+    }
+
     /// The other voter, if addresses wait to be admitted.
     #[doc(hidden, alias = "internal")]
     #[must_use]

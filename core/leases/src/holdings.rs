@@ -384,6 +384,10 @@ impl Holdings {
         self.release(release.iter().copied().filter(is_served).collect(), out);
     }
 
+    pub(super) const fn assigned(&self) -> &Addresses {
+        &self.assigned
+    }
+
     pub(super) const fn admitted(&self) -> &Addresses {
         &self.admitted
     }

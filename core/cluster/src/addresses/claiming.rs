@@ -28,8 +28,9 @@ use standin_base::host::Placed;
 use standin_base::time::Duration;
 use standin_leases::lists::Lists;
 
+use super::Addresses;
+use super::life_cycle::AddressState;
 use super::local::Outcome;
-use super::{Addresses, is_assigned};
 use crate::api::host::CommandEnd;
 use crate::changes::Changed;
 use crate::context::Context;
@@ -69,8 +70,8 @@ impl Addresses {
                 && quorum.leases_mut().set_unverified(cx.now, address, self.local.is_lost(address));
             return Published { changed: Changed::STATUS.when(is_news), affects_holder: false };
         }
-        let is_wanted = quorum.leases().serves(address) && !self.is_withdrawn(address, quorum, shutdown);
-        match self.local.place(address).filter(|_| is_wanted) {
+        let is_open = self.state(address, quorum, shutdown) == AddressState::Open;
+        match self.local.place(address).filter(|_| is_open) {
             Some(place) => {
                 let is_new = matches!(outcome, Outcome::Acquired(_));
                 self.claims.hold(cx, (place, is_new), quorum.leases().incarnation(), || {
@@ -86,8 +87,7 @@ impl Addresses {
     /// Whether heartbeats still list an address as held, although this node is exiting or its file has dropped it. If it
     /// was not verified, they must go on saying so.
     fn is_withdrawn(&self, address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) -> bool {
-        quorum.leases().serves(address)
-            && (shutdown.is_releasing() || self.local.configured(address).is_none())
+        quorum.leases().serves(address) && self.state(address, quorum, shutdown) != AddressState::Open
     }
 
     /// Tells the other nodes whether an address that is here waits for its verification.
@@ -103,8 +103,8 @@ impl Addresses {
         let is_news = !self.is_withdrawn(address, quorum, shutdown)
             && quorum.leases_mut().set_unverified(cx.now, address, is_unverified);
         // The lease may have ended since the claim began.
-        let affects_holder =
-            is_news && (self.claims.holds(address) || is_assigned(address, quorum, shutdown));
+        let affects_holder = is_news
+            && (self.claims.holds(address) || self.state(address, quorum, shutdown) == AddressState::Open);
         Published { changed: Changed::STATUS.when(is_news), affects_holder }
     }
 

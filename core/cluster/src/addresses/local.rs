@@ -195,7 +195,7 @@ impl LocalAddresses {
             Change::InterfaceGone { name, lost } => (lost, Some((name, false))),
         };
         for address in changed {
-            if self.configured.contains_key(&address) || self.retired.contains(&address) {
+            if self.is_guarded(address) {
                 self.reconciler.mark(address);
             }
         }
@@ -397,8 +397,7 @@ impl LocalAddresses {
         sockets: Sockets,
     ) -> Outcome {
         self.stop_announcing(address);
-        let is_ours = self.configured.contains_key(&address) || self.retired.contains(&address);
-        if is_ours && !places.is_empty() {
+        if self.is_guarded(address) && !places.is_empty() {
             cx.notice(Notice::Releasing { address });
             places.into_iter().for_each(|place| self.remove(cx, place, sockets));
             return Outcome::Pending;
@@ -502,6 +501,10 @@ impl LocalAddresses {
     /// The addresses that the fence must cover: the configured ones, and removed ones until they have left.
     pub(crate) fn guarded(&self) -> impl Iterator<Item = IpAddr> {
         self.configured.keys().chain(&self.retired).copied()
+    }
+
+    pub(super) fn is_guarded(&self, address: IpAddr) -> bool {
+        self.configured.contains_key(&address) || self.retired.contains(&address)
     }
 
     pub(crate) const fn guarded_revision(&self) -> u64 {

@@ -1,10 +1,12 @@
 //! The floating addresses on this host, and what follows each: announcements, routes, claims, services and serial numbers.
+//! Read [`life_cycle`] first.
 
 pub(crate) mod claiming;
 mod claims;
 mod keeping;
 pub(crate) mod kept_sockets;
 pub(crate) mod last_holders;
+pub(crate) mod life_cycle;
 pub(crate) mod local;
 mod numbering;
 mod pair;
@@ -27,6 +29,7 @@ use standin_leases::{Leases, Member, Plant};
 use self::claims::Claims;
 use self::kept_sockets::{KeptSockets, Return};
 use self::last_holders::LastHolders;
+use self::life_cycle::AddressState;
 use self::local::{LocalAddresses, Outcome, Sockets};
 use self::routes::Routes;
 use self::serial_file::SerialFile;
@@ -145,19 +148,18 @@ impl Addresses {
         shutdown: &Shutdown,
         peers: &Peers,
     ) -> Outcome {
-        let is_configured = self.local.configured(address).is_some();
-        let is_wanted = is_configured && is_assigned(address, quorum, shutdown);
-        if !is_configured {
+        let state = self.state(address, quorum, shutdown);
+        let is_open = state == AddressState::Open;
+        if self.local.configured(address).is_none() {
             self.sockets.give_up(address);
         }
         // An address that only changes its prefix or its interface keeps its sockets too.
-        let is_repair =
-            is_wanted && self.local.holds(address) && settings.keep_connections() > Duration::ZERO;
+        let is_repair = is_open && self.local.holds(address) && settings.keep_connections() > Duration::ZERO;
         let sockets = if is_repair || self.sockets.has(address) { Sockets::Keep } else { Sockets::Destroy };
-        let outcome = if is_configured && quorum.leases().keeps(address) {
+        let outcome = if state == AddressState::Suspended {
             self.sockets.unassigned(address);
             self.local.keep(cx, address)
-        } else if is_wanted {
+        } else if is_open {
             match self.sockets.on_return(cx.now, address, peers) {
                 Return::Proceed => self.local.reconcile(cx, address, true, sockets),
                 Return::Wait => Outcome::Pending,
@@ -172,7 +174,7 @@ impl Addresses {
             self.blocked_revision += u64::from(self.blocked.insert(address));
             self.sockets.destroy_due(cx, address);
         }
-        self.follow_service(cx, address, quorum, shutdown);
+        self.follow_service(cx, address, state, quorum);
         if self.local.has_several_links(address) {
             self.routes.mark();
         }
@@ -180,9 +182,9 @@ impl Addresses {
     }
 
     /// A new lease opens the packet fence, but not for the addresses that an earlier one has left.
-    pub(crate) fn block_leftovers(&mut self, quorum: &Quorum) {
+    pub(crate) fn block_leftovers(&mut self, quorum: &Quorum, shutdown: &Shutdown) {
         self.blocked =
-            self.local.guarded().filter(|address| self.must_be_blocked(*address, quorum)).collect();
+            self.local.guarded().filter(|address| self.has_remains(*address, quorum, shutdown)).collect();
         self.blocked_revision += 1;
     }
 
@@ -193,16 +195,14 @@ impl Addresses {
     }
 
     /// Ends the block of an address that is gone with its sockets, or served here again.
-    pub(crate) fn unblock_if_wanted(&mut self, address: IpAddr, quorum: &Quorum) {
-        if !self.blocked.is_empty() && !self.must_be_blocked(address, quorum) {
+    pub(crate) fn unblock_if_wanted(&mut self, address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) {
+        if !self.blocked.is_empty() && !self.has_remains(address, quorum, shutdown) {
             self.blocked_revision += u64::from(self.blocked.remove(&address));
         }
     }
 
-    fn must_be_blocked(&self, address: IpAddr, quorum: &Quorum) -> bool {
-        // A lapse keeps the sockets even if another program removes the address.
-        let has_lapsed = self.local.kept_place(address).is_some() && !quorum.leases().serves(address);
-        self.is_unwanted(address, quorum) || has_lapsed || self.sockets.has(address)
+    fn has_remains(&self, address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) -> bool {
+        self.state(address, quorum, shutdown).is_given_up() || self.sockets.has(address)
     }
 
     /// An address has arrived or left, so its routes and rules have to follow.
@@ -400,11 +400,6 @@ impl Addresses {
     pub(crate) const fn provisional(&self) -> &BTreeSet<IpAddr> {
         &self.provisional
     }
-}
-
-/// Whether this node is to serve an address now.
-pub(crate) fn is_assigned(address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) -> bool {
-    quorum.leases().serves(address) && !shutdown.is_releasing()
 }
 
 #[cfg(test)]

@@ -1,12 +1,14 @@
 //! How [services](super::services) meet the rest of the node: when a release may wait, and what a failure withholds.
 
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_leases::Mode;
 use standin_leases::lists::Lists;
 
-use super::{Addresses, is_assigned};
+use super::Addresses;
+use super::life_cycle::AddressState;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
@@ -25,12 +27,10 @@ impl Addresses {
         &mut self,
         cx: &Context<'_>,
         address: IpAddr,
-        is_assigned: bool,
+        state: AddressState,
         quorum: &Quorum,
     ) -> bool {
-        let is_wanted = is_assigned && self.local.configured(address).is_some();
-        !is_wanted
-            && !quorum.leases().keeps(address)
+        state == AddressState::Leaving
             && self.services.delay_release(cx.now, address, quorum.leases().incarnation())
     }
 
@@ -39,7 +39,7 @@ impl Addresses {
         &mut self,
         cx: &Context<'_>,
         peers: &Peers,
-        quorum: &Quorum,
+        (quorum, shutdown): (&Quorum, &Shutdown),
         pace: &Pace,
         is_defended: impl Fn(IpAddr) -> bool,
         is_barred: impl Fn(IpAddr) -> bool,
@@ -48,14 +48,19 @@ impl Addresses {
         let is_safe = |address, incarnation| {
             let is_held_elsewhere = || peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
             incarnation == leases.incarnation()
+                && self.state(address, quorum, shutdown) == AddressState::Leaving
                 && !is_barred(address)
-                && !quorum.is_withdrawn(address)
-                && leases.lease_end().is_some_and(|end| cx.now < end)
                 && !(quorum.mode() == Mode::Pair
                     && (is_held_elsewhere()
                         || !leases.serves(address) && pace.is_apart(cx, quorum) && !is_defended(address)))
         };
-        self.services.abort_waits(is_safe).into_iter().for_each(|address| self.local.mark(address));
+        let waits = self.services.waits();
+        let aborted: Vec<_> =
+            waits.filter(|(address, incarnation)| !is_safe(*address, *incarnation)).collect();
+        for (address, _) in aborted {
+            self.services.abort_wait(address);
+            self.local.mark(address);
+        }
         self.local.next_marked()
     }
 
@@ -64,13 +69,11 @@ impl Addresses {
         &mut self,
         cx: &Context<'_>,
         address: IpAddr,
+        state: AddressState,
         quorum: &Quorum,
-        shutdown: &Shutdown,
     ) {
         let is_kept = self.local.kept_place(address).is_some();
-        let is_here = (is_kept || self.local.holds(address))
-            && (is_assigned(address, quorum, shutdown) || quorum.leases().keeps(address))
-            && self.local.configured(address).is_some();
+        let is_here = state.needs_units() && (is_kept || self.local.holds(address));
         self.services.follow(cx.now, address, is_here.then(|| quorum.leases().incarnation()), is_kept);
     }
 

@@ -29,7 +29,7 @@ impl Clients {
     pub(crate) fn before_reconcile(
         &mut self,
         cx: &mut Context<'_>,
-        (address, is_assigned, may_keep): (IpAddr, bool, bool),
+        (address, is_open, may_keep): (IpAddr, bool, bool),
         peers: &Peers,
         transport: &Transport,
         quorum: &Quorum,
@@ -44,8 +44,7 @@ impl Clients {
                 .all(|(at, peer)| !peer.up || !peer.can_take(address) || transport.streams().is_ready(at)),
             false => may_keep,
         };
-        let is_abandoned =
-            addresses.local().configured(address).is_none() || !is_assigned && !is_looked_after();
+        let is_abandoned = addresses.local().configured(address).is_none() || !is_open && !is_looked_after();
         if is_abandoned && quorum.has_unbroken_lease(cx.now) && !addresses.sockets().has(address) {
             self.resets.close(cx, place);
         }

@@ -55,6 +55,7 @@ use standin_leases::lists;
 use standin_leases::timing::Timing;
 
 use crate::addresses::Addresses;
+use crate::addresses::life_cycle::AddressState;
 use crate::addresses::local::LocalAddresses;
 use crate::api::config::{Config, Fence};
 use crate::api::notice::Notice;
@@ -271,6 +272,14 @@ impl Node {
 
     pub(crate) const fn is_ready(&self) -> bool {
         self.own.ready()
+    }
+
+    pub(crate) fn address_state(&self, address: IpAddr) -> AddressState {
+        self.addresses.state(address, &self.quorum, &self.shutdown)
+    }
+
+    pub(crate) fn keeps_sockets_of(&self, address: IpAddr) -> bool {
+        self.addresses.sockets().has(address)
     }
 
     pub(crate) fn is_unwanted(&self, address: IpAddr) -> bool {

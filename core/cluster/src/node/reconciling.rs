@@ -10,7 +10,7 @@ use standin_leases::Mode;
 
 use super::Node;
 use crate::addresses::claiming::Published;
-use crate::addresses::is_assigned;
+use crate::addresses::life_cycle::AddressState;
 use crate::addresses::local::Outcome;
 use crate::context::Context;
 use crate::history::repair;
@@ -26,17 +26,17 @@ impl Node {
             self.addresses.next_aborted_wait(
                 cx,
                 &self.peers,
-                &self.quorum,
+                (&self.quorum, &self.shutdown),
                 &self.pace,
                 is_defended,
                 is_barred,
             )
         }) {
-            let is_assigned = is_assigned(address, &self.quorum, &self.shutdown);
-            if self.addresses.delays_release(cx, address, is_assigned, &self.quorum) {
+            let state = self.address_state(address);
+            if self.addresses.delays_release(cx, address, state, &self.quorum) {
                 continue;
             }
-            self.decide_about_sockets(cx, address, is_assigned);
+            self.decide_about_sockets(cx, address, state == AddressState::Open);
             let was_kept = self.addresses.local().kept_place(address).cloned();
             let outcome = self.addresses.reconcile(
                 cx,
@@ -67,7 +67,7 @@ impl Node {
                 &mut self.transport,
                 &self.addresses,
             );
-            self.addresses.unblock_if_wanted(address, &self.quorum);
+            self.addresses.unblock_if_wanted(address, &self.quorum, &self.shutdown);
             let report = match outcome {
                 Outcome::Pending => continue,
                 Outcome::Absent(_) => leases::Input::TakenOff(address),
@@ -85,19 +85,19 @@ impl Node {
     }
 
     /// Before an address is released: its clients are reset at once, or its sockets are kept until another node has it.
-    fn decide_about_sockets(&mut self, cx: &mut Context<'_>, address: IpAddr, is_assigned: bool) {
+    fn decide_about_sockets(&mut self, cx: &mut Context<'_>, address: IpAddr, is_open: bool) {
         // IPv6 sockets need the packet fence, which ends with the daemon.
         let may_keep = self.settings.keep_connections() > Duration::ZERO
             && !(address.is_ipv6() && self.shutdown.has_begun());
         let is_closed = self.clients.before_reconcile(
             cx,
-            (address, is_assigned, may_keep),
+            (address, is_open, may_keep),
             &self.peers,
             &self.transport,
             &self.quorum,
             &self.addresses,
         );
-        let is_released = !is_assigned && self.addresses.local().configured(address).is_some();
+        let is_released = !is_open && self.addresses.local().configured(address).is_some();
         if is_released
             && self.addresses.begin_keeping(cx.now, address, is_closed, &self.settings)
             && (self.peers.iter().any(|(_, peer)| peer.lists.holds.contains(&address))
@@ -176,7 +176,8 @@ impl Node {
     pub(super) fn poll_hooks(&mut self, cx: &mut Context<'_>) {
         let has_lease = self.quorum.leases().lease_end().is_some_and(|end| cx.now < end);
         self.hooks.poll(cx, &self.settings.config.hooks, |address| {
-            (has_lease && is_assigned(address, &self.quorum, &self.shutdown)).then_some(())?;
+            let state = self.addresses.state(address, &self.quorum, &self.shutdown);
+            (has_lease && state == AddressState::Open).then_some(())?;
             let place = self.addresses.local().held().find(|place| place.address == address)?;
             Some((place, self.addresses.serials().current(address)))
         });

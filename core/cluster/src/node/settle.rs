@@ -209,7 +209,7 @@ impl Node {
         self.changes.record(changes.changed());
         self.moves.follow_quorum_gap(cx.now, changes, &self.peers, &self.addresses);
         if changes.acquired {
-            self.addresses.block_leftovers(&self.quorum);
+            self.addresses.block_leftovers(&self.quorum, &self.shutdown);
             self.beacons.holders_changed();
             self.moves.observe_all_holders(cx.now, &overview!(self), &self.transport);
         }

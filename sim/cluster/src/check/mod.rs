@@ -139,6 +139,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("kept-sockets-go", "sockets", "docs/reference/leases.md, Kept connections"),
     ("last-holder-is-preferred", "last-holder", "docs/reference/leases.md, Kept connections"),
     ("resets-can-be-disabled", "clients", "docs/reference/configuration.md, All options"),
+    ("life-cycle-holds", "life-cycle", "docs/development/fencing.md, The life cycle of an address"),
     ("address-returns", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("holder-is-left-alone", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("one-host-answers", "oracle", "docs/simulator/bursts.md, The oracle"),

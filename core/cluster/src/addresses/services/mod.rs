@@ -133,12 +133,16 @@ impl Services {
         true
     }
 
-    /// Ends the waits that are no longer safe, given the address and its incarnation. Returns their addresses.
-    pub(super) fn abort_waits(&mut self, is_safe: impl Fn(IpAddr, u64) -> bool) -> Vec<IpAddr> {
-        let aborted = self
-            .here
-            .extract_if(.., |address, it| it.release_by.is_some() && !is_safe(*address, it.incarnation));
-        aborted.map(|(address, _)| address).collect()
+    /// The addresses whose release waits for units, each with its incarnation.
+    pub(super) fn waits(&self) -> impl Iterator<Item = (IpAddr, u64)> {
+        self.here
+            .iter()
+            .filter(|(_, it)| it.release_by.is_some())
+            .map(|(address, it)| (*address, it.incarnation))
+    }
+
+    pub(super) fn abort_wait(&mut self, address: IpAddr) {
+        self.here.remove(&address);
     }
 
     /// Starts and stops what is due. Returns the addresses whose release waits no longer.

@@ -17,6 +17,7 @@ mod hooks;
 mod lapses;
 mod last_holder;
 mod lease_log;
+mod life_cycle;
 mod list_changes;
 mod list_progress;
 mod list_reports;
@@ -108,5 +109,6 @@ fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
         RuleChecker::<routed_clients::RoutedClients>::boxed(&observer, false),
         RuleChecker::<sockets::Sockets>::boxed(&observer, false),
         RuleChecker::<last_holder::LastHolder>::boxed(&observer, false),
+        RuleChecker::<life_cycle::LifeCycle>::boxed(&observer, false),
     ]
 }

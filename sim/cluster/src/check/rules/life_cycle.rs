@@ -1,0 +1,166 @@
+//! Fence, heartbeats and removals agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
+//!
+//! The daemon says in which state an address is, and this compares that with what its host does. The rows of units, hooks and
+//! sockets have their own rules, in the files of those names.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use standin_base::time::Duration;
+use standin_cluster::{AddressState, Cluster, Fence, Notice};
+use standin_sim_engine::check::Violation;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::HostId;
+use standin_sim_engine::world::time::Moment;
+
+use crate::check::observe::observer::{Daemon, Observer};
+use crate::check::observe::timeline::{Since, before};
+use crate::check::{Rule, Verdict};
+use crate::daemon::{Simulated, daemon};
+
+/// So many addresses are followed. With all of a thousand, each change would cost as much as a failover.
+const FOLLOWED: usize = 6;
+/// The time in which a daemon that runs has finished the job that was under way.
+const JOB_ENDS: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct LifeCycle {
+    known: BTreeMap<(HostId, IpAddr), Known>,
+    looked: u64,
+}
+
+/// What has been seen of one address on one host.
+struct Known {
+    /// How many daemons the host had started.
+    life: u32,
+    state: Since<AddressState>,
+    /// When the daemon last began to remove it, since it was Open.
+    removal: Option<Moment>,
+}
+
+/// One address on one host, now.
+struct Case<'a, M: Simulated> {
+    seen: &'a Observer,
+    world: &'a World<M>,
+    host: HostId,
+    machine: &'a Cluster,
+    has_lease: bool,
+    address: IpAddr,
+    known: &'a Known,
+}
+
+impl<M: Simulated> Case<'_, M> {
+    /// What the host does against the table.
+    fn mismatch(&self) -> Option<&'static str> {
+        self.fence().or_else(|| self.heartbeat()).or_else(|| self.removal())
+    }
+
+    fn fence(&self) -> Option<&'static str> {
+        let there = self.world.host(self.host);
+        if !self.has_lease || !there.has_packet_fence() || self.machine.fence() != Some(Fence::Packets) {
+            return None;
+        }
+        let is_blocked = there.drops_packets_of(self.address);
+        match self.known.state.value {
+            AddressState::Absent | AddressState::Wanted | AddressState::Open | AddressState::Leaving => {
+                (is_blocked && !self.machine.keeps_sockets_of(self.address)).then_some("the fence blocks it")
+            }
+            AddressState::Suspended | AddressState::Leftover => {
+                let is_manual = self.world.is_added_by_hand(self.host, self.address);
+                (there.answers_for(self.address) && !is_manual).then_some("it answers")
+            }
+        }
+    }
+
+    fn heartbeat(&self) -> Option<&'static str> {
+        let leases = self.machine.leases()?;
+        // The next heartbeat is yet to report the last change.
+        if leases.lists_revision().0 != leases.changes() {
+            return None;
+        }
+        let lists = leases.lists();
+        let [holds, coming, leaving] =
+            [&lists.holds, &lists.coming, &lists.leaving].map(|list| list.contains(&self.address));
+        let it = self.seen.hosts.get(self.host);
+        let is_configured =
+            || it.file.addresses_for(self.machine.address()).any(|one| one.address == self.address);
+        let is_right = match self.known.state.value {
+            // The leader has yet to withdraw the assignment of an address that a reload has removed.
+            AddressState::Absent => !leaving && (!holds || it.stopping.is_some()) || !is_configured(),
+            AddressState::Wanted => holds && coming,
+            AddressState::Open => holds,
+            AddressState::Leaving => holds || leaving,
+            AddressState::Suspended => holds || leaving || !self.has_lease,
+            // It may be omitted once the fence has acted.
+            AddressState::Leftover => true,
+        };
+        (!is_right).then_some("its heartbeats say otherwise")
+    }
+
+    /// The removal of a leftover does not wait for units.
+    fn removal(&self) -> Option<&'static str> {
+        let from = before(self.world.now(), JOB_ENDS)?;
+        let is_due = self.known.state.was(AddressState::Leftover, from)
+            && self.seen.hosts.get(self.host).daemon.was(Daemon::Running, from);
+        (is_due && self.known.removal.is_none()).then_some("its removal has not begun")
+    }
+}
+
+impl LifeCycle {
+    fn check(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
+        let Some((machine, clock)) = daemon(world, host) else { return Ok(()) };
+        let (now, life) = (world.now(), world.host(host).lives);
+        let has_lease = machine.lease_end() > Some(clock);
+        for &address in world.watched().iter().take(FOLLOWED) {
+            self.looked += 1;
+            let state = machine.address_state(address);
+            let new = || Known { life, state: Since { value: state, since: now }, removal: None };
+            let known = self.known.entry((host, address)).or_insert_with(new);
+            if known.life != life {
+                *known = new();
+            }
+            known.state.set(now, state);
+            if state == AddressState::Open {
+                known.removal = None;
+            }
+            if let Some(wrong) = (Case { seen, world, host, machine, has_lease, address, known }).mismatch() {
+                let what = format!("{address} is {state:?} on {host}, but {wrong}");
+                return Err(Violation::safety("life-cycle-holds", what));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Rule for LifeCycle {
+    const NAME: &'static str = "life-cycle";
+    const PROMISE: &'static str = "All parts of a host agree on whether an address may answer there.";
+
+    fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        world.members().try_for_each(|host| self.check(seen, world, host))
+    }
+
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
+        self.check(seen, world, host)?;
+        if let Notice::Releasing { address } = notice
+            && let Some(known) = self.known.get_mut(&(host, *address))
+        {
+            known.removal = Some(world.now());
+        }
+        Ok(())
+    }
+
+    fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        self.changed(seen, world)
+    }
+
+    fn looked(&self) -> u64 {
+        self.looked
+    }
+}
