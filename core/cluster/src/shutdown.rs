@@ -1,24 +1,27 @@
-//! Graceful shutdown: hand addresses over, release what is left, wait for the hooks, resign, exit.
+//! Graceful shutdown: hand addresses over, release what is left, wait for the hooks and for the voters, resign, exit.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::machine::Effect;
 use standin_base::time::{Duration, Instant};
-use standin_leases::Plant;
+use standin_leases::{Mode, Plant};
 
 use crate::api::notice::Notice;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::settings::Settings;
-use crate::transport::peers::Peers;
+use crate::transport::Transport;
+use crate::transport::peers::{Peer, Peers};
 
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long removing addresses and routes, and releasing claims, may take.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the whole shutdown may take, unless hooks make progress or have a long timeout.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(28);
+/// How long the voters may take to answer the last heartbeat.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
 /// Datagrams are sent after an input's effects, so the exit needs an input of its own.
 const LINGER: Duration = Duration::from_millis(1);
 
@@ -37,6 +40,12 @@ pub(crate) enum Shutdown {
         deadline: Instant,
         /// Until when hooks are waited for.
         limit: Instant,
+    },
+    /// The heartbeat that omits the released addresses is being repeated. A voter that missed it would go on reserving them,
+    /// and refuse them to the next holder. A death notice would also end that, but peers report it as a crash.
+    Confirming {
+        deadline: Instant,
+        repeat_at: Instant,
     },
     Lingering {
         until: Instant,
@@ -63,6 +72,7 @@ impl Shutdown {
             Self::HandingOver { deadline, .. }
             | Self::Releasing { deadline, .. }
             | Self::Lingering { until: deadline } => Some(*deadline),
+            Self::Confirming { repeat_at, .. } => Some(*repeat_at),
             Self::Running | Self::Exited => None,
         }
     }
@@ -135,6 +145,39 @@ impl Shutdown {
         if let (Self::Releasing { limit, .. }, Some(until)) = (self, until) {
             *limit = until.max(*limit);
         }
+    }
+
+    pub(crate) fn begin_confirming(&mut self, now: Instant, retry: Duration) {
+        *self = Self::Confirming { deadline: now + CONFIRMATION_TIMEOUT, repeat_at: now + retry };
+    }
+
+    /// Repeats the last heartbeat if that is due. Returns whether all voters have answered it, or their time is over.
+    pub(crate) fn poll_confirming(
+        &mut self,
+        now: Instant,
+        retry: Duration,
+        peers: &Peers,
+        transport: &Transport,
+        quorum: &mut Quorum,
+    ) -> bool {
+        let Self::Confirming { deadline, repeat_at } = self else { return false };
+        let is_awaited = |(at, peer): (IpAddr, &Peer)| {
+            let has_exited = peer.state.stopping && !transport.streams().is_open(at);
+            // A voter that has just started has reserved nothing, and does not answer.
+            peer.up
+                && !has_exited
+                && quorum.leases().voters().contains(&peer.member)
+                && quorum.membership().is_peer_active(now, at)
+                && !quorum.leases().has_answered_lists(peer.member)
+        };
+        if quorum.mode() != Mode::Majority || now >= *deadline || !peers.iter().any(is_awaited) {
+            return true;
+        }
+        if now >= *repeat_at {
+            *repeat_at = (now + retry).min(*deadline);
+            quorum.leases_mut().hasten_heartbeat(now);
+        }
+        false
     }
 
     pub(crate) fn linger(&mut self, last_heartbeat: Instant) {

@@ -80,6 +80,25 @@ impl Leases {
         differs
     }
 
+    /// This node is about to exit: it gives up its assignment, and takes every later one for empty. Heartbeats name each
+    /// address until the host has removed it.
+    #[doc(hidden, alias = "internal")]
+    pub fn retire(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        self.is_retired = true;
+        if !self.holdings.assigned.is_empty() {
+            self.holdings.accept(self.holdings.assignment, Addresses::new(), out);
+            self.heartbeats.send_at(now);
+        }
+    }
+
+    /// Whether another node has answered a heartbeat that had this node's present lists.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn has_answered_lists(&self, other: Member) -> bool {
+        let Holdings { changes, published, published_changes, .. } = &self.holdings;
+        published_changes == changes && self.peers.has_acknowledged(other, published.digest)
+    }
+
     /// Accepts an assignment unless it is stale or this node has no lease.
     pub(super) fn on_assignment(&mut self, now: Instant, assignment: Assignment, out: &mut Vec<Effect>) {
         let Assignment { term, incarnation, heartbeat, number, addresses } = assignment;
@@ -100,6 +119,8 @@ impl Leases {
         {
             return;
         }
+        // It is still acknowledged, or the leader would count its addresses as held until the lease has expired.
+        let addresses = if self.is_retired { Addresses::new() } else { addresses };
         if self.pair.requires_admission && difference(&addresses, &self.holdings.assigned).next().is_some() {
             self.pair.assigned_after = self.heartbeats.number();
         }

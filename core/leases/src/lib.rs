@@ -192,6 +192,9 @@ pub struct Leases {
     /// See [`admission`].
     #[cfg_attr(feature = "serde", serde(default))]
     requires_permits: bool,
+    /// See [`Leases::retire`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_retired: bool,
     election: Election,
     holdings: Holdings,
     external: External,
@@ -222,6 +225,7 @@ impl Leases {
             peers: Peers::default(),
             pair: Pair::default(),
             requires_permits: false,
+            is_retired: false,
             election: Election::new(),
             holdings: Holdings::new(),
             external: External::default(),

@@ -37,7 +37,6 @@ use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
 use crate::settings::Settings;
-use crate::shutdown::Shutdown;
 use crate::transport::peers::Peers;
 
 /// What telling the other nodes of an address's claim has changed.
@@ -62,15 +61,14 @@ impl Addresses {
         outcome: &Outcome,
         settings: &Settings,
         quorum: &mut Quorum,
-        shutdown: &Shutdown,
     ) -> Published {
         if !self.claims.is_configured(address) && !self.claims.holds(address) {
             // The other nodes must not show a lost address as served either.
-            let is_news = !self.is_withdrawn(address, quorum, shutdown)
+            let is_news = !self.is_withdrawn(address, quorum)
                 && quorum.leases_mut().set_unverified(cx.now, address, self.local.is_lost(address));
             return Published { changed: Changed::STATUS.when(is_news), affects_holder: false };
         }
-        let is_open = self.state(address, quorum, shutdown) == AddressState::Open;
+        let is_open = self.state(address, quorum) == AddressState::Open;
         match self.local.place(address).filter(|_| is_open) {
             Some(place) => {
                 let is_new = matches!(outcome, Outcome::Acquired(_));
@@ -81,13 +79,13 @@ impl Addresses {
             }
             None => self.claims.give_up(cx, address),
         }
-        self.publish_claim(cx, address, quorum, shutdown)
+        self.publish_claim(cx, address, quorum)
     }
 
-    /// Whether heartbeats still list an address as held, although this node is exiting or its file has dropped it. If it
-    /// was not verified, they must go on saying so.
-    fn is_withdrawn(&self, address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) -> bool {
-        quorum.leases().serves(address) && self.state(address, quorum, shutdown) != AddressState::Open
+    /// Whether heartbeats still list an address as held, although this node's file has dropped it. If it was not verified,
+    /// they must go on saying so.
+    fn is_withdrawn(&self, address: IpAddr, quorum: &Quorum) -> bool {
+        quorum.leases().serves(address) && self.state(address, quorum) != AddressState::Open
     }
 
     /// Tells the other nodes whether an address that is here waits for its verification.
@@ -96,15 +94,14 @@ impl Addresses {
         cx: &mut Context<'_>,
         address: IpAddr,
         quorum: &mut Quorum,
-        shutdown: &Shutdown,
     ) -> Published {
         let is_unverified =
             self.claims.holds(address) && self.claims.is_unverified(address) || self.local.is_lost(address);
-        let is_news = !self.is_withdrawn(address, quorum, shutdown)
+        let is_news = !self.is_withdrawn(address, quorum)
             && quorum.leases_mut().set_unverified(cx.now, address, is_unverified);
         // The lease may have ended since the claim began.
-        let affects_holder = is_news
-            && (self.claims.holds(address) || self.state(address, quorum, shutdown) == AddressState::Open);
+        let affects_holder =
+            is_news && (self.claims.holds(address) || self.state(address, quorum) == AddressState::Open);
         Published { changed: Changed::STATUS.when(is_news), affects_holder }
     }
 

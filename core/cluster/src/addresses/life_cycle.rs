@@ -13,7 +13,7 @@
 //! | | Absent | Wanted | Open | Leaving | Suspended | Leftover |
 //! |---|---|---|---|---|---|---|
 //! | fence, during a lease | passes¹ | passes¹ | passes¹ | passes | blocks | blocks² |
-//! | heartbeat³ | omits | `holds`, `coming` | `holds` | `leaving` | `leaving`⁴ | `leaving`⁴ |
+//! | heartbeat³ | omits, also at the exit | `holds`, `coming` | `holds` | `leaving` | `leaving`⁴ | `leaving`⁴ |
 //! | units | stopped | stopped | run | stop first | keep running | stop; the removal does not wait |
 //! | hooks | none | none | up, once added | down, once removed | down at once | down once removed, if up |
 //! | sockets | kept⁵ | kept⁵ | live | live | kept | kept⁵ |
@@ -34,7 +34,6 @@ use core::net::IpAddr;
 
 use super::Addresses;
 use crate::quorum::Quorum;
-use crate::shutdown::Shutdown;
 
 /// The state of a floating address on one host. It is computed, and never stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,12 +67,12 @@ impl AddressState {
 
 impl Addresses {
     /// The state of an address. The cost does not grow with the number of addresses, apart from lookups.
-    pub(crate) fn state(&self, address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) -> AddressState {
+    pub(crate) fn state(&self, address: IpAddr, quorum: &Quorum) -> AddressState {
         let leases = quorum.leases();
         let is_admitted = leases.serves(address);
         // A reload gives an address up before the leader has withdrawn its assignment.
         let is_configured = self.local.configured(address).is_some();
-        if is_admitted && is_configured && !shutdown.is_releasing() {
+        if is_admitted && is_configured {
             return AddressState::Open;
         }
         if is_configured && leases.keeps(address) {

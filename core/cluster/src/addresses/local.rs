@@ -231,11 +231,6 @@ impl LocalAddresses {
         self.reconciler.mark(address);
     }
 
-    /// Schedules a check of every address that is here, or on its way.
-    pub(crate) fn mark_all(&mut self) {
-        self.chosen.keys().for_each(|address| self.reconciler.mark(*address));
-    }
-
     /// The next address that needs [`reconcile`](Self::reconcile).
     pub(crate) fn next_marked(&mut self) -> Option<IpAddr> {
         self.reconciler.next_dirty()

@@ -41,7 +41,6 @@ use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::settings::Settings;
-use crate::shutdown::Shutdown;
 use crate::transport::datagram::Counter;
 use crate::transport::peers::Peers;
 
@@ -145,10 +144,9 @@ impl Addresses {
         address: IpAddr,
         settings: &Settings,
         quorum: &Quorum,
-        shutdown: &Shutdown,
         peers: &Peers,
     ) -> Outcome {
-        let state = self.state(address, quorum, shutdown);
+        let state = self.state(address, quorum);
         let is_open = state == AddressState::Open;
         if self.local.configured(address).is_none() {
             self.sockets.give_up(address);
@@ -182,9 +180,8 @@ impl Addresses {
     }
 
     /// A new lease opens the packet fence, but not for the addresses that an earlier one has left.
-    pub(crate) fn block_leftovers(&mut self, quorum: &Quorum, shutdown: &Shutdown) {
-        self.blocked =
-            self.local.guarded().filter(|address| self.has_remains(*address, quorum, shutdown)).collect();
+    pub(crate) fn block_leftovers(&mut self, quorum: &Quorum) {
+        self.blocked = self.local.guarded().filter(|address| self.has_remains(*address, quorum)).collect();
         self.blocked_revision += 1;
     }
 
@@ -195,14 +192,14 @@ impl Addresses {
     }
 
     /// Ends the block of an address that is gone with its sockets, or served here again.
-    pub(crate) fn unblock_if_wanted(&mut self, address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) {
-        if !self.blocked.is_empty() && !self.has_remains(address, quorum, shutdown) {
+    pub(crate) fn unblock_if_wanted(&mut self, address: IpAddr, quorum: &Quorum) {
+        if !self.blocked.is_empty() && !self.has_remains(address, quorum) {
             self.blocked_revision += u64::from(self.blocked.remove(&address));
         }
     }
 
-    fn has_remains(&self, address: IpAddr, quorum: &Quorum, shutdown: &Shutdown) -> bool {
-        self.state(address, quorum, shutdown).is_given_up() || self.sockets.has(address)
+    fn has_remains(&self, address: IpAddr, quorum: &Quorum) -> bool {
+        self.state(address, quorum).is_given_up() || self.sockets.has(address)
     }
 
     /// An address has arrived or left, so its routes and rules have to follow.
@@ -293,12 +290,6 @@ impl Addresses {
     #[inline]
     pub(crate) fn abandon_claims(&mut self, cx: &mut Context<'_>) {
         self.claims.abandon(cx);
-    }
-
-    /// Schedules a check of every address that is here, or on its way.
-    #[inline]
-    pub(crate) fn mark_all(&mut self) {
-        self.local.mark_all();
     }
 
     /// Takes in the counter of a datagram, before anything is answered. Earlier releases send none.

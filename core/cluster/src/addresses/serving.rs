@@ -39,7 +39,7 @@ impl Addresses {
         &mut self,
         cx: &Context<'_>,
         peers: &Peers,
-        (quorum, shutdown): (&Quorum, &Shutdown),
+        quorum: &Quorum,
         pace: &Pace,
         is_defended: impl Fn(IpAddr) -> bool,
         is_barred: impl Fn(IpAddr) -> bool,
@@ -48,7 +48,7 @@ impl Addresses {
         let is_safe = |address, incarnation| {
             let is_held_elsewhere = || peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
             incarnation == leases.incarnation()
-                && self.state(address, quorum, shutdown) == AddressState::Leaving
+                && self.state(address, quorum) == AddressState::Leaving
                 && !is_barred(address)
                 && !(quorum.mode() == Mode::Pair
                     && (is_held_elsewhere()

@@ -275,7 +275,7 @@ impl Node {
     }
 
     pub(crate) fn address_state(&self, address: IpAddr) -> AddressState {
-        self.addresses.state(address, &self.quorum, &self.shutdown)
+        self.addresses.state(address, &self.quorum)
     }
 
     pub(crate) fn keeps_sockets_of(&self, address: IpAddr) -> bool {

@@ -26,7 +26,7 @@ impl Node {
             self.addresses.next_aborted_wait(
                 cx,
                 &self.peers,
-                (&self.quorum, &self.shutdown),
+                &self.quorum,
                 &self.pace,
                 is_defended,
                 is_barred,
@@ -38,26 +38,13 @@ impl Node {
             }
             self.decide_about_sockets(cx, address, state == AddressState::Open);
             let was_kept = self.addresses.local().kept_place(address).cloned();
-            let outcome = self.addresses.reconcile(
-                cx,
-                address,
-                &self.settings,
-                &self.quorum,
-                &self.shutdown,
-                &self.peers,
-            );
+            let outcome = self.addresses.reconcile(cx, address, &self.settings, &self.quorum, &self.peers);
             if !matches!(outcome, Outcome::Pending | Outcome::Absent(_)) {
                 let are_intact = self.addresses.resume_sockets_of(address);
                 self.clients.address_returned(cx, address, are_intact, &mut self.transport);
             }
-            let published = self.addresses.follow_claim(
-                cx,
-                address,
-                &outcome,
-                &self.settings,
-                &mut self.quorum,
-                &self.shutdown,
-            );
+            let published =
+                self.addresses.follow_claim(cx, address, &outcome, &self.settings, &mut self.quorum);
             self.claim_published(cx, address, published);
             self.clients.after_reconcile(
                 cx,
@@ -67,7 +54,7 @@ impl Node {
                 &mut self.transport,
                 &self.addresses,
             );
-            self.addresses.unblock_if_wanted(address, &self.quorum, &self.shutdown);
+            self.addresses.unblock_if_wanted(address, &self.quorum);
             let report = match outcome {
                 Outcome::Pending => continue,
                 Outcome::Absent(_) => leases::Input::TakenOff(address),
@@ -132,7 +119,7 @@ impl Node {
             return;
         };
         for address in addresses {
-            let published = self.addresses.publish_claim(cx, address, &mut self.quorum, &self.shutdown);
+            let published = self.addresses.publish_claim(cx, address, &mut self.quorum);
             self.claim_published(cx, address, published);
         }
         self.changes.record(changed);
@@ -176,7 +163,7 @@ impl Node {
     pub(super) fn poll_hooks(&mut self, cx: &mut Context<'_>) {
         let has_lease = self.quorum.leases().lease_end().is_some_and(|end| cx.now < end);
         self.hooks.poll(cx, &self.settings.config.hooks, |address| {
-            let state = self.addresses.state(address, &self.quorum, &self.shutdown);
+            let state = self.addresses.state(address, &self.quorum);
             (has_lease && state == AddressState::Open).then_some(())?;
             let place = self.addresses.local().held().find(|place| place.address == address)?;
             Some((place, self.addresses.serials().current(address)))

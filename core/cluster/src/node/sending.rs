@@ -10,6 +10,7 @@ use standin_leases::{Effect, Plant};
 
 use super::Node;
 use crate::context::Context;
+use crate::shutdown::Shutdown;
 use crate::transport::datagram;
 use crate::transport::peers::Peer;
 
@@ -71,9 +72,10 @@ impl Node {
         // A heartbeat goes without its lists, which may be long, to each peer that knows them.
         let short = message.without_lists();
         let mut whole = None;
-        // A node that misses the last heartbeats of a graceful stop would run `node-lost`.
+        // A node that misses the last heartbeats of a graceful stop would run `node-lost`, or keep its reservations.
+        let is_repeated = matches!(self.shutdown, Shutdown::Confirming { .. });
         let must_arrive = self.own.state().stopping
-            && self.settings.config.hooks.node_lost.is_some()
+            && (is_repeated || self.settings.config.hooks.node_lost.is_some())
             && matches!(message, Message::Heartbeat { .. });
         for (address, peer) in self.peers.iter().filter(|(address, peer)| to(*address, peer)) {
             let datagram = match &short {

@@ -209,7 +209,7 @@ impl Node {
         self.changes.record(changes.changed());
         self.moves.follow_quorum_gap(cx.now, changes, &self.peers, &self.addresses);
         if changes.acquired {
-            self.addresses.block_leftovers(&self.quorum, &self.shutdown);
+            self.addresses.block_leftovers(&self.quorum);
             self.beacons.holders_changed();
             self.moves.observe_all_holders(cx.now, &overview!(self), &self.transport);
         }
@@ -319,23 +319,34 @@ impl Node {
                     && self.addresses.claims().is_idle()
                     && self.addresses.sockets().is_idle();
                 if is_late || self.addresses.local().is_empty() && is_idle {
-                    self.addresses.abandon_claims(cx);
-                    self.hooks.abandon(cx);
-                    self.addresses.store_sockets(cx, &self.host);
-                    self.moves.record_moves(cx, true, &overview!(self));
-                    self.resign(cx);
-                    let last_heartbeat = self.quorum.leases().spaced_heartbeat(cx.now).unwrap_or(cx.now);
-                    self.shutdown.linger(last_heartbeat);
+                    self.shutdown.begin_confirming(cx.now, self.pace.timing().retry);
+                    self.poll_confirming(cx);
                 }
             }
+            Shutdown::Confirming { .. } => self.poll_confirming(cx),
             Shutdown::Lingering { .. } => self.shutdown.poll_exit(cx),
         }
+    }
+
+    /// Once the voters know of the release, gives up whatever is still under way, and prepares the exit.
+    fn poll_confirming(&mut self, cx: &mut Context<'_>) {
+        let retry = self.pace.timing().retry;
+        if !self.shutdown.poll_confirming(cx.now, retry, &self.peers, &self.transport, &mut self.quorum) {
+            return;
+        }
+        self.addresses.abandon_claims(cx);
+        self.hooks.abandon(cx);
+        self.addresses.store_sockets(cx, &self.host);
+        self.moves.record_moves(cx, true, &overview!(self));
+        self.resign(cx);
+        let last_heartbeat = self.quorum.leases().spaced_heartbeat(cx.now).unwrap_or(cx.now);
+        self.shutdown.linger(last_heartbeat);
     }
 
     fn release_all(&mut self, cx: &mut Context<'_>) {
         self.changes.record(self.shutdown.begin_release(cx));
         self.health.stop(cx);
-        self.addresses.mark_all();
+        self.quorum.retire(cx.now);
         self.resign(cx);
     }
 

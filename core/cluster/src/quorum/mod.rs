@@ -306,6 +306,10 @@ impl Quorum {
         self.membership.force(now, unix_seconds, &mut self.leases, &mut self.effects);
     }
 
+    pub(crate) fn retire(&mut self, now: Instant) {
+        self.leases.retire(now, &mut self.effects);
+    }
+
     pub(crate) fn resign(&mut self) {
         self.leases.resign(&mut self.effects);
     }

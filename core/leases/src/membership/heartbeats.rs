@@ -65,6 +65,13 @@ impl Membership {
         }
     }
 
+    /// Whether another node's last heartbeat is recent, and says that it has a lease and that its start-up silence is over.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn is_peer_active(&self, now: Instant, node: IpAddr) -> bool {
+        self.peer(now, node).is_some_and(Peer::is_active)
+    }
+
     /// Another node's last heartbeat; `None` if the node is down.
     pub(super) fn peer(&self, now: Instant, node: IpAddr) -> Option<&Peer> {
         self.peers.get(&node).filter(|peer| now.since(peer.at) < PEER_TIMEOUT)

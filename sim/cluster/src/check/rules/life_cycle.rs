@@ -86,7 +86,7 @@ impl<M: Simulated> Case<'_, M> {
             || it.file.addresses_for(self.machine.address()).any(|one| one.address == self.address);
         let is_right = match self.known.state.value {
             // The leader has yet to withdraw the assignment of an address that a reload has removed.
-            AddressState::Absent => !leaving && (!holds || it.stopping.is_some()) || !is_configured(),
+            AddressState::Absent => !leaving && !holds || !is_configured(),
             AddressState::Wanted => holds && coming,
             AddressState::Open => holds,
             AddressState::Leaving => holds || leaving,
