@@ -328,6 +328,11 @@ notices! {
     /// Look for a node that cannot remove them, or for a clone.
     "permit-refused" Warn PermitRefused { addresses: Vec<IpAddr>, at: IpAddr } [addresses, at]
         => "not serving {}: node {at} has reserved that for another host", summarise(addresses.iter().copied()).unwrap_or_default();
+    /// This node releases addresses that are assigned to it, because no majority reserves them for it any more. It acquires
+    /// them again when one does. Usually a voter that has missed their last move still reserves them for the previous holder:
+    /// check the network between the nodes.
+    "permit-lost" Warn PermitLost { addresses: Vec<IpAddr> } [addresses]
+        => "releasing {}: no majority of voters reserves that for this node", summarise(addresses.iter().copied()).unwrap_or_default();
 }
 
 words! {

@@ -48,6 +48,7 @@ pub(super) const fn is_failure(reason: &Reason, is_switching: bool) -> bool {
         Obstacle::Lost { .. }
         | Obstacle::Banned
         | Obstacle::NoQuorum
+        | Obstacle::PermitLost
         | Obstacle::Unhealthy { .. }
         | Obstacle::NoLink { .. }
         | Obstacle::KernelRefused

@@ -160,9 +160,12 @@ impl Node {
         let local = self.addresses.local();
         let group_of = |address| local.configured(address).and_then(|one| one.group.as_ref()).ok_or(address);
         let withdrawn = self.quorum.poll_permits(cx.now, self.pace.timing(), group_of);
-        if !withdrawn.is_empty() && self.pace.fence() == Fence::Packets {
-            self.addresses.block(&withdrawn);
-            self.quorum.close_blocked(&withdrawn);
+        if !withdrawn.is_empty() {
+            if self.pace.fence() == Fence::Packets {
+                self.addresses.block(&withdrawn);
+                self.quorum.close_blocked(&withdrawn);
+            }
+            self.changes.record(self.quorum.report_withdrawal(cx, withdrawn));
         }
         self.apply_lease_effects(cx);
     }

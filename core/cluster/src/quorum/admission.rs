@@ -24,6 +24,8 @@ use crate::transport::datagram;
 const TAG: u8 = 12;
 /// A refusal is reported once it has lasted this much longer than a grant, which the previous holder's reservation may take.
 const LASTING: Duration = Duration::from_secs(1);
+/// For so long a withdrawal is reported to the peers. Their histories look for the cause of a release within half of that.
+const WITHDRAWAL_REPORTED: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -42,6 +44,9 @@ pub(super) struct Admission {
     waiting_since: Instant,
     /// The addresses that have lost their permits, and have not left the host yet.
     withdrawn: Addresses,
+    /// Those that have lost them lately, and when the last one did.
+    #[cfg_attr(feature = "serde", serde(default))]
+    lately_withdrawn: (Addresses, Instant),
     /// A grant has arrived, or the lists have changed.
     has_news: bool,
     sent_at: Instant,
@@ -286,15 +291,34 @@ impl Quorum {
         self.admission.withdrawn.contains(&address)
     }
 
-    /// Logs a refusal once it has lasted.
+    /// Logs that addresses have lost their permits, and keeps that for the histories of all nodes.
+    pub(crate) fn report_withdrawal(&mut self, cx: &mut Context<'_>, addresses: Vec<IpAddr>) -> Changed {
+        let (lately, at) = &mut self.admission.lately_withdrawn;
+        lately.extend(addresses.iter().copied());
+        *at = cx.now;
+        cx.notice(Notice::PermitLost { addresses });
+        Changed::STATE
+    }
+
+    pub(crate) const fn lately_withdrawn(&self) -> &Addresses {
+        &self.admission.lately_withdrawn.0
+    }
+
+    /// Logs a refusal once it has lasted, and forgets old withdrawals.
     pub(crate) fn poll_refusals(&mut self, cx: &mut Context<'_>, timing: &Timing) -> Changed {
         let it = &mut self.admission;
+        let (lately, at) = &mut it.lately_withdrawn;
+        let forgets = !lately.is_empty() && cx.now.since(*at) >= WITHDRAWAL_REPORTED;
+        if forgets {
+            lately.clear();
+        }
         let lasts = !it.waiting.is_empty() && cx.now.since(it.waiting_since) > timing.grant() + LASTING;
         let voters = if lasts { it.permits.refusers(&it.waiting) } else { Vec::new() };
         if let Some(&at) = voters.first().filter(|_| it.refusers.is_empty()) {
             cx.notice(Notice::PermitRefused { addresses: it.waiting.clone(), at });
         }
-        Changed::STATUS.when(core::mem::replace(&mut it.refusers, voters) != it.refusers)
+        let has_other_refusers = core::mem::replace(&mut it.refusers, voters) != it.refusers;
+        Changed::STATUS.when(has_other_refusers).and(Changed::STATE.when(forgets))
     }
 
     pub(crate) fn refusal_warning(&self) -> Option<Warning> {

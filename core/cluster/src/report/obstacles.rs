@@ -75,6 +75,12 @@ impl Overview<'_> {
                 .or(claim)
                 .or_else(|| Some(Obstacle::CheckDown { check: self.failed_service(&view, address)? }))
                 .unwrap_or(Obstacle::KernelRefused),
+            None if view
+                .details()
+                .is_some_and(|details| details.withdrawn.binary_search(&address).is_ok()) =>
+            {
+                Obstacle::PermitLost
+            }
             None if view.lists.offers.contains(&address) => {
                 return self.lower_score(&view, address).or(claim);
             }

@@ -92,6 +92,9 @@ pub(crate) struct Details {
     pub(crate) readded: Vec<IpAddr>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) cannot_restart: Option<String>,
+    /// The addresses whose permits it has just lost, in ascending order.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) withdrawn: Vec<IpAddr>,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.
@@ -278,7 +281,7 @@ layouts! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
-        + unplaced + readded + cannot_restart }
+        + unplaced + readded + cannot_restart + withdrawn }
     FailedHook { hook, address, problem, others }
     BlockedStream { from, to }
     ServiceStatus { name, is_check, state, problem; node }

@@ -150,7 +150,7 @@ impl Unfit {
                 Self::Drained { by: from.map(|node| By::Node(Pnn(node.0))).or(drained_by) }
             }
             Obstacle::ShuttingDown => Self::Stopping,
-            Obstacle::NoQuorum => Self::NoMajority,
+            Obstacle::NoQuorum | Obstacle::PermitLost => Self::NoMajority,
             Obstacle::Unhealthy { check } => Self::Unhealthy { check: check.map(Into::into) },
             Obstacle::NoLink { interfaces } => {
                 Self::NoLink { interfaces: interfaces.into_iter().map(Into::into).collect() }

@@ -87,6 +87,8 @@ pub enum Obstacle {
         address: IpAddr,
         problem: String,
     },
+    /// No majority of the voters has reserved the address for the node any more.
+    PermitLost,
     /// The node does not offer the address, and has not said why.
     Unknown,
 }
@@ -102,7 +104,7 @@ impl Reason {
                 Obstacle::Stopped => "stopped",
                 Obstacle::Drained { .. } => "drained",
                 Obstacle::ShuttingDown => "shutdown",
-                Obstacle::NoQuorum => "no_majority",
+                Obstacle::NoQuorum | Obstacle::PermitLost => "no_majority",
                 Obstacle::Unhealthy { .. } => "unhealthy",
                 Obstacle::CheckDown { .. } => "check",
                 Obstacle::LowerScore { .. } => "score",
@@ -169,6 +171,9 @@ impl Obstacle {
             Self::Drained { from: None } => "was drained".into(),
             Self::ShuttingDown => "was shutting down".into(),
             Self::NoQuorum => "had lost the majority".into(),
+            Self::PermitLost => {
+                "had lost its permit: a majority of voters no longer reserved the address for it".into()
+            }
             Self::Unhealthy { check: None } => "was unhealthy".into(),
             Self::Unhealthy { check: Some(check) } => format!("was unhealthy: {check}"),
             Self::NoLink { interfaces } => format!("had no link on {}", interfaces.join(", ")),
