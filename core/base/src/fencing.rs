@@ -22,8 +22,17 @@ pub struct Instructions {
     pub guard_until: Option<Instant>,
     /// How long after that end the guard leaves addresses behind the fence, if that or the reliance has changed.
     pub keep_for: Option<Duration>,
-    /// The end of the lease, if the kernel's lifetimes of the addresses are to be renewed.
-    pub renew_lifetimes: Option<Instant>,
+    /// The addresses' lifetimes in the kernel, if those are to be renewed.
+    pub renew_lifetimes: Option<Renewal>,
+}
+
+/// A renewal of lifetimes. It adds no address that the kernel lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Renewal {
+    /// The end of the lease. Nothing is renewed after it.
+    pub end: Instant,
+    /// The addresses. All others expire.
+    pub addresses: Vec<IpAddr>,
 }
 
 /// The addresses that must be silent without a lease. All others are left alone.

@@ -6,7 +6,7 @@ use core::mem::replace;
 use core::net::IpAddr;
 
 use standin_base::address_options::is_link_local;
-use standin_base::fencing::{Blocking, Cover, Instructions};
+use standin_base::fencing::{Blocking, Cover, Instructions, Renewal};
 use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
 
@@ -27,7 +27,7 @@ pub struct FenceInstructor {
 }
 
 impl FenceInstructor {
-    /// To be called after each input. A renewal of the lease allocates nothing.
+    /// To be called after each input. A renewal of the lease allocates nothing, unless the kernel is the fence.
     pub fn follow(&mut self, cluster: &Cluster, has_packet_fence: bool) -> Instructions {
         let revision = cluster.guarded_revision();
         let cover = (self.guarded_revision.replace(revision) != Some(revision)).then(|| cover(cluster));
@@ -58,7 +58,9 @@ impl FenceInstructor {
             relies_on_fence,
             guard_until,
             keep_for: has_changed.then_some(keep),
-            renew_lifetimes: renewal.filter(|_| cluster.fence() == Some(Fence::Kernel)),
+            renew_lifetimes: renewal
+                .filter(|_| cluster.fence() == Some(Fence::Kernel))
+                .map(|end| Renewal { end, addresses: cluster.renewed_addresses() }),
         }
     }
 

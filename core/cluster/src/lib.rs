@@ -374,6 +374,10 @@ impl Cluster {
         self.node().map_or_else(|| notice.severity(), |node| node.log_level(notice))
     }
 
+    fn renewed_addresses(&self) -> Vec<IpAddr> {
+        self.node().map(Node::renewed_addresses).unwrap_or_default()
+    }
+
     fn node(&self) -> Option<&Node> {
         match &self.stage {
             Stage::Booting(_) => None,

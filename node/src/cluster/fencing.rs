@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use standin_core::cluster::{Cluster, Fact, FenceInstructor};
 use standin_core::defence::Lease;
-use standin_core::fencing::{Blocking, Cover, Instructions};
+use standin_core::fencing::{Blocking, Cover, Instructions, Renewal};
 use standin_core::machine::{Datagram, Machine as _};
 use standin_core::time::Instant;
 use tokio::sync::mpsc::UnboundedSender;
@@ -173,16 +173,9 @@ impl Fencing {
                 guard.instruct(|told| (told.fence, told.keep) = (fence, keep.as_micros()));
             }
         }
-        if let Some(end) = renew_lifetimes {
-            let exemptions = || self.exemptions.iter().copied();
-            let held = || {
-                self.scopes.apply(cluster.held_addresses().map(|placed| placed.address).chain(exemptions()))
-            };
-            self.lifetimes.renew(
-                end,
-                || self.scopes.apply(cluster.assigned_addresses().chain(exemptions())),
-                held,
-            );
+        if let Some(Renewal { end, addresses }) = renew_lifetimes {
+            let all = || self.scopes.apply(addresses.iter().chain(&self.exemptions).copied());
+            self.lifetimes.renew(end, all, all);
         }
         before.filter(|_| before != self.instructor.lease_end())
     }

@@ -14,6 +14,7 @@
 //! |---|---|---|---|---|---|---|
 //! | fence, during a lease | passes¹ | passes¹ | passes¹ | passes | blocks | blocks² |
 //! | heartbeat³ | omits, also at the exit | `holds`, `coming` | `holds` | `leaving` | `leaving`⁴ | `leaving`⁴ |
+//! | lifetime renewed | no | no | yes | until the removal begins | no | no |
 //! | units | stopped | stopped | run | stop first | keep running | stop; the removal does not wait |
 //! | hooks | none | none | up, once added | down, once removed | down at once | down once removed, if up |
 //! | sockets | kept⁵ | kept⁵ | live | live | kept | kept⁵ |
@@ -30,6 +31,7 @@
 //!
 //! The simulator checks this table in every run: `sim/cluster/src/check/rules/life_cycle.rs`.
 
+use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::Addresses;
@@ -96,5 +98,18 @@ impl Addresses {
         } else {
             AddressState::Leftover
         }
+    }
+
+    /// The addresses whose lifetimes in the kernel are renewed. One that cannot be removed must expire.
+    pub(crate) fn renewed(&self, quorum: &Quorum) -> Vec<IpAddr> {
+        let is_renewed = |address: &IpAddr| match self.state(*address, quorum) {
+            AddressState::Open => true,
+            AddressState::Leaving => self.services.delays_release_of(*address),
+            AddressState::Absent
+            | AddressState::Wanted
+            | AddressState::Suspended
+            | AddressState::Leftover => false,
+        };
+        quorum.leases().present_addresses().into_iter().filter(is_renewed).collect()
     }
 }

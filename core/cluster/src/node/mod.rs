@@ -278,6 +278,10 @@ impl Node {
         self.addresses.state(address, &self.quorum)
     }
 
+    pub(crate) fn renewed_addresses(&self) -> Vec<IpAddr> {
+        self.addresses.renewed(&self.quorum)
+    }
+
     pub(crate) fn keeps_sockets_of(&self, address: IpAddr) -> bool {
         self.addresses.sockets().has(address)
     }

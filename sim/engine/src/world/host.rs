@@ -60,6 +60,8 @@ pub struct Host<M: Machine> {
     pub(super) expires: bool,
     /// The timer that renews those lifetimes runs.
     pub(super) renews: bool,
+    /// When a daemon's instruction has last renewed them.
+    pub(super) renewed: Option<Moment>,
     pub(super) packet_fence: Option<PacketFence>,
     pub(super) fenced: FencedAddresses,
     /// Another program keeps the packet fence from seeing packets. It does so again after a reboot.
@@ -109,6 +111,7 @@ impl<M: Machine> Host<M> {
             guard: Guard::default(),
             expires: false,
             renews: false,
+            renewed: None,
             packet_fence: None,
             fenced: FencedAddresses::default(),
             fence_defeated: false,

@@ -1,6 +1,7 @@
 //! Addresses whose kernel acts by itself: it looks for duplicates of new ones, and takes off those that a daemon does not
 //! renew.
 
+use standin_base::fencing::Renewal;
 use standin_base::host::{AddressError, Fact, Placed};
 use standin_base::machine::Machine;
 use standin_base::time::{Duration, Instant};
@@ -18,11 +19,24 @@ impl<M: Machine> World<M> {
         self.each(who, Self::start_lifetimes);
     }
 
-    pub(super) fn start_lifetimes(&mut self, host: HostId) {
+    fn start_lifetimes(&mut self, host: HostId) {
         let there = &mut self.hosts[host.index()];
         there.expires = true;
         if !std::mem::replace(&mut there.renews, true) {
             self.schedule.push(self.now + RENEW_EVERY, Event::Renewal { host });
+        }
+    }
+
+    /// Carries out a daemon's instruction, as often as a real host does. `now` is the time on that daemon's clock.
+    pub(super) fn renew_lifetimes(&mut self, host: HostId, now: Instant, renewal: &Renewal) {
+        let there = &mut self.hosts[host.index()];
+        there.expires = true;
+        if now < renewal.end && there.renewed.is_none_or(|at| self.now.since(at) >= RENEW_EVERY) {
+            there.renewed = Some(self.now);
+            let public = self.watched().to_vec();
+            let is_renewed = |address| renewal.addresses.contains(&address);
+            self.hosts[host.index()].kernel.at(self.now).renew_some(&public, true, is_renewed);
+            self.schedule_kernel(host);
         }
     }
 

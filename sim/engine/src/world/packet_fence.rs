@@ -79,8 +79,8 @@ impl<M: Machine> World<M> {
         if let Some(keeps) = told.keep_for {
             self.keep_addresses_for(host, keeps);
         }
-        if told.renew_lifetimes.is_some() {
-            self.start_lifetimes(host);
+        if let Some(renewal) = told.renew_lifetimes {
+            self.renew_lifetimes(host, now, &renewal);
         }
         let read_from_fence = told.open_until.filter(|_| self.host(host).guard.keeps > Duration::ZERO);
         if let Some((end, lease)) = told.guard_until.or(read_from_fence).zip(lease) {

@@ -141,6 +141,10 @@ impl Services {
             .map(|(address, it)| (*address, it.incarnation))
     }
 
+    pub(super) fn delays_release_of(&self, address: IpAddr) -> bool {
+        self.here.get(&address).is_some_and(|it| it.release_by.is_some())
+    }
+
     pub(super) fn abort_wait(&mut self, address: IpAddr) {
         self.here.remove(&address);
     }

@@ -1,4 +1,4 @@
-//! Fence, heartbeats and removals agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
+//! Fence, heartbeats, lifetimes and removals agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
 //!
 //! The daemon says in which state an address is, and this compares that with what its host does. The rows of units, hooks and
 //! sockets have their own rules, in the files of those names.
@@ -22,6 +22,9 @@ use crate::daemon::{Simulated, daemon};
 const FOLLOWED: usize = 6;
 /// The time in which a daemon that runs has finished the job that was under way.
 const JOB_ENDS: Duration = Duration::from_secs(1);
+/// The lifetime of an address with `fence = "kernel"`, and how much of it is left at least while it is renewed.
+const LIFETIME: Duration = Duration::from_secs(1);
+const LIFETIME_LEFT: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(super) struct LifeCycle {
@@ -52,7 +55,7 @@ struct Case<'a, M: Simulated> {
 impl<M: Simulated> Case<'_, M> {
     /// What the host does against the table.
     fn mismatch(&self) -> Option<&'static str> {
-        self.fence().or_else(|| self.heartbeat()).or_else(|| self.removal())
+        self.fence().or_else(|| self.heartbeat()).or_else(|| self.lifetime()).or_else(|| self.removal())
     }
 
     fn fence(&self) -> Option<&'static str> {
@@ -95,6 +98,27 @@ impl<M: Simulated> Case<'_, M> {
             AddressState::Leftover => true,
         };
         (!is_right).then_some("its heartbeats say otherwise")
+    }
+
+    fn lifetime(&self) -> Option<&'static str> {
+        let expiry = self.world.host(self.host).kernel.expiry_of(self.address)?;
+        let Known { state, removal, .. } = *self.known;
+        let renewed_until = match state.value {
+            AddressState::Open => None,
+            AddressState::Leaving => removal,
+            // A job that was under way may add it afterwards.
+            AddressState::Absent
+            | AddressState::Wanted
+            | AddressState::Suspended
+            | AddressState::Leftover => Some(removal.unwrap_or(Moment::NEVER).max(state.since)),
+        };
+        if let Some(until) = renewed_until {
+            let last_renewal = Moment(expiry.0.saturating_sub(LIFETIME.0));
+            return (last_renewal > until).then_some("its lifetime is renewed");
+        }
+        let from = before(self.world.now(), LIFETIME)?;
+        let is_calm = self.has_lease && self.seen.is_undisturbed(from);
+        (is_calm && expiry < self.world.now() + LIFETIME_LEFT).then_some("its lifetime is not renewed")
     }
 
     /// The removal of a leftover does not wait for units.

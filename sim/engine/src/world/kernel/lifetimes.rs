@@ -76,9 +76,19 @@ impl Kernel {
 
     /// The `public` addresses that are here stay, or get another lifetime, as their daemon has it.
     pub fn renew(&mut self, public: &[IpAddr], expire: bool) {
+        self.renew_some(public, expire, |_| true);
+    }
+
+    /// The same for those that pass a test.
+    pub(in crate::world) fn renew_some(
+        &mut self,
+        public: &[IpAddr],
+        expire: bool,
+        test: impl Fn(IpAddr) -> bool,
+    ) {
         let (here, own): (Vec<_>, Vec<_>) =
             self.addresses().partition(|placed| public.contains(&placed.address));
-        for placed in here {
+        for placed in here.into_iter().filter(|placed| test(placed.address)) {
             let beside = own.iter().filter(|other| other.interface == placed.interface);
             let beside = beside.map(|other| (other.address, other.prefix));
             let options = AddressOptions::public(placed.address, placed.prefix, expire, beside);
@@ -94,6 +104,13 @@ impl Kernel {
             self.held().filter(|(on, other)| on.name == placed.interface && !public.contains(&other.address));
         let own = own.map(|(_, other)| (other.address, other.prefix));
         AddressOptions::public(placed.address, placed.prefix, expires, own)
+    }
+
+    /// When an address expires, if it has a lifetime.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn expiry_of(&self, address: IpAddr) -> Option<Moment> {
+        self.held().filter(|(_, held)| held.address == address).filter_map(|(_, held)| held.ends).max()
     }
 
     /// When [`passed`](Self::passed) has something to do next.
