@@ -14,17 +14,21 @@
 //! |---|---|---|---|---|---|---|
 //! | fence, during a lease | passes¹ | passes¹ | passes¹ | passes | blocks | blocks² |
 //! | heartbeat³ | omits, also at the exit | `holds`, `coming` | `holds` | `leaving` | `leaving`⁴ | `leaving`⁴ |
+//! | beacon | never held⁵ | never held⁵ | held | held⁶ | never held | never held⁵ |
+//! | answers other clusters | no | no | yes | yes | no | no |
 //! | lifetime renewed | no | no | yes | until the removal begins | no | no |
-//! | units | stopped | stopped | run | stop first | keep running | stop; the removal does not wait |
+//! | units | stopped | stopped | run | stop first⁶ | keep running | stop; the removal does not wait |
 //! | hooks | none | none | up, once added | down, once removed | down at once | down once removed, if up |
-//! | sockets | kept⁵ | kept⁵ | live | live | kept | kept⁵ |
+//! | sockets | kept⁷ | kept⁷ | live | live | kept | kept⁷ |
 //!
 //! 1. It blocks while sockets are kept. Otherwise it must pass: a standby can be a real server of IPVS, or route on one
 //!    interface. Without a lease, all floating addresses are blocked.
 //! 2. The block list grows when a lease begins or a permit ends. An address that another program adds later is removed, but not blocked.
 //! 3. Every assigned address is in `holds`, whatever its state.
 //! 4. It is omitted once the closed fence has surely acted. A suspended address reappears with the next lease.
-//! 5. Until another node takes the address, or `keep-connections` ends.
+//! 5. A pair marks it *wanted* while heartbeats name it, and *held* as soon as the pair rule admits it again.
+//! 6. Not once another host holds it too, and has the better claim. That holder must not yield, nor wait for the units.
+//! 7. Until another node takes the address, or `keep-connections` ends.
 //!
 //! Three facts are independent of the state: whether the address is *assigned*, whether it has
 //! [kept sockets](super::kept_sockets), and whether it is [provisional](super::pair).
@@ -56,6 +60,11 @@ pub enum AddressState {
 }
 
 impl AddressState {
+    /// Whether it is entitled to answer, so that other hosts must be kept from it.
+    pub(crate) const fn may_answer(self) -> bool {
+        matches!(self, Self::Open | Self::Leaving)
+    }
+
     /// Whether it is still on the host, although this node no longer serves it.
     pub(super) const fn is_given_up(self) -> bool {
         matches!(self, Self::Leaving | Self::Suspended | Self::Leftover)

@@ -33,11 +33,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::sorted::{SortedMap, difference};
+use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Lists, digest};
 use standin_leases::message::Report;
-use standin_leases::{Leases, Mode, Plant};
+use standin_leases::{Mode, Plant};
 
 use self::dead_ports::DeadPorts;
 use self::former_partners::FormerPartners;
@@ -49,8 +49,9 @@ use self::partner::Partner;
 use self::reachability::Reachability;
 use self::rivals::Rivals;
 use self::senders::{Senders, is_same_cluster};
+use crate::addresses::Addresses;
+use crate::addresses::life_cycle::AddressState;
 use crate::addresses::local::LocalAddresses;
-use crate::addresses::services::Services;
 use crate::api::config::Fence;
 use crate::api::host::Job;
 use crate::changes::Changed;
@@ -68,7 +69,7 @@ pub(crate) struct Parts<'a> {
     pub(crate) transport: &'a Transport,
     pub(crate) pace: &'a Pace,
     pub(crate) local: &'a LocalAddresses,
-    pub(crate) services: &'a Services,
+    pub(crate) addresses: &'a Addresses,
     pub(crate) is_paused: bool,
 }
 
@@ -189,9 +190,10 @@ impl Beacons {
             self.rivals.lease_ended(now, leases.mode());
         }
         if differs(&mut self.followed.lists, Some(leases.lists_revision())) {
-            self.partner
-                .iter_mut()
-                .for_each(|it| it.rule.follow(now, &leases.lists(), |one| leases.is_admitted(one)));
+            if let Some(partner) = &mut self.partner {
+                let is_leaving = |address| parts.addresses.state(address, quorum) == AddressState::Leaving;
+                partner.rule.follow(now, &leases.lists(), |one| leases.is_admitted(one), is_leaving);
+            }
             self.rivals.invalidate();
             self.frames_outdated = true;
         }
@@ -367,6 +369,11 @@ impl Beacons {
         self.holders_outdated = true;
     }
 
+    /// Addresses may have become leftovers, which the lists of heartbeats do not show.
+    pub(crate) const fn leftovers_changed(&mut self) {
+        self.followed.lists = None;
+    }
+
     /// The leases have accepted the death notice of a voter.
     pub(crate) fn peer_died(&mut self, incarnation: u64) {
         self.partner.iter_mut().for_each(|partner| partner.died(incarnation));
@@ -399,7 +406,7 @@ impl Beacons {
     /// Sends the beacons that are due. To be called last with each input.
     pub(crate) fn send(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) {
         let (now, leases, times) = (cx.now, quorum.leases(), self.times(parts));
-        let has_changed = core::mem::take(&mut self.frames_outdated) && self.pack_frames(now, parts, leases);
+        let has_changed = core::mem::take(&mut self.frames_outdated) && self.pack_frames(now, parts, quorum);
         let rule = self.partner.as_ref().map(|partner| &partner.rule);
         let gives_notice = rule.is_some_and(PairRule::gives_notice);
         let renews = differs(&mut self.followed.heartbeat, leases.heartbeat_number());
@@ -432,8 +439,8 @@ impl Beacons {
 
     /// Returns whether there is any link.
     #[inline(never)]
-    fn pack_frames(&mut self, now: Instant, parts: &Parts<'_>, leases: &Leases) -> bool {
-        let (lists, mode) = (leases.lists(), leases.mode());
+    fn pack_frames(&mut self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) -> bool {
+        let (lists, mode) = (quorum.leases().lists(), quorum.mode());
         // A group is yielded as a whole, so its members must not rank differently.
         for group in self.rivals.groups().iter().filter(|_| mode == Mode::Single) {
             if let Some(oldest) = group.iter().filter_map(|one| self.held_since.get(one).copied()).min() {
@@ -449,15 +456,18 @@ impl Beacons {
             _ if self.links.is_empty() => return false,
             Some(partner) => partner.rule.marks().collect(),
             None => {
-                let admitted = leases.admitted_addresses();
-                let waiting = difference(&lists.holds, &admitted).filter(|_| leases.needs_permits());
-                let permitted = difference(&lists.holds, waiting);
-                // An address that waits for its units to stop still answers.
-                let may_wait =
-                    |one: &&IpAddr| leases.lease_end().is_some() && parts.services.has_units(**one);
-                let leaving = lists.leaving.iter().filter(may_wait);
-                let leaving = leaving.map(|address| (Mark::Held(Instant::NEVER), *address));
-                permitted.map(|address| (Mark::Held(since(address)), *address)).chain(leaving).collect()
+                let mark = |&address: &IpAddr| match parts.addresses.state(address, quorum) {
+                    AddressState::Open => Some((Mark::Held(since(&address)), address)),
+                    AddressState::Leaving if !self.is_barred(address) => {
+                        Some((Mark::Held(Instant::NEVER), address))
+                    }
+                    AddressState::Leaving
+                    | AddressState::Absent
+                    | AddressState::Wanted
+                    | AddressState::Suspended
+                    | AddressState::Leftover => None,
+                };
+                lists.holds.iter().chain(&lists.leaving).filter_map(mark).collect()
             }
         };
         // An address that is not served yet blocks like any other, but has no age, and so counts as no move.

@@ -204,10 +204,17 @@ impl PairRule {
     }
 
     /// Follows the lists that this node's heartbeats report. [`marks`](Self::marks) may change.
-    pub fn follow(&mut self, now: Instant, lists: &Lists, serves: impl Fn(IpAddr) -> bool) {
+    pub fn follow(
+        &mut self,
+        now: Instant,
+        lists: &Lists,
+        serves: impl Fn(IpAddr) -> bool,
+        still_answers: impl Fn(IpAddr) -> bool,
+    ) {
         for (address, slot) in self.groups.iter_mut().flatten() {
             (slot.is_assigned, slot.is_leaving) =
                 (lists.holds.contains(address), lists.leaving.contains(address));
+            slot.still_answers = (slot.is_assigned || slot.is_leaving) && still_answers(*address);
             slot.offer = match () {
                 () if lists.offers.contains(address) => Offer::Working,
                 () if lists.failed.contains(address) => Offer::ServesLast,
@@ -398,7 +405,8 @@ impl PairRule {
         }
 
         for (address, slot) in group {
-            let (before, was_held) = ((slot.mark, slot.is_free), slot.held_since().is_some());
+            let before = (slot.mark, slot.is_free, slot.is_defended);
+            let was_held = slot.held_since().is_some();
             let yields = yields || slot.is_barred;
             let wants = slot.is_assigned || slot.offer != Offer::None && !yields && now >= wants_from;
             let noticed = slot.wanted_since.or((it.times.notice == Duration::ZERO).then_some(now));
@@ -413,6 +421,10 @@ impl PairRule {
                 () => (is_apart && offer == Offer::ServesLast).then_some(Mark::Standby),
             };
             slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
+            slot.still_answers |= was_held && !holds;
+            // Another holder might yield to it, and then nobody would serve.
+            let is_contested = slot.is_barred || now < slot.partner_held.1;
+            slot.is_defended = slot.still_answers && !holds && !is_contested;
             if holds != was_held {
                 if holds { &mut steps.acquire } else { &mut steps.release }.push(*address);
                 steps.yielded.extend(gives_way.then_some(*address));
@@ -423,7 +435,7 @@ impl PairRule {
                 steps.flush |= now >= free_at;
                 self.wake_at(now, [free_at]);
             }
-            steps.changed |= before != (slot.mark, slot.is_free);
+            steps.changed |= before != (slot.mark, slot.is_free, slot.is_defended);
             self.wake_at(now, [slot.follow_partner(now, *address, is_apart, steps)]);
         }
     }
@@ -436,9 +448,10 @@ impl PairRule {
         self.index.get(&address).map(|(group, place)| &self.groups[*group][*place].1)
     }
 
-    /// What this node's beacons have to say.
+    /// What this node's beacons have to say. An address that is leaving has no age.
     pub fn marks(&self) -> impl Iterator<Item = (Mark<Instant>, IpAddr)> {
-        self.groups.iter().flatten().filter_map(|(address, slot)| Some((slot.mark?, *address)))
+        let mark = |slot: &Slot| if slot.is_defended { Some(Mark::Held(Instant::NEVER)) } else { slot.mark };
+        self.groups.iter().flatten().filter_map(move |(address, slot)| Some((mark(slot)?, *address)))
     }
 
     /// Whether this node may assign an address to itself while it leads alone.
@@ -448,7 +461,8 @@ impl PairRule {
     }
 
     /// Whether this node's beacons block an address for the partner, which does not hold it either.
-    pub(super) fn defends(&self, now: Instant, address: IpAddr) -> bool {
+    #[must_use]
+    pub fn defends(&self, now: Instant, address: IpAddr) -> bool {
         self.slot(address).is_some_and(|slot| {
             (slot.is_assigned || slot.is_leaving) && !slot.lacks_carrier && now >= slot.partner_held.1
         })

@@ -46,6 +46,12 @@ pub(super) struct Slot {
     pub(super) offer: Offer,
     pub(super) is_assigned: bool,
     pub(super) is_leaving: bool,
+    /// It has been given up, but still answers under the same lease.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) still_answers: bool,
+    /// Its beacons hold it for that reason, whatever `mark` is.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) is_defended: bool,
     /// None of its interfaces has a carrier, so no beacon defends it.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) lacks_carrier: bool,

@@ -19,7 +19,7 @@ use crate::api::notice::Notice;
 use crate::context::Context;
 use crate::quorum::Quorum;
 
-/// A beacon, with only those addresses that this node may serve on its link.
+/// A beacon, with only those addresses that this node may serve or answer for on its link.
 struct Received<'a> {
     interface: &'a String,
     from: Header<'a>,
@@ -49,8 +49,12 @@ impl Beacons {
         let Some(link) = self.links.get_mut(interface) else { return };
         let is_cut = parts.settings.plants.has(Plant::BeaconGrantIsCut);
         from.grant = from.grant.min(if is_cut { with_drift(leases.longest_grant()) } else { GRANT_MAX });
-        let is_here =
-            |address| parts.local.configured(address).is_some_and(|one| one.interfaces.contains(interface));
+        let may_answer = |address| parts.addresses.state(address, quorum).may_answer();
+        // An address that a reload has removed may be on any link, until it has left.
+        let is_here = |address| match parts.local.configured(address) {
+            Some(one) => one.interfaces.contains(interface),
+            None => may_answer(address),
+        };
         let all = sections.iter().flat_map(|(mark, addresses)| addresses.iter().map(|one| (*one, *mark)));
         let marks: Vec<_> = all.filter(|(address, _)| is_here(*address)).collect();
 
@@ -86,7 +90,7 @@ impl Beacons {
         }
         for &(address, mark) in marks.iter().filter(|(_, mark)| !matches!(mark, Mark::Held(_))) {
             let asks = mark == Mark::Asked || mark == Mark::Wanted && relation != Relation::Partner;
-            link.is_urgent |= asks && leases.serves(address);
+            link.is_urgent |= asks && may_answer(address);
             self.regained.extend(link.conflicts.released(address, &from.sender).then_some(address));
         }
         // While a pair begins or ends, its other node follows other rules. What it wants is blocked all the same.

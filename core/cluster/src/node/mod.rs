@@ -31,7 +31,7 @@ macro_rules! beacon_parts {
             transport: &$node.transport,
             pace: &$node.pace,
             local: $node.addresses.local(),
-            services: $node.addresses.services(),
+            addresses: &$node.addresses,
             is_paused: $node.maintenance.is_paused(),
         }
     };

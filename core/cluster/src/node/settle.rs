@@ -165,6 +165,7 @@ impl Node {
                 self.addresses.block(&withdrawn);
                 self.quorum.close_blocked(&withdrawn);
             }
+            self.beacons.leftovers_changed();
             self.changes.record(self.quorum.report_withdrawal(cx, withdrawn));
         }
         self.apply_lease_effects(cx);
@@ -213,6 +214,7 @@ impl Node {
         self.moves.follow_quorum_gap(cx.now, changes, &self.peers, &self.addresses);
         if changes.acquired {
             self.addresses.block_leftovers(&self.quorum);
+            self.beacons.leftovers_changed();
             self.beacons.holders_changed();
             self.moves.observe_all_holders(cx.now, &overview!(self), &self.transport);
         }

@@ -1,4 +1,4 @@
-//! Fence, heartbeats, lifetimes and removals agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
+//! Fence, heartbeats, beacons, lifetimes and removals agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
 //!
 //! The daemon says in which state an address is, and this compares that with what its host does. The rows of units, hooks and
 //! sockets have their own rules, in the files of those names.
@@ -8,20 +8,27 @@ use std::net::IpAddr;
 
 use standin_base::time::Duration;
 use standin_cluster::{AddressState, Cluster, Fence, Notice};
+use standin_leases::Leases;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use crate::beacons::capture::{Mark, PAIRED, REPLY};
 use crate::check::observe::observer::{Daemon, Observer};
 use crate::check::observe::timeline::{Since, before};
 use crate::check::{Rule, Verdict};
 use crate::daemon::{Simulated, daemon};
+use crate::host;
 
 /// So many addresses are followed. With all of a thousand, each change would cost as much as a failover.
 const FOLLOWED: usize = 6;
 /// The time in which a daemon that runs has finished the job that was under way.
 const JOB_ENDS: Duration = Duration::from_secs(1);
+/// The longest interval between heartbeats.
+const HEARTBEAT: Duration = Duration::from_millis(115);
+/// Another holder's last beacon counts for no longer than this: the longest grant, and two seconds.
+const CONTEST_LASTS: Duration = Duration::from_secs(12);
 /// The lifetime of an address with `fence = "kernel"`, and how much of it is left at least while it is renewed.
 const LIFETIME: Duration = Duration::from_secs(1);
 const LIFETIME_LEFT: Duration = Duration::from_millis(100);
@@ -39,6 +46,8 @@ struct Known {
     state: Since<AddressState>,
     /// When the daemon last began to remove it, since it was Open.
     removal: Option<Moment>,
+    /// When another host last had it open while this one had it too.
+    shared: Option<Moment>,
 }
 
 /// One address on one host, now.
@@ -55,7 +64,11 @@ struct Case<'a, M: Simulated> {
 impl<M: Simulated> Case<'_, M> {
     /// What the host does against the table.
     fn mismatch(&self) -> Option<&'static str> {
-        self.fence().or_else(|| self.heartbeat()).or_else(|| self.lifetime()).or_else(|| self.removal())
+        self.fence()
+            .or_else(|| self.heartbeat())
+            .or_else(|| self.beacon())
+            .or_else(|| self.lifetime())
+            .or_else(|| self.removal())
     }
 
     fn fence(&self) -> Option<&'static str> {
@@ -76,12 +89,7 @@ impl<M: Simulated> Case<'_, M> {
     }
 
     fn heartbeat(&self) -> Option<&'static str> {
-        let leases = self.machine.leases()?;
-        // The next heartbeat is yet to report the last change.
-        if leases.lists_revision().0 != leases.changes() {
-            return None;
-        }
-        let lists = leases.lists();
+        let lists = self.reported_leases()?.lists();
         let [holds, coming, leaving] =
             [&lists.holds, &lists.coming, &lists.leaving].map(|list| list.contains(&self.address));
         let it = self.seen.hosts.get(self.host);
@@ -98,6 +106,44 @@ impl<M: Simulated> Case<'_, M> {
             AddressState::Leftover => true,
         };
         (!is_right).then_some("its heartbeats say otherwise")
+    }
+
+    fn beacon(&self) -> Option<&'static str> {
+        let leases = self.reported_leases()?;
+        let rounds = &host::activity(self.world, self.host)?.beacons.rounds;
+        let round = rounds.iter().find(|it| it.port == 0 && !it.has(REPLY))?;
+        // Beacons follow the lists, which the next heartbeat brings up to date.
+        if round.at <= self.known.state.since + HEARTBEAT {
+            return None;
+        }
+        let is_held = round.marks(Mark::Held, self.address);
+        let interface = &self.seen.layout.interfaces[0];
+        let is_on_link = || {
+            self.world
+                .host(self.host)
+                .kernel
+                .addresses()
+                .any(|it| it.address == self.address && it.interface == *interface)
+        };
+        match self.known.state.value {
+            AddressState::Open => (!is_held && is_on_link()).then_some("its beacons do not hold it"),
+            AddressState::Leaving => {
+                let is_contested = self.known.shared.is_some_and(|at| round.at.since(at) < CONTEST_LASTS);
+                (!is_held && is_on_link() && !is_contested).then_some("its beacons do not hold it")
+            }
+            AddressState::Absent
+            | AddressState::Wanted
+            | AddressState::Suspended
+            | AddressState::Leftover => {
+                let is_admitted_again = round.has(PAIRED) && leases.is_admitted(self.address);
+                (is_held && !is_admitted_again).then_some("its beacons hold it")
+            }
+        }
+    }
+
+    /// The leases, unless the next heartbeat is yet to report their last change.
+    fn reported_leases(&self) -> Option<&Leases> {
+        self.machine.leases().filter(|leases| leases.lists_revision().0 == leases.changes())
     }
 
     fn lifetime(&self) -> Option<&'static str> {
@@ -138,7 +184,8 @@ impl LifeCycle {
         for &address in world.watched().iter().take(FOLLOWED) {
             self.looked += 1;
             let state = machine.address_state(address);
-            let new = || Known { life, state: Since { value: state, since: now }, removal: None };
+            let new =
+                || Known { life, state: Since { value: state, since: now }, removal: None, shared: None };
             let known = self.known.entry((host, address)).or_insert_with(new);
             if known.life != life {
                 *known = new();
@@ -146,6 +193,14 @@ impl LifeCycle {
             known.state.set(now, state);
             if state == AddressState::Open {
                 known.removal = None;
+            }
+            let is_open = |other| {
+                other != host
+                    && daemon(world, other)
+                        .is_some_and(|(it, _)| it.address_state(address) == AddressState::Open)
+            };
+            if matches!(state, AddressState::Open | AddressState::Leaving) && world.members().any(is_open) {
+                known.shared = Some(now);
             }
             if let Some(wrong) = (Case { seen, world, host, machine, has_lease, address, known }).mismatch() {
                 let what = format!("{address} is {state:?} on {host}, but {wrong}");
