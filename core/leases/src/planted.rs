@@ -206,4 +206,6 @@ plants! {
     LastHolderIsNotPreferred "last-holder-is-not-preferred",
     /// An address counts as available while its units start.
     StartCountsAsAvailable "start-counts-as-available",
+    /// The standby of a pair does not wait for its partner's beacons after a stall that is shorter than its lease.
+    StallCountsAsSilence "stall-counts-as-silence",
 }

@@ -204,6 +204,7 @@ impl Kit for ClusterKit {
         Plant::OldSocketsReturn.name(),
         Plant::LastHolderIsNotPreferred.name(),
         Plant::StartCountsAsAvailable.name(),
+        Plant::StallCountsAsSilence.name(),
     ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),

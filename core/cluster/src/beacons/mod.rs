@@ -52,7 +52,6 @@ use self::senders::{Senders, is_same_cluster};
 use crate::addresses::Addresses;
 use crate::addresses::life_cycle::AddressState;
 use crate::addresses::local::LocalAddresses;
-use crate::api::config::Fence;
 use crate::api::host::Job;
 use crate::changes::Changed;
 use crate::context::Context;
@@ -140,9 +139,12 @@ impl Beacons {
         }
     }
 
-    /// Notes how late this node runs. To be called before each input.
-    pub(crate) fn record_stall(&mut self, now: Instant, late: Duration) {
+    /// Notes how `late` this node runs, and the `gap` since its last input. To be called before each input.
+    pub(crate) fn record_stall(&mut self, now: Instant, late: Duration, gap: Duration, parts: &Parts<'_>) {
         self.links.values_mut().for_each(|link| link.record_stall(now, late));
+        if let Some(partner) = &mut self.partner {
+            partner.record_gap(now, gap, parts);
+        }
     }
 
     /// Follows the configuration, the interfaces, the node list and the lease. To be called before offers are computed.
@@ -298,11 +300,7 @@ impl Beacons {
     #[inline(never)]
     fn listen(&mut self, now: Instant, parts: &Parts<'_>, these: impl Fn(IpAddr) -> bool) {
         if let Some(partner) = &mut self.partner {
-            // It has the same file, but its kernel may lack the packet fence.
-            let config = &parts.settings.config;
-            let assumed = config.lease_timing(partner.address, Fence::Guard).grant();
-            let own = config.lease_timing(parts.settings.endpoint.ip(), parts.pace.fence()).grant();
-            partner.rule.listen(now + partner.grant_or(assumed).max(own), these);
+            partner.rule.listen(now + partner.listening_time(parts), these);
         }
     }
 

@@ -9,9 +9,11 @@ use standin_leases::message::Report;
 use standin_leases::timing::with_drift;
 use standin_leases::{Leases, Plants};
 
+use super::Parts;
 use super::frame::{Header, Sender};
 use super::pair_rule::{PairRule, Situation, Steps, Times};
 use super::rivals::Rivals;
+use crate::api::config::Fence;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
@@ -26,6 +28,8 @@ const TAG: u8 = 10;
 const DAEMON_TAG: u8 = 11;
 /// For so long after its last heartbeat or beacon, no node of another cluster can be taken for the partner.
 const PRESENT_FOR: Duration = Duration::from_millis(1_500);
+/// A heartbeat may wait 5 ms for the partner's, and a timer may be late without any stall.
+const TIMER_SLACK: Duration = Duration::from_millis(15);
 /// More than any timing, fence and number of addresses need.
 pub(super) const GRANT_MAX: Duration = Duration::from_secs(10);
 
@@ -175,8 +179,25 @@ impl Partner {
     }
 
     /// For how long it may serve without sending anything; `assumed` until it has been heard.
-    pub(super) fn grant_or(&self, assumed: Duration) -> Duration {
+    fn grant_or(&self, assumed: Duration) -> Duration {
         self.grant.unwrap_or(assumed).max(self.stated_grant)
+    }
+
+    /// For how long this node has to listen if it may have missed beacons.
+    pub(super) fn listening_time(&self, parts: &Parts<'_>) -> Duration {
+        // It has the same file, but its kernel may lack the packet fence.
+        let config = &parts.settings.config;
+        let assumed = config.lease_timing(self.address, Fence::Guard).grant();
+        let own = config.lease_timing(parts.settings.endpoint.ip(), parts.pace.fence()).grant();
+        self.grant_or(assumed).max(own)
+    }
+
+    /// This node has had no input for `gap`. Its own heartbeats wake it, so a longer gap than theirs is a stall. A paused
+    /// machine loses the frames of that time.
+    pub(super) fn record_gap(&mut self, now: Instant, gap: Duration, parts: &Parts<'_>) {
+        if gap > parts.pace.timing().heartbeat + TIMER_SLACK {
+            self.rule.listen_after_stall(now + self.listening_time(parts));
+        }
     }
 
     pub(super) fn put_fields(&self, daemon: u64, fields: &mut Vec<u8>) {

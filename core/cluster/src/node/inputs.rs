@@ -141,10 +141,9 @@ impl Node {
         }
         let due = self.quorum.leases().heartbeat_due().max(self.clock.last_input);
         self.pace.record_stall(cx.now, cx.now.since(due));
-        self.beacons.record_stall(cx.now, cx.now.since(due));
-        if cx.now.since(core::mem::replace(&mut self.clock.last_input, cx.now))
-            > self.pace.timing().heartbeat.times(2)
-        {
+        let gap = cx.now.since(core::mem::replace(&mut self.clock.last_input, cx.now));
+        self.beacons.record_stall(cx.now, cx.now.since(due), gap, &beacon_parts!(self));
+        if gap > self.pace.timing().heartbeat.times(2) {
             self.clock.grace_ends = cx.now + self.pace.timing().heartbeat.times(2);
         }
         self.transport.clear_tunneled();
