@@ -180,7 +180,7 @@ groups:
           summary: "A host of {{ $labels.job }} runs, but cannot join: {{ $labels.kind }}"
           description: "Its cluster key, its `nodes` or its release differ from the others'. `standin status` names the host and the remedy."
       - alert: StandinConfigurationDiffers
-        expr: max by (job, kind) (standin_problem{kind=~"config_differs|fewer_addresses|nodes_pending|former_partner|not_voting|key_missing|timing_pending"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"config_differs|fewer_addresses|nodes_pending|former_partner|awaits_contact|not_voting|key_missing|timing_pending"}) > 0
         for: 10m
         labels:
           severity: warning

@@ -70,6 +70,9 @@ pub struct Membership {
     storage: Storage,
     /// Whether the two-node rule applies.
     is_pair: bool,
+    /// See [`Membership::require_contact`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    awaits_contact: bool,
     /// The nodes that this node's configuration names.
     configured: Vec<IpAddr>,
     /// Their [`nodes_digest`].
@@ -156,6 +159,7 @@ impl Membership {
             name: list.name(),
             promised: core::mem::take(&mut list.promised),
             is_pair: is_in_pair(&list, me, configured),
+            awaits_contact: false,
             list,
             accepted: None,
             proposal: None,
@@ -198,7 +202,8 @@ impl Membership {
     /// Passes on to the leases whether this node votes, whether two voters are a pair, and the earliest term in which a list can be proposed.
     fn constrain(&self, now: Instant, leases: &mut Leases) {
         // A reload takes no address from a cluster that is just being founded.
-        leases.voters.set_abstaining(self.is_blank() && !self.trusts_file(leases) && !leases.is_active(now));
+        let waits_to_join = self.is_blank() && !self.trusts_file(leases) && !leases.is_active(now);
+        leases.voters.set_abstaining(waits_to_join || self.awaits_contact);
         leases.quarantine.set_blank(self.is_blank());
         leases.voters.set_pair(self.is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair));
         leases.skip_to_term(self.list.made.max(self.promised).term);
@@ -502,6 +507,7 @@ impl Membership {
         out: &mut Vec<Effect>,
     ) {
         (self.accepted, self.proposal) = (None, None);
+        self.awaits_contact = false;
         let Some(me) = list.find(self.me) else { return self.leave(now, &list, leases, out) };
         // The partner has removed this node and added it again, while it may have been serving alone. Or a node of a
         // pair has missed this node's promotion, and made a later list by itself.
@@ -563,6 +569,7 @@ impl Membership {
         self.informed.clear();
         self.peers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
         self.strangers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
+        self.poll_contact(now);
         self.constrain(now, leases);
         self.store(now, leases, out);
         self.ask_for_lists(now, leases, out);

@@ -100,7 +100,8 @@ const RISKS: [Named<Risk>; 6] = [
     (|it| matches!(it, Risk::CannotRestart { .. }), "cannot-restart"),
 ];
 
-const WARNINGS: [Named<Warning>; 32] = [
+const WARNINGS: [Named<Warning>; 33] = [
+    (|it| matches!(it, Warning::AwaitsContact), "awaits-contact"),
     (|it| matches!(it, Warning::Unavailable { .. }), "unavailable"),
     (|it| matches!(it, Warning::PermitRefused { .. }), "permit-refused"),
     (|it| matches!(it, Warning::AddressReadded { .. }), "address-readded"),

@@ -386,5 +386,8 @@ problems! {
             why: String,
         } => "clients get no service at {}: on node {node}, {why}",
             summarise(addresses.iter().copied()).unwrap_or_default();
+        /// This node has started without beacons, and its file adds nodes to the pair that it has stored. It has heard none of them.
+        "awaits_contact" AwaitsContact => "this node serves nothing until it hears another, because its file adds nodes to its \
+            stored pair, and without beacons it cannot see whether they serve: let their heartbeats pass";
     }
 }

@@ -97,6 +97,9 @@ impl Quorum {
         let Joining { own, file, stored, timing, incarnation, plants } = joining;
         let mut membership = Membership::new(own, &file.nodes, stored);
         membership.set_new_cluster(file.new_cluster);
+        if !file.beacons {
+            membership.require_contact();
+        }
         let mut leases = membership.start_leases(now, timing, incarnation, plants)?;
         leases.require_admission();
         // Permits would hide the other planted bugs, whose rules still protect older peers.

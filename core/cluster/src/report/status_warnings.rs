@@ -61,6 +61,7 @@ impl Overview<'_> {
         {
             warnings.push(Warning::NodesPending);
         }
+        warnings.extend(self.quorum.membership().awaits_contact().then_some(Warning::AwaitsContact));
         let joining = status.nodes.iter().filter(|node| !node.votes && nodes.contains(&node.address));
         let pair = self.quorum.mode() == Mode::Pair;
         if !self.quorum.membership().is_removed() {

@@ -18,6 +18,36 @@ pub(super) fn is_in_pair(list: &NodeList, me: IpAddr, configured: &[IpAddr]) -> 
 }
 
 impl Membership {
+    /// This node starts without beacons. If it has stored a pair, but its file names more nodes, those may have ended the pair
+    /// while it was off, and nothing would show that they serve. It then takes no lease until it hears one of them.
+    ///
+    /// A file that only removes or replaces the partner causes no wait. To be called before the leases start.
+    #[doc(hidden, alias = "internal")]
+    pub const fn require_contact(&mut self) {
+        self.awaits_contact = self.is_growing_pair();
+    }
+
+    /// Whether that wait lasts.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub const fn awaits_contact(&self) -> bool {
+        self.awaits_contact
+    }
+
+    const fn is_growing_pair(&self) -> bool {
+        self.is_pair && self.configured.len() > 2
+    }
+
+    /// Ends the wait if a node of the file is heard that knows no later list. Adopting one ends it too, as does a forced quorum.
+    pub(super) fn poll_contact(&mut self, now: Instant) {
+        let knows_no_other = |node: &IpAddr| {
+            self.peer(now, *node).is_some_and(|peer| peer.list == self.name || peer.says.founded == 0)
+        };
+        if self.awaits_contact && (!self.is_growing_pair() || self.configured.iter().any(knows_no_other)) {
+            self.awaits_contact = false;
+        }
+    }
+
     /// Whether two voters need each other although the configuration names only them.
     pub(super) fn awaits_pair(&self) -> bool {
         !self.is_pair && self.list.is_pair_of(&self.configured) && self.list.matches(&self.configured)
