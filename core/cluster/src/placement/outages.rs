@@ -3,6 +3,9 @@
 //! Nodes do not recover at the same instant, so the others wait a moment for it. They do not where only one node at a time
 //! can serve, as with a database's primary: there the gap between two holders is a switchover.
 //!
+//! A node of a pair gets its next lease at once, so its lapse looks like no outage. The last holder is preferred then too, but
+//! not awaited.
+//!
 //! Every node follows the outages, because any may lead next.
 
 use alloc::collections::BTreeMap;
@@ -46,6 +49,9 @@ struct Inputs {
     has_lease: bool,
     /// Counted only around an outage. Peers die after the lease ends, and return after it does, with no offer changing.
     live_peers: Option<usize>,
+    /// In a pair, the incarnations of this node and of its partner.
+    #[cfg_attr(feature = "serde", serde(default))]
+    incarnations: Option<(u64, u64)>,
 }
 
 impl Outages {
@@ -55,15 +61,19 @@ impl Outages {
         let has_lease = leases.lease_end().is_some();
         let live_peers = (!has_lease || !self.waits.is_empty())
             .then(|| leases.others().filter(|other| leases.is_live(now, *other)).count());
-        let inputs = Inputs { offers: leases.offers_changed(), has_lease, live_peers };
-        if is_enabled && self.followed.replace(inputs) != Some(inputs) {
-            self.follow(now, config, leases);
+        let partner = leases.partner().and_then(|partner| leases.report_of(partner));
+        let incarnations = partner.map(|report| (leases.incarnation(), report.life));
+        let inputs = Inputs { offers: leases.offers_changed(), has_lease, live_peers, incarnations };
+        if is_enabled && self.followed != Some(inputs) {
+            let before = self.followed.replace(inputs).and_then(|inputs| inputs.incarnations);
+            let has_lapsed = before.zip(incarnations).is_some_and(|(before, after)| before != after);
+            self.follow(now, config, leases, has_lapsed);
         }
         self.due.take_if(|due| now >= *due).is_some()
     }
 
     #[inline(never)]
-    fn follow(&mut self, now: Instant, config: &Config, leases: &Leases) {
+    fn follow(&mut self, now: Instant, config: &Config, leases: &Leases, has_lapsed: bool) {
         let own =
             Report { leased: leases.lease_end().is_some(), lists: Some(leases.lists()), ..Report::default() };
         let live = leases.others().filter(|other| leases.is_live(now, *other));
@@ -79,10 +89,11 @@ impl Outages {
             if eligible > 0 && is_held {
                 self.waits.remove(&address);
                 continue;
-            } else if eligible == 0 {
+            } else if eligible == 0 || has_lapsed {
                 let had_standby =
                     self.alone_since.get(&address).is_none_or(|since| now.since(*since) < ALONE_FOR);
-                self.waits.entry(address).or_insert((Instant::NEVER, had_standby));
+                let until = if eligible == 0 { Instant::NEVER } else { now };
+                self.waits.entry(address).or_insert((until, had_standby));
             }
             if let Some((until, _)) = self.waits.get_mut(&address) {
                 let is_impaired =
