@@ -172,6 +172,43 @@ fn every_bug_planted_in_a_cluster_is_found() {
     });
 }
 
+/// With permits, the seeds of these bugs do no harm. Most are safety rules of the leases, which permits make a second guard.
+const MASKED_BY_PERMITS: [&str; 11] = [
+    "clone-is-believed",
+    "early-query-waits",
+    "gives-unheard",
+    "grant-shrinks",
+    "incarnation-is-reused",
+    "lease-revives",
+    "lease-without-margin",
+    "one-file-suffices",
+    "outdated-report-is-a-move",
+    "placement-outlives-restart",
+    "reckless-leader-is-obeyed",
+];
+
+#[test]
+#[ignore = "slow: another run for each bug"]
+fn slow_bugs_planted_in_a_cluster_are_found_with_permits() {
+    parallel::for_each(ClusterKit::PLANTS, |&(plant, within)| {
+        let overrides = Overrides {
+            plant: Some(plant.to_owned()),
+            settings: vec![("keep-permits".to_owned(), "true".to_owned())],
+            ..Overrides::default()
+        };
+        let finds = |offset| {
+            let outcome = run_seed::<ClusterKit>(FIRST_CLUSTER_SEED + offset, &overrides, false);
+            matches!(outcome.expect("it can be planted").verdict.exit_status(), 1 | 2)
+        };
+        if MASKED_BY_PERMITS.contains(&plant) {
+            assert!(!finds(known_offset(plant)), "{plant} is no longer masked");
+        } else {
+            let mut offsets = [known_offset(plant)].into_iter().chain(0..within);
+            assert!(offsets.any(finds), "{plant} was not found within {within} seeds");
+        }
+    });
+}
+
 #[test]
 fn an_address_that_stays_on_two_hosts_fails_a_run() {
     let story = "nodes 3; plant check-skipped\nat 60s address-add n0 public 10.1.0.10\nend 80s\n";

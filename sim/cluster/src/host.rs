@@ -289,6 +289,7 @@ impl Translator<Cluster> for Layout {
         let mut startup =
             Startup::new(self.address(files.copied_from.unwrap_or(host)), Config::clone(&files.config));
         (startup.drained, startup.plants) = (files.drained, self.plants);
+        startup.keeps_permits = self.keeps_permits;
         startup.drain_persists = has_stored_drain(disk);
         let version = disk.read(PAUSE_VERSION).ok().and_then(|bytes| bytes.try_into().ok());
         startup.pause_version = version.map_or(0, u64::from_le_bytes);

@@ -35,6 +35,7 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ("ip_nonlocal_bind", "true or false: the hosts' kernels let every address be bound"),
     ("oracle", "true, false, or one of the oracle's invariants, such as `address-returns`"),
     ("invariants", "true or false: the usual invariants are checked"),
+    ("keep-permits", "true or false: permits apply even with a planted bug that they mask"),
 ];
 
 /// Floating addresses for each host, unless `vips` is set.
@@ -73,6 +74,7 @@ pub struct Layout {
     pub(super) nonlocal_bind: bool,
     pub(super) lacks_gateway: bool,
     pub(super) plants: Plants,
+    pub(super) keeps_permits: bool,
     pub(super) restraint: Restraint,
     pub(super) first_leader: Option<HostId>,
 }
@@ -158,6 +160,7 @@ impl Layout {
                 };
             }
             "invariants" => self.skips_invariants = !switch(value)?,
+            "keep-permits" => self.keeps_permits = switch(value)?,
             "node-addresses" => {
                 let address = |word: &str| word.parse().ok().filter(|address| options::is_unicast(*address));
                 self.hosts = value.split(',').map(address).collect::<Option<_>>()?;

@@ -54,6 +54,10 @@ pub struct Startup {
     pub stored_serial: Result<Vec<u8>, FileError>,
     /// A bug planted in the leases, to test the simulator's checkers.
     pub plants: Plants,
+    /// Permits apply although they may mask that bug.
+    #[doc(hidden, alias = "internal")]
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub keeps_permits: bool,
 }
 
 impl Startup {
@@ -78,6 +82,7 @@ impl Startup {
             shared_checks: None,
             stored_serial: Err(FileError::Missing),
             plants,
+            keeps_permits: false,
         }
     }
 }

@@ -61,7 +61,15 @@ impl Node {
         let timing = *pace.timing();
         let incarnation = host.time_of_day.saturating_add_unsigned(now.0).unsigned_abs();
         let had_stored_list = stored.is_some();
-        let joining = Joining { own, file: config, stored, timing, incarnation, plants: startup.plants };
+        let joining = Joining {
+            own,
+            file: config,
+            stored,
+            timing,
+            incarnation,
+            plants: startup.plants,
+            keeps_permits: startup.keeps_permits,
+        };
         let quorum = Quorum::new(now, joining)?;
         let addresses = Addresses::new(cx, startup, local, had_stored_list, quorum.leases().voters().len());
         let mut node = Self {

@@ -43,6 +43,7 @@ pub(crate) struct Joining<'a> {
     /// Higher than at any earlier start.
     pub(crate) incarnation: u64,
     pub(crate) plants: Plants,
+    pub(crate) keeps_permits: bool,
 }
 
 /// The leases and the membership, with the effects that they have asked for.
@@ -94,7 +95,7 @@ pub(crate) struct Changes {
 impl Quorum {
     /// Joins with the stored list if that names this node, else with the file's nodes. None if neither names it.
     pub(crate) fn new(now: Instant, joining: Joining<'_>) -> Option<Self> {
-        let Joining { own, file, stored, timing, incarnation, plants } = joining;
+        let Joining { own, file, stored, timing, incarnation, plants, keeps_permits } = joining;
         let mut membership = Membership::new(own, &file.nodes, stored);
         membership.set_new_cluster(file.new_cluster);
         if !file.beacons {
@@ -103,7 +104,7 @@ impl Quorum {
         let mut leases = membership.start_leases(now, timing, incarnation, plants)?;
         leases.require_admission();
         // Permits would hide the other planted bugs, whose rules still protect older peers.
-        if plants == Plants::default() || plants.has(Plant::RecklessLeader) {
+        if keeps_permits || plants == Plants::default() || plants.has(Plant::RecklessLeader) {
             leases.require_permits();
         }
         let (me, list_name) = (membership.list().find(own)?, membership.list().name());
@@ -398,7 +399,15 @@ mod tests {
         pub(crate) fn for_test() -> Self {
             let (own, config, plants) = (host(1), startup().config, startup().plants);
             let timing = config.lease_timing(own, Fence::Packets);
-            let joining = Joining { own, file: &config, stored: None, timing, incarnation: 1, plants };
+            let joining = Joining {
+                own,
+                file: &config,
+                stored: None,
+                timing,
+                incarnation: 1,
+                plants,
+                keeps_permits: false,
+            };
             Self::new(Instant::START, joining).unwrap()
         }
     }
