@@ -411,6 +411,12 @@ impl Cluster {
         self.node().map_or(AddressState::Absent, |node| node.address_state(address))
     }
 
+    /// Whether a permit for an address limits the fence's deadline; none while this node needs no permits.
+    #[doc(hidden, alias = "internal")]
+    pub fn has_permit(&self, address: IpAddr) -> Option<bool> {
+        self.node()?.quorum().has_permit(address)
+    }
+
     /// Whether the sockets of a released address may still exist.
     #[doc(hidden, alias = "internal")]
     pub fn keeps_sockets_of(&self, address: IpAddr) -> bool {

@@ -12,6 +12,7 @@
 //!
 //! | | Absent | Wanted | Open | Leaving | Suspended | Leftover |
 //! |---|---|---|---|---|---|---|
+//! | permit, in a majority | none | awaited | held | held | none | none |
 //! | fence, during a lease | passes¹ | passes¹ | passes¹ | passes | blocks | blocks² |
 //! | heartbeat³ | omits, also at the exit | `holds`, `coming` | `holds` | `leaving` | `leaving`⁴ | `leaving`⁴ |
 //! | beacon | never held⁵ | never held⁵ | held | held⁶ | never held | never held⁵ |

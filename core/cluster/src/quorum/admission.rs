@@ -286,6 +286,10 @@ impl Quorum {
         it.has_news = true;
     }
 
+    pub(crate) fn has_permit(&self, address: IpAddr) -> Option<bool> {
+        self.leases.needs_permits().then(|| self.admission.permits.is_open(address))
+    }
+
     /// Whether an address has lost its permit, so that its release must not wait.
     pub(crate) fn is_withdrawn(&self, address: IpAddr) -> bool {
         self.admission.withdrawn.contains(&address)

@@ -10,6 +10,7 @@ pub(super) const NAME: &str = "force-quorum";
 /// The share of the runs with three or more nodes that begin with it, in millionths.
 const SHARE: u32 = 70_000;
 const STREAM: u64 = 66;
+const TIMING_STREAM: u64 = 67;
 
 /// Perhaps begins a run with the sequence; always if no other is wanted.
 pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
@@ -27,6 +28,13 @@ pub(super) fn force_quorum(it: &mut Script<'_>) {
     let others = it.some(&without(&nodes, &[first]), 0, nodes.len() / 2 - 1);
     let survivors = [&[first], &others[..]].concat();
     let lost = without(&nodes, &survivors);
+    // The silence after the force must then be longer than the one at the start.
+    let raises_timing = Rng::new(it.rng.clone().bits(), TIMING_STREAM).chance(200_000);
+    if raises_timing {
+        it.wait(1_500, 2_000);
+        it.say("reconfigure all timing 1500ms");
+        it.wait(500, 1_000);
+    }
     if it.chance(35) {
         // Refused: the others are only cut off, and serve.
         it.apart(&survivors, |it| {
@@ -54,6 +62,9 @@ pub(super) fn force_quorum(it: &mut Script<'_>) {
     }
     it.each("disk-free", &full);
     come_back(it, &survivors, &lost);
+    if raises_timing {
+        it.say(&format!("reconfigure all timing {}", it.config().timing));
+    }
     it.rest();
 }
 

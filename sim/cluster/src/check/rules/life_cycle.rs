@@ -1,4 +1,4 @@
-//! Fence, heartbeats, beacons, lifetimes and removals agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
+//! Permits, fence, heartbeats, beacons, lifetimes and removals agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
 //!
 //! The daemon says in which state an address is, and this compares that with what its host does. The rows of units, hooks and
 //! sockets have their own rules, in the files of those names.
@@ -64,11 +64,18 @@ struct Case<'a, M: Simulated> {
 impl<M: Simulated> Case<'_, M> {
     /// What the host does against the table.
     fn mismatch(&self) -> Option<&'static str> {
-        self.fence()
+        self.permit()
+            .or_else(|| self.fence())
             .or_else(|| self.heartbeat())
             .or_else(|| self.beacon())
             .or_else(|| self.lifetime())
             .or_else(|| self.removal())
+    }
+
+    /// This includes the addresses that a pair or a single node had when it began to need a majority.
+    fn permit(&self) -> Option<&'static str> {
+        let may_answer = matches!(self.known.state.value, AddressState::Open | AddressState::Leaving);
+        (may_answer && !self.machine.has_permit(self.address)?).then_some("it has no permit")
     }
 
     fn fence(&self) -> Option<&'static str> {
@@ -111,7 +118,8 @@ impl<M: Simulated> Case<'_, M> {
     fn beacon(&self) -> Option<&'static str> {
         let leases = self.reported_leases()?;
         let rounds = &host::activity(self.world, self.host)?.beacons.rounds;
-        let round = rounds.iter().find(|it| it.port == 0 && !it.has(REPLY))?;
+        // Pings and replies do not list the sender's addresses.
+        let round = rounds.iter().find(|it| it.port == 0 && !it.has(REPLY) && !it.sections.is_empty())?;
         // Beacons follow the lists, which the next heartbeat brings up to date.
         if round.at <= self.known.state.since + HEARTBEAT {
             return None;

@@ -86,6 +86,8 @@ struct Node {
     /// The name of its list, since when it has sent that, and its voters.
     list: Option<(u64, Instant)>,
     voters: Vec<(Member, Option<HostId>)>,
+    /// The generation of its last committed list, which a forced quorum raises.
+    generation: Option<u64>,
     peers: Vec<Peer>,
     heartbeats: VecDeque<Heartbeat>,
     times: Times,
@@ -148,6 +150,7 @@ impl Rule for Protocol {
         if has_been_alone || node.list.is_none_or(|(name, _)| name != sent.envelope.voters) {
             node.list = Some((sent.envelope.voters, sent.clock));
             node.change_list(seen, sent);
+            node.follow_generation(sent, has_been_alone);
         }
         let verdict = node.check_duties(sent).and(node.send(seen, sent, to));
         if node.list.is_some_and(|(_, since)| since == sent.clock) {
@@ -179,6 +182,23 @@ impl Node {
         (self.lease_end, self.duties) = (sent.daemon.lease_end(), Duties::default());
         for peer in &mut self.peers {
             (peer.grant_ends.0, peer.denied_until, peer.refused) = (Instant::START, Instant::START, None);
+        }
+    }
+
+    /// A forced list repeats the start-up silence, which covers the timing that the file has by then.
+    fn follow_generation(&mut self, sent: &Sent<'_>, has_been_alone: bool) {
+        let list = sent.daemon.node_list().filter(|list| list.is_committed());
+        let before = std::mem::replace(&mut self.generation, list.map(NodeList::generation));
+        let is_forced = before.zip(self.generation).is_some_and(|(before, after)| before != after);
+        if is_forced && !has_been_alone {
+            let long = if let TimingProfile::Failover(time) = sent.daemon.config().timing {
+                time
+            } else {
+                USUAL_LIMIT
+            };
+            // The list has changed since the last heartbeat.
+            let changed = self.heartbeats.back().map_or(Instant::START, |last| last.clock);
+            self.silent_until = self.silent_until.max(changed + long.max(USUAL_LIMIT));
         }
     }
 
@@ -292,6 +312,14 @@ impl Node {
             let is_granted = self.is_quorum(|host| self.peers[host.index()].supports_until >= end);
             require(is_granted, GRANTS, sent, "has a longer lease than a majority has granted")?;
         }
+        // A sole voter sends no grants or votes that would show its silence.
+        let is_silent = self.voters.len() == 1 && sent.clock < self.silent_until;
+        require(
+            !is_silent || report.lists().holds.is_empty(),
+            SILENCE,
+            sent,
+            "serves during its start-up silence",
+        )?;
         require(
             report.leased || report.lists().holds.is_empty(),
             GRANTS,
