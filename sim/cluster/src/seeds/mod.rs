@@ -9,6 +9,7 @@ mod beacons;
 mod claims;
 mod clients;
 mod clones;
+mod dense_changes;
 mod families;
 mod first;
 mod force;
@@ -71,7 +72,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 74] = [
+const SEQUENCES: [Sequence; 75] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -194,6 +195,7 @@ const SEQUENCES: [Sequence; 74] = [
     sequence(leaders::SLOW_EXPIRY, |_| 0, leaders::slow_expiry),
     sequence(pair_changes::NAME, |_| 0, pair_changes::change_pair),
     sequence(lasting::NAME, |_| 0, lasting::lasting_faults),
+    sequence(dense_changes::NAME, |_| 0, dense_changes::dense_change),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -240,6 +242,7 @@ pub(super) fn draw_sequences(
     old_lists::draw(&mut script, rng.clone().bits(), &allowed);
     leaders::draw(&mut script, rng.clone().bits(), &allowed);
     lasting::draw(&mut script, rng.clone().bits(), &allowed);
+    dense_changes::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());
