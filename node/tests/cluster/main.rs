@@ -16,6 +16,7 @@ mod fence;
 mod force_quorum;
 #[path = "../../../tests/frozen/surface/mod.rs"]
 mod frozen;
+mod graceful_stop;
 mod heartbeats;
 mod history;
 mod host_network;
@@ -40,6 +41,7 @@ mod reload;
 mod resets;
 mod samba;
 mod stalls;
+mod standby_roles;
 mod surface;
 mod timing;
 mod transcript;

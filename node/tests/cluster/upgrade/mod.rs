@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 
 use standin_testbed::{CommandOutput, Program, Testbed};
 
+use crate::common::bed::standind;
+use crate::graceful_stop::stop_as_leader_and_as_follower;
 use crate::transcript;
 
 /// The oldest release that a cluster can be upgraded from node by node.
@@ -36,4 +38,16 @@ fn standin(bed: &Testbed, node: usize, arguments: &str) -> CommandOutput {
 #[ignore = "slow: needs builds of earlier releases"]
 fn slow_the_recorded_session_of_the_ctdb_tool_is_that_of_908dc854() {
     transcript::replay("tool-previous", &release(OLDEST));
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_6d48baaa_does_not_report_a_graceful_stop_of_this_build_as_a_loss() {
+    stop_as_leader_and_as_follower("stop-new", &standind(), &release("6d48baaa"));
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_this_build_does_not_report_a_graceful_stop_of_6d48baaa_as_a_loss() {
+    stop_as_leader_and_as_follower("stop-old", &release("6d48baaa"), &standind());
 }
