@@ -12,7 +12,8 @@
 //!    without a break: that is its [permit](Permits::permit_end). It is silent before a heartbeat omits it.
 //!
 //! Two majorities share a voter, which has one reservation for each address. `tests/proof/permits.py` proves that this
-//! suffices, with the same names. `docs/no-split-brain.md` explains both.
+//! suffices, with the same names, and `changes.py` beside it that it does while the voters change. `docs/no-split-brain.md`
+//! explains the rule and the proofs.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
