@@ -68,6 +68,7 @@ impl Node {
                 &self.settings.config,
                 self.health.criteria(),
                 (&self.beacons, self.addresses.preferred_holders(&self.settings)),
+                &self.peers,
                 &mut self.quorum,
             );
             self.apply_lease_effects(cx);

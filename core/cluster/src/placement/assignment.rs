@@ -107,6 +107,7 @@ impl Assignment {
         config: &Config,
         criteria: &Criteria,
         (beacons, last_holders): (&Beacons, Option<&LastHolders>),
+        peers: &Peers,
         quorum: &mut Quorum,
     ) {
         self.stranded.poll(now, quorum);
@@ -114,7 +115,7 @@ impl Assignment {
         if !self.failback.has_started() && leases.lease_end().is_some() {
             self.failback.poll_startup(now, leases.all_report(now, has_arrived));
         }
-        if self.outages.poll(now, config, leases, last_holders.is_some()) {
+        if self.outages.poll(now, config, leases, last_holders, peers) {
             self.invalidate();
         }
         if !leases.leads() {

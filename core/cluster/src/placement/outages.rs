@@ -18,9 +18,11 @@ use standin_leases::lists::{Addresses, Lists};
 use standin_leases::message::Report;
 use standin_leases::{Leases, Member};
 
+use crate::addresses::last_holders::LastHolders;
 use crate::api::config::Config;
 use crate::api::node_flags::NodeFlags;
 use crate::transport::heartbeat::NodeState;
+use crate::transport::peers::{Peer, Peers};
 
 /// How much later than the first node the last holder may become eligible.
 const LAST_HOLDER_WAIT: Duration = Duration::from_secs(1);
@@ -57,23 +59,38 @@ struct Inputs {
 impl Outages {
     /// Follows the nodes' offers. Returns whether a wait has ended, so that the addresses have to be placed again.
     #[inline]
-    pub(super) fn poll(&mut self, now: Instant, config: &Config, leases: &Leases, is_enabled: bool) -> bool {
+    pub(super) fn poll(
+        &mut self,
+        now: Instant,
+        config: &Config,
+        leases: &Leases,
+        last_holders: Option<&LastHolders>,
+        peers: &Peers,
+    ) -> bool {
         let has_lease = leases.lease_end().is_some();
         let live_peers = (!has_lease || !self.waits.is_empty())
             .then(|| leases.others().filter(|other| leases.is_live(now, *other)).count());
         let partner = leases.partner().and_then(|partner| leases.report_of(partner));
         let incarnations = partner.map(|report| (leases.incarnation(), report.life));
         let inputs = Inputs { offers: leases.offers_changed(), has_lease, live_peers, incarnations };
-        if is_enabled && self.followed != Some(inputs) {
+        if last_holders.is_some() && self.followed != Some(inputs) {
             let before = self.followed.replace(inputs).and_then(|inputs| inputs.incarnations);
             let has_lapsed = before.zip(incarnations).is_some_and(|(before, after)| before != after);
-            self.follow(now, config, leases, has_lapsed);
+            let last_holder = |address| peers.get(last_holders?.of(address)?);
+            self.follow(now, config, leases, has_lapsed, last_holder);
         }
         self.due.take_if(|due| now >= *due).is_some()
     }
 
     #[inline(never)]
-    fn follow(&mut self, now: Instant, config: &Config, leases: &Leases, has_lapsed: bool) {
+    fn follow<'a>(
+        &mut self,
+        now: Instant,
+        config: &Config,
+        leases: &Leases,
+        has_lapsed: bool,
+        last_holder: impl Fn(IpAddr) -> Option<&'a Peer>,
+    ) {
         let own =
             Report { leased: leases.lease_end().is_some(), lists: Some(leases.lists()), ..Report::default() };
         let live = leases.others().filter(|other| leases.is_live(now, *other));
@@ -99,7 +116,8 @@ impl Outages {
                 let is_impaired =
                     |report: &&Report| report.leased && report.lists().refused.contains(&address);
                 let has_taker = eligible > 0 || reports.iter().any(is_impaired);
-                *until = if has_taker { (now + LAST_HOLDER_WAIT).min(*until) } else { Instant::NEVER };
+                *until =
+                    if has_taker { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
             }
         }
     }
@@ -151,6 +169,14 @@ impl Outages {
     pub(super) const fn next_deadline(&self) -> Option<Instant> {
         self.due
     }
+}
+
+/// The end of a wait that begins now. If the last holder has only just shut down, the others have missed a handover rather than
+/// had an outage. They then wait as for a dead holder, which is long enough for a restart.
+fn wait_end(now: Instant, last_holder: Option<&Peer>) -> Instant {
+    let stopped = last_holder.filter(|peer| peer.state.stopping);
+    let lease_end = stopped.and_then(|peer| Some(peer.heard? + peer.requested)).filter(|end| now < *end);
+    lease_end.unwrap_or(Instant::NEVER).min(now + LAST_HOLDER_WAIT)
 }
 
 /// Whether a node can serve an address, if only despite a `serve-last` check.
