@@ -2,7 +2,8 @@
 //!
 //! The real [`PairRule`] runs in steps of one tick. The leases are replaced by something worse: at any time a leader may assign
 //! the address to either node, or to both. Heartbeats pass, are lost or are held up without limit, in each direction. Beacons
-//! arrive within the notice. Daemons restart, die, and stall before an input or between a decision and its effects.
+//! arrive within the notice. Daemons restart, die, and stall before an input or between a decision and its effects. A paused
+//! machine loses what arrives. A drained address keeps answering while its units stop.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -16,6 +17,8 @@ const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 10));
 const TICK: Duration = Duration(1);
 const LEASE: Duration = Duration(7);
 const TIMES: Times = Times { grant: Duration(8), notice: Duration(2), repeat: TICK, consent: Duration(6) };
+/// Units take longer to stop than a grant lasts.
+const UNITS_STOP: Duration = Duration(10);
 /// Faults happen between the first two of these times, and their consequences are followed until the third.
 const BEGIN: Instant = Instant(20);
 const CALM: Instant = Instant(34);
@@ -50,7 +53,12 @@ struct Daemon {
     is_ordered: bool,
     assigned_after: u64,
     is_admitted: bool,
+    /// The address has been given up, and its units have stopped at this time.
+    leaves_at: Option<Instant>,
+    /// It has given the address up because of the partner's beacons.
+    has_yielded: bool,
     is_flushing: bool,
+    last_input: Instant,
     /// The number of the partner's newest heartbeat, and when it arrived.
     heard: (u64, Instant),
     apart_at: Instant,
@@ -64,6 +72,8 @@ struct Daemon {
 struct Host {
     daemon: Daemon,
     stalled_until: Instant,
+    /// The stall loses all that arrives.
+    is_paused: bool,
     path: Path,
     has_slow_beacons: bool,
     /// What it has sent and the other daemon has not read, each with the time of its arrival.
@@ -75,10 +85,12 @@ struct Host {
 enum Fault {
     Assign,
     Unassign,
+    Drain,
     Heartbeats(Path),
     BeaconDelayChanges,
     Restart { with_notice: bool },
     Stall { ticks: u64, before_effects: bool },
+    Pause { ticks: u64 },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -93,7 +105,7 @@ impl Daemon {
         let mut rule = PairRule::new(is_lower, plants);
         rule.configure(vec![vec![ADDRESS]]);
         rule.listen(now + TIMES.grant, |_| true);
-        Self { rule, started: now, incarnation: now, ..Self::default() }
+        Self { rule, started: now, incarnation: now, last_input: now, ..Self::default() }
     }
 
     const fn situation(&self) -> Situation {
@@ -127,9 +139,14 @@ impl Daemon {
     fn decide(&mut self, now: Instant, other: &mut Host) {
         if self.rule.confirm(now).is_some() {
             self.assign(now, false);
-            (self.incarnation, self.in_kernel) = (now, false);
+            (self.incarnation, self.in_kernel, self.leaves_at) = (now, false, None);
             self.rule.listen(now + TIMES.grant, |_| true);
         }
+        if now.since(self.last_input) > TICK {
+            self.rule.listen_after_stall(now + TIMES.grant);
+        }
+        self.last_input = now;
+        self.leaves_at.take_if(|at| now >= *at);
         let is_stuck = other.path == Path::Stuck;
         for (_, message) in other.messages.extract_if(.., |(at, _)| *at <= now && !is_stuck) {
             self.receive(now, message);
@@ -149,15 +166,22 @@ impl Daemon {
         }
         self.rule.sending(now, Some(now + LEASE));
         self.fence = self.rule.fence_end().expect("it has a lease");
-        let (names_address, hears) = (self.is_assigned, now.since(self.heard.1) < LEASE);
+        let names_address = self.is_assigned || self.leaves_at.is_some();
+        let hears = now.since(self.heard.1) < LEASE;
         let heartbeat = Message::Heartbeat { number: now.0, names_address, echo: self.heard.0, hears };
         self.effects = Some((heartbeat, self.rule.marks().next().map(|(mark, _)| mark.aged(now))));
     }
 
     fn poll(&mut self, now: Instant) {
-        self.rule.follow(now, &lists(self.is_assigned), |_| self.is_admitted);
+        let is_leaving = self.leaves_at.is_some() && !self.is_admitted;
+        let mut lists = lists(self.is_assigned);
+        if is_leaving && !self.is_assigned {
+            lists.leaving = std::mem::take(&mut lists.offers);
+        }
+        self.rule.follow(now, &lists, |_| self.is_admitted, |_| is_leaving);
         let steps = self.rule.poll(now, &self.situation());
         self.is_admitted = (self.is_admitted || !steps.acquire.is_empty()) && steps.release.is_empty();
+        self.has_yielded |= !steps.release.is_empty();
         self.is_flushing |= steps.flush;
     }
 }
@@ -180,7 +204,7 @@ impl Host {
             self.daemon.decide(now, other);
         }
         let (heartbeat, mark) = self.daemon.effects.take().expect("it has decided");
-        self.daemon.in_kernel = self.daemon.is_admitted;
+        self.daemon.in_kernel = self.daemon.is_admitted || self.daemon.leaves_at.is_some();
         let delay = if self.has_slow_beacons { TIMES.notice } else { TICK };
         self.beacons.extend(mark.map(|mark| (now + delay, mark)));
         self.send(now, heartbeat);
@@ -196,8 +220,11 @@ impl State {
         for first in 0..2 {
             let (now, [host, other]) = (self.now, self.both(first));
             if now >= host.stalled_until {
-                host.stalled_until = Instant::START;
+                (host.stalled_until, host.is_paused) = (Instant::START, false);
                 host.run(now, other);
+            } else if host.is_paused {
+                other.beacons.retain(|(arrival, _)| *arrival > now);
+                other.messages.retain(|(arrival, _)| *arrival > now || other.path == Path::Stuck);
             }
         }
         self.now += TICK;
@@ -215,6 +242,10 @@ impl State {
         match fault {
             Fault::Assign if runs && !host.daemon.is_assigned => host.daemon.is_ordered = true,
             Fault::Unassign if runs && host.daemon.is_assigned => host.daemon.assign(now, false),
+            Fault::Drain if runs && host.daemon.is_admitted => {
+                host.daemon.assign(now, false);
+                host.daemon.leaves_at = Some(now + UNITS_STOP);
+            }
             Fault::Heartbeats(path) if path != host.path => host.path = path,
             Fault::BeaconDelayChanges => host.has_slow_beacons ^= true,
             Fault::Restart { with_notice } => {
@@ -230,7 +261,15 @@ impl State {
                 }
                 host.stalled_until = now + Duration(ticks);
             }
-            Fault::Assign | Fault::Unassign | Fault::Heartbeats(_) | Fault::Stall { .. } => return None,
+            Fault::Pause { ticks } if runs => {
+                (host.stalled_until, host.is_paused) = (now + Duration(ticks), true);
+            }
+            Fault::Assign
+            | Fault::Unassign
+            | Fault::Drain
+            | Fault::Heartbeats(_)
+            | Fault::Stall { .. }
+            | Fault::Pause { .. } => return None,
         }
         Some(())
     }
@@ -274,7 +313,9 @@ impl Model for Search {
     fn actions(&self, state: &State, actions: &mut Vec<Self::Action>) {
         actions.extend((state.now < END).then_some(None));
         if state.faults_left > 0 && state.now < CALM {
-            let mut faults = vec![Fault::Assign, Fault::Unassign, Fault::BeaconDelayChanges];
+            let mut faults = vec![Fault::Assign, Fault::Unassign, Fault::Drain, Fault::BeaconDelayChanges];
+            // A longer pause ends the lease, as a stall does.
+            faults.push(Fault::Pause { ticks: 4 });
             faults.extend([Path::Clear, Path::Cut, Path::Stuck].map(Fault::Heartbeats));
             for flag in [false, true] {
                 faults.push(Fault::Restart { with_notice: flag });
@@ -296,16 +337,22 @@ impl Model for Search {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        vec![Property::always("one holder", |_, state: &State| state.holders() <= 1)]
+        vec![
+            Property::always("one holder", |_, state: &State| state.holders() <= 1),
+            // With one holder there is nobody to yield to: a late beacon of a leaving host must not look like one.
+            Property::always("nobody yields", |_, state: &State| {
+                state.hosts.iter().all(|host| !host.daemon.has_yielded)
+            }),
+        ]
     }
 }
 
-/// The steps to a split brain, if there are any.
+/// The steps to a split brain or a needless release, if there are any.
 fn search(faults: u8, plants: Plants) -> Option<String> {
     let checker =
         Search { faults, plants }.checker().finish_when(HasDiscoveries::AnyFailures).spawn_dfs().join();
     println!("{} states with {faults} faults", checker.unique_state_count());
-    let steps = checker.discovery("one holder")?.into_vec();
+    let steps = checker.discovery("one holder").or_else(|| checker.discovery("nobody yields"))?.into_vec();
     let faults: Vec<_> = steps.iter().filter_map(|(state, action)| Some((state.now, (*action)??))).collect();
     let first = steps[0].0.hosts.each_ref().map(|it| (it.daemon.in_kernel, it.path, it.has_slow_beacons));
     Some(format!("from {first:?}: {faults:?} until {:?}", steps.last()?.0.now))
@@ -334,9 +381,87 @@ fn a_pair_without_heartbeats_comes_to_serve() {
 #[test]
 #[ignore = "slow: searches for a minute"]
 fn slow_each_part_of_the_rule_is_needed() {
-    for plant in [Plant::WantsBlockNothing, Plant::PairDoesNotListen, Plant::LateBeaconRenews] {
+    for plant in [
+        Plant::WantsBlockNothing,
+        Plant::PairDoesNotListen,
+        Plant::LateBeaconRenews,
+        Plant::StallCountsAsSilence,
+    ] {
         let found = (1..=2).find_map(|faults| search(faults, Plants::with(plant)));
         assert!(found.is_some(), "{} is not found", plant.name());
+    }
+}
+
+/// A pair in which `holder` serves, and both nodes' heartbeats take `path`.
+fn serving_pair(holder: usize, path: Path, plants: Plants) -> State {
+    let is_meant = |state: &State| {
+        state.hosts[holder].daemon.in_kernel && state.hosts.iter().all(|host| host.path == path)
+    };
+    Search { faults: 0, plants }.init_states().into_iter().find(is_meant).unwrap()
+}
+
+#[test]
+fn a_paused_standby_waits_for_a_holder_that_hangs() {
+    let most_holders = |plants| {
+        let mut state = serving_pair(0, Path::Cut, plants);
+        (0..10).for_each(|_| state.tick());
+        state.inject(1, Fault::Pause { ticks: 4 }, plants).unwrap();
+        (0..3).for_each(|_| state.tick());
+        state.inject(0, Fault::Stall { ticks: 30, before_effects: true }, plants).unwrap();
+        let holders = (0..20).map(|_| {
+            state.tick();
+            state.holders()
+        });
+        let most = holders.max();
+        assert!(state.hosts[1].daemon.in_kernel, "the standby takes over");
+        most
+    };
+    assert_eq!(
+        [Plants::default(), Plants::with(Plant::StallCountsAsSilence)].map(most_holders),
+        [Some(1), Some(2)]
+    );
+}
+
+#[test]
+fn a_standby_that_stalls_again_and_again_takes_over() {
+    let plants = Plants::default();
+    let mut state = serving_pair(0, Path::Clear, plants);
+    state.inject(0, Fault::Stall { ticks: 100, before_effects: false }, plants).unwrap();
+    for _ in 0..8 {
+        state.inject(1, Fault::Stall { ticks: 2, before_effects: false }, plants).unwrap();
+        (0..3).for_each(|_| state.tick());
+    }
+    assert!(state.hosts[1].daemon.in_kernel);
+}
+
+/// A divided link gives a pair two holders. It is joined again while one of them waits for its units.
+#[test]
+fn a_holder_does_not_yield_to_a_leaving_host() {
+    let plants = Plants::default();
+    let roles = [(0, 0), (0, 1), (1, 0), (1, 1)];
+    for ((senior, leaving), is_served) in roles.into_iter().flat_map(|it| [(it, true), (it, false)]) {
+        let mut state = serving_pair(senior, Path::Cut, plants);
+        for _ in 0..15 {
+            state.tick();
+            state.hosts.iter_mut().for_each(|host| host.beacons.clear());
+        }
+        assert_eq!(state.holders(), 2);
+        state.inject(leaving, Fault::Drain, plants).unwrap();
+        // The higher node gives up a conflict after two grants.
+        state.hosts[leaving].daemon.leaves_at = Some(state.now + TIMES.grant.times(3));
+        for _ in 0..TIMES.grant.times(4).0 {
+            state.tick();
+            // An address has no age until it is served, for example while its claim is under way.
+            for (_, mark) in state.hosts[1 - leaving].beacons.iter_mut().filter(|_| !is_served) {
+                *mark = Mark::Held(Duration::ZERO);
+            }
+        }
+        let staying = &state.hosts[1 - leaving].daemon;
+        assert!(
+            staying.in_kernel && !staying.has_yielded,
+            "senior {senior}, leaving {leaving}, served {is_served}"
+        );
+        assert_eq!(state.holders(), 1);
     }
 }
 
@@ -344,10 +469,7 @@ fn slow_each_part_of_the_rule_is_needed() {
 #[test]
 fn a_late_death_notice_is_no_consent() {
     let holders = |plants| {
-        let is_meant = |state: &State| {
-            state.hosts[0].daemon.in_kernel && state.hosts.iter().all(|host| host.path == Path::Stuck)
-        };
-        let mut state = Search { faults: 0, plants }.init_states().into_iter().find(is_meant).unwrap();
+        let mut state = serving_pair(0, Path::Stuck, plants);
         for (fault, ticks) in [(Fault::Restart { with_notice: true }, 25), (Fault::Heartbeats(Path::Cut), 1)]
         {
             state.inject(0, fault, plants).unwrap();

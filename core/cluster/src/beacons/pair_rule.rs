@@ -320,7 +320,7 @@ impl PairRule {
                 // An address has no age until the partner serves it. Before that it counts only as a conflict.
                 if age > Duration::ZERO {
                     slot.partner_held = (now, now + heard.grant);
-                } else if slot.held_since().is_some() {
+                } else if slot.held_since().is_some() || slot.still_answers {
                     slot.partner_held = (Instant::START, now + heard.grant);
                 }
                 let Some(since) = slot.held_since().filter(|_| now >= it.apart_at) else { return false };
