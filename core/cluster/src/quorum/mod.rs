@@ -137,6 +137,9 @@ impl Quorum {
         if self.membership.is_due(cx.now) {
             self.membership.set_configured(cx.now, &file.nodes);
             self.membership.set_new_cluster(file.new_cluster);
+            if file.beacons {
+                self.membership.waive_contact();
+            }
             self.membership.poll(cx.now, &mut self.leases, &mut self.effects);
             if let Some(at) = self.membership.take_mismatch(cx.now) {
                 cx.notice(Notice::NodesWait { at });

@@ -27,6 +27,12 @@ impl Membership {
         self.awaits_contact = self.is_growing_pair();
     }
 
+    /// Ends that wait, because beacons have been switched on.
+    #[doc(hidden, alias = "internal")]
+    pub const fn waive_contact(&mut self) {
+        self.awaits_contact = false;
+    }
+
     /// Whether that wait lasts.
     #[doc(hidden, alias = "internal")]
     #[must_use]
@@ -40,10 +46,13 @@ impl Membership {
 
     /// Ends the wait if a node of the file is heard that knows no later list. Adopting one ends it too, as does a forced quorum.
     pub(super) fn poll_contact(&mut self, now: Instant) {
-        let knows_no_other = |node: &IpAddr| {
-            self.peer(now, *node).is_some_and(|peer| peer.list == self.name || peer.says.founded == 0)
+        let knows_no_later = |node: &IpAddr| {
+            // A heartbeat only names another list. The list itself follows, and is adopted if it is later.
+            let has_sent_refused_list = self.received.contains_key(node);
+            has_sent_refused_list
+                || self.peer(now, *node).is_some_and(|peer| peer.list == self.name || peer.says.founded == 0)
         };
-        if self.awaits_contact && (!self.is_growing_pair() || self.configured.iter().any(knows_no_other)) {
+        if self.awaits_contact && (!self.is_growing_pair() || self.configured.iter().any(knows_no_later)) {
             self.awaits_contact = false;
         }
     }
