@@ -163,7 +163,7 @@ impl Shutdown {
         let Self::Confirming { deadline, repeat_at } = self else { return false };
         let is_awaited = |(at, peer): (IpAddr, &Peer)| {
             let has_exited = peer.state.stopping && !transport.streams().is_open(at);
-            // A voter that has just started has reserved nothing, and does not answer.
+            // A voter that has just started has reserved nothing, and does not answer. One without a lease is hardly reached.
             peer.up
                 && !has_exited
                 && quorum.leases().voters().contains(&peer.member)
