@@ -119,8 +119,13 @@ impl Leases {
         {
             return;
         }
-        // It is still acknowledged, or the leader would count its addresses as held until the lease has expired.
-        let addresses = if self.is_retired { Addresses::new() } else { addresses };
+        if self.is_retired && !addresses.is_empty() {
+            // It is still acknowledged, or the leader would count its addresses as held until the lease has expired. But not
+            // at once: a leader that insists would answer each acknowledgement with the same assignment.
+            self.holdings.accept(number, Addresses::new(), out);
+            let due = self.heartbeats.due().min(now + self.timing.retry);
+            return self.heartbeats.send_at(due);
+        }
         if self.pair.requires_admission && difference(&addresses, &self.holdings.assigned).next().is_some() {
             self.pair.assigned_after = self.heartbeats.number();
         }
