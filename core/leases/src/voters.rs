@@ -118,6 +118,8 @@ impl Leases {
             (self.me, self.peers, self.grants) = (me, Peers::default(), Grants::default());
             self.election.forget_terms();
             self.quarantine.restart(now);
+            let silence_ends = self.quarantine.end(&self.timing);
+            assert!(silence_ends >= now + self.longest_grant(), "the silence outlasts the forgotten grants");
         }
         let is_removed = |voter: &Member| voters.binary_search(voter).is_err();
         self.voters.changed =
