@@ -1,17 +1,26 @@
 //! Units follow their address. A shell script plays `systemctl`: a unit is active while its file exists, and does not
-//! start while `/run/broken` does.
+//! start while `/run/broken` does. If `/run/slow` exists, a stop waits for `/run/may-stop`.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::time::Duration;
 
-use standin_testbed::Testbed;
+use standin_testbed::test_network::wait_until_safe;
+use standin_testbed::{Network, Observer, Testbed, comes_true};
 
-use crate::common::bed::{has_words, log, wait};
+use crate::common::bed::{assert_unless_stalled, has_words, log, wait};
 use crate::{
-    ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, shell, wait_until_healthy, write,
+    ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, reload_by_signal, section, shell,
+    wait_until_healthy, write,
 };
 
 const SYSTEMCTL: &str = r#"#!/bin/sh
 verb=$1
+if [ "$verb" = stop ] && [ -e /run/slow ]; then
+    [ "$2" != --no-block ] || exit 0
+    : >/run/stopping
+    until [ -e /run/may-stop ]; do sleep 0.1; done
+fi
 while [ "$1" != -- ]; do shift; done; shift
 for unit; do
     case $verb in
@@ -125,4 +134,60 @@ fn a_drain_is_undone_if_the_service_fails_everywhere_else() {
     write(&bed, &file);
     prints("plan", &["Unit web.service would stop on node 0"]);
     prints("reload", &["Unit web.service stops on this host"]);
+}
+
+/// Each node gives up one address, for another reason.
+#[test]
+fn the_kernel_fence_keeps_an_address_until_its_unit_has_stopped() {
+    /// Longer than the 2.25 s for which the kernel may keep an address that is not renewed.
+    const STOP_TIME: Duration = Duration::from_secs(3);
+    /// Several renewals.
+    const OBSERVATION: Duration = Duration::from_secs(1);
+    const REASONS: [&str; NODES] = ["drain", "graceful stop", "reload"];
+
+    let Some(bed) = hosts_with_systemctl("slow-units") else { return };
+    let observer = Observer::start(&bed).unwrap();
+    let service = |node: usize, eligible: &[usize]| {
+        let eligible = Vec::from_iter(eligible.iter().map(|&node| Network::Private.address(node)));
+        let options = format!("nodes = {eligible:?}\nunits = ['app{node}.service']\nstop-timeout = '2m'\n");
+        section(&bed.addresses()[node]) + &prefer(node) + &options
+    };
+    let settings = "fence = 'kernel'\n[placement]\nreturn-home = true\nreturn-home-after = '0s'\n";
+    let remaining = nodes_line(&ALL) + LONG_LEASES + settings + &service(0, &[0, 2]) + &service(1, &[1]);
+    write(&bed, &(remaining.clone() + &service(2, &[2])));
+    let has_file = |node: usize, name: &str| bed.root(node).unwrap().join("run").join(name).exists();
+    let has_address = |node: usize| bed.reachable_on(node).unwrap().contains(&bed.addresses()[node]);
+    let runs_unit = |node: usize| has_file(node, &format!("app{node}.service"));
+    bed.start_all().unwrap();
+    let is_settled = || ALL.into_iter().all(runs_unit) && !has_file(2, "app0.service");
+    wait(LIMIT, is_settled, || "the units do not run on their preferred nodes".into());
+    wait_until_healthy(&bed, &ALL);
+
+    let wait_for_stop = |node: usize| {
+        wait(LIMIT, || has_file(node, "stopping"), || format!("the {} stops no unit", REASONS[node]));
+    };
+    ALL.into_iter().for_each(|node| drop(shell(&bed, node, ": >/run/slow")));
+    write(&bed, &remaining);
+    ALL.into_iter().for_each(|node| reload_by_signal(&bed, node));
+    wait_for_stop(2);
+    shell(&bed, 0, &format!("setsid {STANDIN} drain </dev/null >/dev/null 2>&1 &"));
+    wait_for_stop(0);
+    shell(&bed, 1, "kill -s TERM $(cat /run/standin/standind.pid)");
+    wait_for_stop(1);
+
+    let mut expired = BTreeSet::new();
+    let _ = comes_true(STOP_TIME, || {
+        expired.extend(ALL.into_iter().filter(|&node| !has_address(node)).map(|node| REASONS[node]));
+        expired.len() == NODES
+    });
+    assert!(ALL.into_iter().all(runs_unit));
+    let message = format!("the address was removed before its unit had stopped, in: {expired:?}");
+    assert_unless_stalled(&bed, expired.is_empty(), &message);
+
+    ALL.into_iter().for_each(|node| drop(shell(&bed, node, ": >/run/may-stop")));
+    wait_until_safe("the addresses are removed", || !ALL.into_iter().any(has_address));
+    wait(LIMIT, || has_file(2, "app0.service"), || "the drained node's service has not moved".into());
+    wait(LIMIT, || !bed.runs(1).unwrap(), || "the stopping daemon has not exited".into());
+    assert!(!comes_true(OBSERVATION, || ALL.into_iter().any(has_address)), "an address was restored");
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
 }
