@@ -79,7 +79,7 @@ fn fault(it: &mut Script<'_>, host: HostId, address: IpAddr) -> (String, Option<
         (format!("{fault} {host} {rest}"), Some(format!("{repair} {host} {rest}")))
     };
     match it.rng.below(16) {
-        0 | 1 if !others.is_empty() => lasting("cut private", "mend private", &format!("| {others}")),
+        0 | 1 if it.hosts().len() > 1 => lasting("cut private", "mend private", &format!("| {others}")),
         2 | 3 if has_packet_fence => lasting("suspend", "wake", ""),
         4 => (format!("slow {host} 150ms"), Some(format!("slow {host} 0s"))),
         5 => (format!("restart {host}"), None),
