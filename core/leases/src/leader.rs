@@ -295,8 +295,8 @@ impl Leader {
             self.nodes.retain(|member, _| voters.contains(member));
             self.blocked.retain(|member, _| voters.contains(member));
         }
-        if self.unreachable.iter().any(|voter| view.reaches(*voter) && self.only_keeps(*voter)) {
-            // The placement was made without that node.
+        if self.undoes_lapses && self.unreachable.iter().any(|voter| view.reaches(*voter)) {
+            // The placement was made without that node, and would make it release its addresses.
             self.goal_outdated |= self.goal.take().is_some();
         }
         self.unreachable.clear();
