@@ -186,6 +186,9 @@ impl Node {
         {
             return;
         }
+        if self.peers.is_stale_heartbeat(cx.now, from, &said.message, trailer) {
+            return;
+        }
 
         if let Message::Answer { number, life, .. } = said.message
             && life == self.quorum.leases().incarnation()

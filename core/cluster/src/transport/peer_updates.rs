@@ -28,6 +28,18 @@ pub(crate) struct Silence {
 }
 
 impl Peers {
+    /// Whether a message is a heartbeat that is known to be stale. Nothing may act on its claims and offers.
+    pub(crate) fn is_stale_heartbeat(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        message: &Message,
+        trailer: Option<Trailer>,
+    ) -> bool {
+        let Message::Heartbeat { report, .. } = message else { return false };
+        self.get_mut(from).is_some_and(|peer| peer.is_stale(now, report.life, trailer))
+    }
+
     /// Takes in a heartbeat, unless it is outdated.
     pub(crate) fn accept_heartbeat(
         &mut self,

@@ -161,9 +161,6 @@ impl Peer {
         if (self.up || is_same_process) && (report.life, number) <= self.newest {
             return None;
         }
-        if !self.up && report.life == self.newest.0 && self.is_outdated(now, trailer) {
-            return None;
-        }
         (self.sent, self.late_since) = (trailer.map_or(0, |trailer| trailer.clock), None);
         if is_same_process && trailer.is_some() {
             self.clock_lead.sample(now, self.sent);
@@ -220,7 +217,10 @@ impl Peer {
     }
 
     /// Whether a heartbeat was held up by TCP or a queue while the peer counted as down: its sender may be gone.
-    fn is_outdated(&mut self, now: Instant, trailer: Option<Trailer>) -> bool {
+    pub(super) fn is_stale(&mut self, now: Instant, incarnation: u64, trailer: Option<Trailer>) -> bool {
+        if self.up || !self.is_same_process(incarnation) {
+            return false;
+        }
         let Some((heard, trailer)) = self.heard.zip(trailer) else { return false };
         let late = now.since(heard).0.saturating_sub(trailer.clock.saturating_sub(self.sent));
         late > LATE.0 && now.since(*self.late_since.get_or_insert(now)) < BURST
