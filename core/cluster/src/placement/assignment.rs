@@ -12,6 +12,7 @@ use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::Report;
 use standin_leases::{Leases, Member, Mode};
 
+use super::handovers::Handovers;
 use super::outages::Outages;
 use super::paused_placement::PausedPlacement;
 use super::rollout::Rollout;
@@ -43,6 +44,8 @@ pub(crate) struct Assignment {
     stranded: Stranded,
     #[cfg_attr(feature = "serde", serde(default))]
     outages: Outages,
+    #[cfg_attr(feature = "serde", serde(default))]
+    handovers: Handovers,
 }
 
 impl Assignment {
@@ -123,7 +126,7 @@ impl Assignment {
             self.paused.iter_mut().for_each(PausedPlacement::forget);
             return self.invalidate();
         }
-        if self.awaits_echo && !beacons.doubts_partner(now) {
+        if self.awaits_echo && !beacons.doubts_partner(now) || self.handovers.is_due(now, leases) {
             self.invalidate();
         }
         let inputs = (leases.offers_changed(), self.failback.stable_nodes(now, config.return_home_after));
@@ -160,6 +163,7 @@ impl Assignment {
             });
         }
         let manual = manual_moves(&reports);
+        let holding = reports.clone();
         self.outages.prefer_last_holders(now, &mut reports, |address| {
             let member = list.find(last_holders?.of(address)?)?;
             list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
@@ -197,6 +201,10 @@ impl Assignment {
         };
         if leases.partner().is_some_and(|partner| !leases.is_live(now, partner)) {
             goal.retain(|address, _| beacons.may_hold_alone(*address));
+        }
+        // A new cluster spreads its addresses while its nodes are still in their start-up silence.
+        if self.failback.has_started() {
+            self.handovers.postpone(now, &mut goal, &holding, &manual, leases);
         }
         self.awaits_echo = may_wait && hands_over_by_choice(&goal, &offered);
         if self.awaits_echo {
