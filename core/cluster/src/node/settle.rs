@@ -68,7 +68,7 @@ impl Node {
                 &self.settings.config,
                 self.health.criteria(),
                 (&self.beacons, self.addresses.preferred_holders(&self.settings)),
-                &self.peers,
+                (&self.peers, self.own.details().0),
                 &mut self.quorum,
             );
             self.apply_lease_effects(cx);

@@ -25,6 +25,7 @@ use crate::health::criteria::{Criteria, Ranking};
 use crate::quorum::Quorum;
 use crate::transport::heartbeat::NodeState;
 use crate::transport::peers::Peers;
+use crate::transport::wire::Details;
 
 /// The placement policy, and the inputs of the last placement.
 #[derive(Clone, Debug, Default)]
@@ -103,14 +104,14 @@ impl Assignment {
     }
 
     /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
-    /// `last_holders` is none if they are not to be preferred.
+    /// `last_holders` is none if they are not to be preferred. `nodes` are the peers, and this node's own details.
     pub(crate) fn poll(
         &mut self,
         now: Instant,
         config: &Config,
         criteria: &Criteria,
         (beacons, last_holders): (&Beacons, Option<&LastHolders>),
-        peers: &Peers,
+        nodes: (&Peers, &Details),
         quorum: &mut Quorum,
     ) {
         self.stranded.poll(now, quorum);
@@ -118,7 +119,7 @@ impl Assignment {
         if !self.failback.has_started() && leases.lease_end().is_some() {
             self.failback.poll_startup(now, leases.all_report(now, has_arrived));
         }
-        if self.outages.poll(now, config, leases, last_holders, peers) {
+        if self.outages.poll(now, config, leases, last_holders, nodes) {
             self.invalidate();
         }
         if !leases.leads() {

@@ -1,5 +1,7 @@
 //! After an outage of all nodes, an address goes back to its last holder, which may still have its connections.
 //!
+//! There is no such outage while any node could serve, if only as the last resort. One that is cut off from the clients could not.
+//!
 //! Nodes do not recover at the same instant, so the others wait a moment for it. They do not where only one node at a time
 //! can serve, as with a database's primary: there the gap between two holders is a switchover.
 //!
@@ -14,15 +16,18 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
+use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::{Addresses, Lists};
 use standin_leases::message::Report;
 use standin_leases::{Leases, Member};
 
 use crate::addresses::last_holders::LastHolders;
-use crate::api::config::Config;
+use crate::addresses::reachability::{unreachable, with_interfaces_of};
+use crate::api::config::{AddressConfig, Config};
 use crate::api::node_flags::NodeFlags;
 use crate::transport::heartbeat::NodeState;
 use crate::transport::peers::{Peer, Peers};
+use crate::transport::wire::Details;
 
 /// How much later than the first node the last holder may become eligible.
 const LAST_HOLDER_WAIT: Duration = Duration::from_secs(1);
@@ -65,7 +70,7 @@ impl Outages {
         config: &Config,
         leases: &Leases,
         last_holders: Option<&LastHolders>,
-        peers: &Peers,
+        (peers, own): (&Peers, &Details),
     ) -> bool {
         let has_lease = leases.lease_end().is_some();
         let live_peers = (!has_lease || !self.waits.is_empty())
@@ -77,7 +82,7 @@ impl Outages {
             let before = self.followed.replace(inputs).and_then(|inputs| inputs.incarnations);
             let has_lapsed = before.zip(incarnations).is_some_and(|(before, after)| before != after);
             let last_holder = |address| peers.get(last_holders?.of(address)?);
-            self.follow(now, config, leases, has_lapsed, last_holder);
+            self.follow(now, config, &live_nodes(now, leases, peers, own), has_lapsed, last_holder);
         }
         self.due.take_if(|due| now >= *due).is_some()
     }
@@ -87,35 +92,30 @@ impl Outages {
         &mut self,
         now: Instant,
         config: &Config,
-        leases: &Leases,
+        nodes: &[LiveNode<'_>],
         has_lapsed: bool,
         last_holder: impl Fn(IpAddr) -> Option<&'a Peer>,
     ) {
-        let own =
-            Report { leased: leases.lease_end().is_some(), lists: Some(leases.lists()), ..Report::default() };
-        let live = leases.others().filter(|other| leases.is_live(now, *other));
-        let reports: Vec<&Report> = live.filter_map(|other| leases.report_of(other)).chain([&own]).collect();
-        for address in config.addresses.iter().map(|one| one.address) {
-            let eligible = reports.iter().filter(|report| is_eligible(report, address)).take(2).count();
-            let is_held = reports.iter().any(|report| report.lists().holds.contains(&address));
-            if eligible > 1 {
+        for one in &config.addresses {
+            let address = one.address;
+            let able = nodes.iter().filter(|node| node.could_serve(one)).take(2).count();
+            let is_held = nodes.iter().any(|node| node.lists.holds.contains(&address));
+            if able > 1 {
                 self.alone_since.remove(&address);
             } else if is_held {
                 self.alone_since.entry(address).or_insert(now);
             }
-            if eligible > 0 && is_held {
+            if able > 0 && is_held {
                 self.waits.remove(&address);
                 continue;
-            } else if eligible == 0 || has_lapsed {
+            } else if able == 0 || has_lapsed {
                 let had_standby =
                     self.alone_since.get(&address).is_none_or(|since| now.since(*since) < ALONE_FOR);
-                let until = if eligible == 0 { Instant::NEVER } else { now };
+                let until = if able == 0 { Instant::NEVER } else { now };
                 self.waits.entry(address).or_insert((until, had_standby));
             }
             if let Some((until, _)) = self.waits.get_mut(&address) {
-                let is_impaired =
-                    |report: &&Report| report.leased && report.lists().refused.contains(&address);
-                let has_taker = eligible > 0 || reports.iter().any(is_impaired);
+                let has_taker = able > 0 || nodes.iter().any(|node| node.is_last_resort(address));
                 *until =
                     if has_taker { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
             }
@@ -171,6 +171,46 @@ impl Outages {
     }
 }
 
+/// This node, or a peer to which it grants.
+struct LiveNode<'a> {
+    has_lease: bool,
+    lists: Arc<Lists>,
+    details: Option<&'a Details>,
+}
+
+impl LiveNode<'_> {
+    fn could_serve(&self, one: &AddressConfig) -> bool {
+        if self.is_last_resort(one.address) {
+            return !self.is_cut_off(one);
+        }
+        self.has_lease && offers(&self.lists, one.address)
+    }
+
+    /// Whether it is on probation, is cut off, or has lately failed to serve the address.
+    fn is_last_resort(&self, address: IpAddr) -> bool {
+        self.has_lease && self.lists.refused.contains(&address)
+    }
+
+    fn is_cut_off(&self, one: &AddressConfig) -> bool {
+        let Some(details) = self.details else { return false };
+        let obstacle = unreachable(&with_interfaces_of(one, Some(details)), details, &self.lists);
+        matches!(obstacle, Some(Obstacle::Unreachable { .. }))
+    }
+}
+
+fn live_nodes<'a>(now: Instant, leases: &Leases, peers: &'a Peers, own: &'a Details) -> Vec<LiveNode<'a>> {
+    let this =
+        LiveNode { has_lease: leases.lease_end().is_some(), lists: leases.lists(), details: Some(own) };
+    let mut nodes = Vec::from([this]);
+    for (_, peer) in peers.iter().filter(|(_, peer)| leases.is_live(now, peer.member)) {
+        if let Some(Report { leased, lists: Some(lists), .. }) = leases.report_of(peer.member) {
+            let details = peer.details.as_ref().map(|(details, _)| details);
+            nodes.push(LiveNode { has_lease: *leased, lists: Arc::clone(lists), details });
+        }
+    }
+    nodes
+}
+
 /// The end of a wait that begins now. If the last holder has only just shut down, the others have missed a handover rather than
 /// had an outage. They then wait as for a dead holder, which is long enough for a restart.
 fn wait_end(now: Instant, last_holder: Option<&Peer>) -> Instant {
@@ -179,10 +219,13 @@ fn wait_end(now: Instant, last_holder: Option<&Peer>) -> Instant {
     lease_end.unwrap_or(Instant::NEVER).min(now + LAST_HOLDER_WAIT)
 }
 
-/// Whether a node can serve an address, if only despite a `serve-last` check.
 fn is_eligible(report: &Report, address: IpAddr) -> bool {
-    let Lists { offers, failed, .. } = report.lists();
-    report.leased && (offers.contains(&address) || failed.contains(&address))
+    report.leased && offers(report.lists(), address)
+}
+
+/// Whether a node offers an address, if only despite a `serve-last` check.
+fn offers(lists: &Lists, address: IpAddr) -> bool {
+    lists.offers.contains(&address) || lists.failed.contains(&address)
 }
 
 /// Whether a node that is not eligible may soon be: no operator has drained it, and the address has not failed there.
