@@ -18,6 +18,7 @@ use crate::api::startup::Startup;
 use crate::context::Context;
 use crate::host_facts::HostFacts;
 use crate::settings::Settings;
+use crate::transport::releases::Releases;
 
 impl Addresses {
     /// Takes over the sockets that the previous daemon has left. If that was killed together with its guard, it has left no
@@ -89,16 +90,24 @@ impl Addresses {
         }
     }
 
-    /// Follows a change of a peer's assignment. `node` is none if the peer has left the cluster.
-    pub(crate) fn peer_assignment_changed(&mut self, node: Option<IpAddr>, before: &Lists, after: &Lists) {
+    /// Follows a change of what a peer serves. `node` is none if the peer has left the cluster.
+    pub(crate) fn peer_service_changed(&mut self, node: Option<IpAddr>, before: &Lists, after: &Lists) {
         // Noted at once, since the next lists may already show the address released and coming again.
         for address in difference(after.served(), before.served()) {
             self.last_holders.record(*address, node, true);
+            self.address_taken(*address);
         }
-        for address in difference(&before.holds, &after.holds) {
-            self.last_holders.record(*address, node, !before.coming.contains(address));
+        for address in difference(before.served(), &after.holds) {
+            self.last_holders.record(*address, node, true);
         }
-        difference(&after.holds, &before.holds).for_each(|address| self.address_taken(*address));
+    }
+
+    /// A peer has fallen silent, or has released something unseen. So it may have served what was coming in its last `lists`.
+    pub(crate) fn peer_may_have_served(&mut self, node: Option<IpAddr>, lists: &Lists) {
+        for address in &lists.coming {
+            self.last_holders.record(*address, node, false);
+            self.address_taken(*address);
+        }
     }
 
     /// The beacons of a pair's other node have begun or ceased to say that it serves an address.
@@ -141,6 +150,11 @@ impl Addresses {
     #[inline]
     pub(crate) const fn sockets(&self) -> &KeptSockets {
         &self.sockets
+    }
+
+    #[inline]
+    pub(crate) const fn releases(&self) -> Releases {
+        self.releases
     }
 
     #[inline]

@@ -1,7 +1,8 @@
 //! The TCP sockets of addresses that this node has released. They stay until another node takes the address, so that
 //! connections survive if it comes back.
 //!
-//! - They are destroyed once another node names the address in its assignment, or after `keep-connections`.
+//! - They are destroyed once another node has served the address, or after `keep-connections`. A node that was assigned it counts
+//!   as having served if it falls silent, or if [its heartbeats](crate::transport::releases) leave that open.
 //! - This node may have missed that. So before it adds the address again, it asks the peers that it hears: its heartbeat has
 //!   a mark, and their answers list the addresses that [another node has had](super::last_holders) since.
 //! - Meanwhile they must send nothing. The packet fence blocks the address. Without it only IPv4 sockets fall silent with

@@ -6,9 +6,10 @@
 use alloc::collections::BTreeMap;
 use core::net::IpAddr;
 
+use standin_leases::Members;
 use standin_leases::lists::{Addresses, Lists};
 
-use crate::transport::peers::Peers;
+use crate::transport::peers::{Peer, Peers, is_served};
 
 /// The last holder of each address. This node is recorded only when it releases one.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +27,7 @@ impl LastHolders {
         Self { nodes, ..Self::default() }
     }
 
-    /// A node `has_served` an address, or its assignment has ended without a sign of that.
+    /// A node `has_served` an address, or it was assigned that and may have.
     pub(super) fn record(&mut self, address: IpAddr, node: Option<IpAddr>, has_served: bool) {
         if self.configured.contains(&address) && (has_served || self.of(address) != node) {
             self.nodes.insert(address, node.filter(|_| has_served));
@@ -39,13 +40,22 @@ impl LastHolders {
     }
 
     /// The addresses that `node` is about to acquire by its `lists`, and that another node has had since it did.
-    pub(crate) fn objections(&self, node: IpAddr, lists: &Lists, own: &Lists, peers: &Peers) -> Addresses {
-        let others = || peers.iter().filter(|(at, _)| *at != node).map(|(_, peer)| &*peer.lists).chain([own]);
-        let was_taken = |address: &&IpAddr| {
-            self.nodes.get(address).is_some_and(|last| *last != Some(node))
-                || others().any(|other| other.holds.contains(*address))
+    /// It asks the nodes that it `hears` too, and they know best whether an assignment has come to anything.
+    pub(crate) fn objections(
+        &self,
+        (node, lists, hears): (IpAddr, &Lists, Members),
+        own: &Lists,
+        peers: &Peers,
+    ) -> Addresses {
+        let may_serve = |peer: &Peer, address: IpAddr| {
+            peer.serves(address) || peer.lists.holds.contains(&address) && !hears.contains(peer.member)
         };
-        lists.coming.iter().filter(was_taken).copied().collect()
+        let was_taken = |address: &IpAddr| {
+            self.nodes.get(address).is_some_and(|last| *last != Some(node))
+                || is_served(own, *address)
+                || peers.iter().any(|(at, peer)| at != node && may_serve(peer, *address))
+        };
+        lists.coming.iter().copied().filter(was_taken).collect()
     }
 
     /// Follows the file, and forgets the addresses that a reload has removed.

@@ -43,6 +43,7 @@ use crate::quorum::Quorum;
 use crate::settings::Settings;
 use crate::transport::datagram::Counter;
 use crate::transport::peers::Peers;
+use crate::transport::releases::Releases;
 
 /// What this host does to serve the addresses that are assigned to it.
 #[derive(Clone, Debug)]
@@ -59,6 +60,8 @@ pub(crate) struct Addresses {
     sockets: KeptSockets,
     #[cfg_attr(feature = "serde", serde(default))]
     last_holders: LastHolders,
+    #[cfg_attr(feature = "serde", serde(default))]
+    releases: Releases,
     /// Left from an earlier lease, or released with their sockets, so the packet fence must go on blocking them.
     blocked: BTreeSet<IpAddr>,
     /// Grows whenever `blocked` changes.
@@ -96,6 +99,7 @@ impl Addresses {
             serial_file,
             sockets: KeptSockets::default(),
             last_holders: LastHolders::resume(&startup.last_servers),
+            releases: Releases::default(),
             blocked: BTreeSet::new(),
             blocked_revision: 0,
             provisional: BTreeSet::new(),
@@ -128,6 +132,9 @@ impl Addresses {
     }
 
     pub(crate) fn unassigned(&mut self, address: IpAddr) {
+        if self.local.holds(address) || self.local.may_be_here(address) {
+            self.releases.count();
+        }
         self.serials.unassigned(address);
         self.local.mark(address);
     }

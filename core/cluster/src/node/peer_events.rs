@@ -47,6 +47,7 @@ impl Node {
         self.transport.update_paths(cx, &self.settings, self.quorum.membership(), &self.peers);
         self.assignment.invalidate();
         for peer in removed {
+            self.addresses.peer_may_have_served(None, &peer.lists);
             self.peer_lists_changed(cx, peer.member, &peer.lists, &Lists::default());
         }
     }
@@ -58,15 +59,20 @@ impl Node {
         at: IpAddr,
         number: u64,
         report: &Report,
-        trailer: Option<Trailer>,
+        fields: &[u8],
     ) {
+        let trailer = Trailer::of(fields);
         let Some(peer) = self.peers.get(at) else { return };
         let (incarnation, heard) = (peer.incarnation(), peer.heard);
         let is_consecutive = peer.is_newest((report.life, number.wrapping_sub(1))) && !peer.lists_outdated;
-        let Some((peer, update, changed)) = self.peers.accept_heartbeat(cx.now, at, number, report, trailer)
+        let Some((peer, update, changed)) = self.peers.accept_heartbeat(cx.now, at, number, report, fields)
         else {
             return;
         };
+        if update.may_have_served {
+            self.addresses
+                .peer_may_have_served(Some(at), update.lists_before.as_ref().unwrap_or(&peer.lists));
+        }
         let (member, node, state) = (peer.member, peer.member.0, peer.state);
         let lists = update.lists_before.map(|before| (before, peer.lists.clone()));
         self.peers.watch_for_loss(
@@ -151,6 +157,7 @@ impl Node {
                 self.report_loss(cx, at);
             }
             self.peers.forget_losses_if_cut_off(self.quorum.leases());
+            self.addresses.peer_may_have_served(Some(at), &lists);
             self.peer_lists_changed(cx, member, &lists, &Lists::default());
         }
     }
@@ -159,7 +166,7 @@ impl Node {
     fn peer_lists_changed(&mut self, cx: &mut Context<'_>, peer: Member, before: &Lists, after: &Lists) {
         self.moves.peer_reported(cx.now, peer, before, after);
         self.beacons.holders_changed();
-        self.addresses.peer_assignment_changed(self.peers.by_member(peer).map(|(at, _)| at), before, after);
+        self.addresses.peer_service_changed(self.peers.by_member(peer).map(|(at, _)| at), before, after);
         for address in difference(&before.holds, &after.holds) {
             self.addresses.watch_claim(cx.now, *address);
         }

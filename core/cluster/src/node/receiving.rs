@@ -233,7 +233,7 @@ impl Node {
             let known =
                 self.quorum.leases().report_of(said.from).filter(|known| known.digest == report.digest);
             let report = Report { lists: report.lists.clone().or_else(|| known?.lists.clone()), ..*report };
-            self.heartbeat_received(cx, from, number, &report, trailer);
+            self.heartbeat_received(cx, from, number, &report, fields);
             if self.peers.get(from).is_some_and(|peer| peer.up && peer.is_newest((report.life, number))) {
                 self.newest_heartbeat(cx, from, requested, (number, &report, Trailer::tagged(fields)));
             }
@@ -245,7 +245,7 @@ impl Node {
     fn objections_to(&self, at: IpAddr, member: Member, report: &Report) -> Option<(u64, Addresses)> {
         let leases = self.quorum.leases();
         let (lists, own) = (leases.lists_of(member, report)?, leases.lists());
-        let taken = self.addresses.last_holders().objections(at, lists, &own, &self.peers);
+        let taken = self.addresses.last_holders().objections((at, lists, report.hears), &own, &self.peers);
         (!taken.is_empty()).then_some((report.life, taken))
     }
 

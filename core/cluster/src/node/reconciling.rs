@@ -87,7 +87,7 @@ impl Node {
         let is_released = !is_open && self.addresses.local().configured(address).is_some();
         if is_released
             && self.addresses.begin_keeping(cx.now, address, is_closed, &self.settings)
-            && (self.peers.iter().any(|(_, peer)| peer.lists.holds.contains(&address))
+            && (self.peers.iter().any(|(_, peer)| peer.serves(address))
                 || self.beacons.unheard_holder(cx.now, address, &self.peers).is_some())
         {
             self.addresses.address_taken(address);

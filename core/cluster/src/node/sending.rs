@@ -138,6 +138,7 @@ impl Node {
             self.pace.advertised_limit().put(&mut bytes);
             self.quorum.put_field(&mut bytes);
             self.addresses.sockets().put_field(&self.quorum.leases().lists().holds, &mut bytes);
+            self.addresses.releases().put_field(&mut bytes);
             self.beacons.put_fields(now, &mut bytes);
             datagram::finish_from(&mut bytes, start);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {

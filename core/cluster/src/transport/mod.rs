@@ -12,6 +12,7 @@ mod path_events;
 mod paths;
 pub(crate) mod peer_updates;
 pub(crate) mod peers;
+pub(crate) mod releases;
 pub(crate) mod replies;
 mod round_trip;
 pub(crate) mod streams;

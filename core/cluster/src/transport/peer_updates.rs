@@ -47,10 +47,10 @@ impl Peers {
         at: IpAddr,
         number: u64,
         report: &Report,
-        trailer: Option<Trailer>,
+        fields: &[u8],
     ) -> Option<(&Peer, Update, Changed)> {
         let peer = self.get_mut(at)?;
-        let update = peer.heartbeat(now, number, report, trailer)?;
+        let update = peer.heartbeat(now, number, report, fields)?;
         let is_news = update.returned
             || update.lease_changed
             || update.state_before != peer.state

@@ -16,6 +16,7 @@ use super::clock_lead::ClockLead;
 use super::clones::is_same_daemon;
 use super::hearing::Hearing;
 use super::heartbeat::{Advertised, NodeState, Trailer};
+use super::releases::Releases;
 use super::round_trip::RoundTrip;
 use super::wire::Details;
 
@@ -104,6 +105,9 @@ pub(crate) struct Peer {
     /// The digest of the `nodes` in its file, if its last heartbeat under another list said that it hears no node.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) alone_with_file: Option<u32>,
+    /// The count in its newest heartbeat.
+    #[cfg_attr(feature = "serde", serde(default))]
+    releases: Option<Releases>,
 }
 
 /// The incarnations of a peer that decide whether its loss is reported; 0 for none.
@@ -139,6 +143,8 @@ pub(crate) struct Update {
     pub(crate) state_before: NodeState,
     /// Its previous lists, if they are others now.
     pub(crate) lists_before: Option<Arc<Lists>>,
+    /// It may have served what was coming in its previous lists.
+    pub(crate) may_have_served: bool,
     pub(crate) lease_changed: bool,
     /// By how many millionths its clock runs fast, the first time that this is too much.
     pub(crate) clock_apart: Option<i32>,
@@ -151,8 +157,9 @@ impl Peer {
         now: Instant,
         number: u64,
         report: &Report,
-        trailer: Option<Trailer>,
+        fields: &[u8],
     ) -> Option<Update> {
+        let trailer = Trailer::of(fields);
         if self.dead == Some(report.life) {
             return None;
         }
@@ -187,6 +194,14 @@ impl Peer {
         self.stale_lists &= !is_news;
         self.lists_outdated = report.digest != self.digest;
         let lists_before = is_news.then(|| core::mem::replace(&mut self.lists, Arc::clone(&self.sent_lists)));
+        let earlier = core::mem::replace(&mut self.releases, Releases::of(Trailer::tagged(fields)));
+        let before = lists_before.as_ref().unwrap_or(&self.lists);
+        let are_releases_shown = || {
+            let counts = self.releases.zip(earlier);
+            is_same_process
+                && counts.is_some_and(|(count, earlier)| count.are_shown_since(earlier, before, &self.lists))
+        };
+        let may_have_served = !before.coming.is_empty() && !are_releases_shown();
         if trailer.is_none() && returned {
             self.details = None;
         }
@@ -198,6 +213,7 @@ impl Peer {
             was_up: core::mem::replace(&mut self.up, true),
             state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, trailer)),
             lists_before,
+            may_have_served,
             lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,
             clock_apart: trailer
                 .filter(|_| now < self.prompt_until)
