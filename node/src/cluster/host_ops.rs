@@ -35,7 +35,7 @@ use super::start::Extension;
 use super::units;
 use super::upkeep::AddressUpkeep;
 use super::views::{Schedule, Views};
-use super::{claims, commands, kept_connections, maintenance_files, shared_checks};
+use super::{claims, commands, kept_connections, maintenance_files, shared_checks, started_mark};
 use crate::clock::Clock;
 use crate::net::Which;
 use crate::net::gateways::GatewayProbes;
@@ -276,6 +276,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::StoreKeptConnections(all) => self.work.kept_connections = all,
             Job::StoreSharedChecks(names) => self.spawn(job, shared_checks::store(&names, &self.active.file)),
+            Job::StoreClusterStarted => self.spawn(job, started_mark::store()),
             Job::RemoveCopy(placed) => self.spawn(job, async move {
                 let removed = kernel.net.drop(&placed).await;
                 if is_link_local(placed.address) {

@@ -43,6 +43,7 @@ pub(crate) mod recorder;
 mod restart;
 mod shared_checks;
 pub mod start;
+mod started_mark;
 mod status_access;
 mod units;
 mod upkeep;

@@ -90,6 +90,8 @@ pub(super) struct Files {
     /// The sockets that the last daemon has left, until the next one has read that.
     kept_connections: BTreeMap<IpAddr, i64>,
     shared_checks: Vec<CheckConfig>,
+    /// The host and the boot in which a daemon has seen the end of the cluster's start-up.
+    started_in: Option<(HostId, u32)>,
 }
 
 /// What is wrong with a host; it survives a reboot.
@@ -298,6 +300,7 @@ impl Translator<Cluster> for Layout {
         startup.last_servers.clone_from(&files.last_servers);
         startup.kept_connections = Some(files.kept_connections.clone());
         startup.shared_checks = Some(commands::unchanged_checks(&files.shared_checks, &startup.config));
+        startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }
@@ -442,6 +445,13 @@ impl<M: Simulated> HostModel<M> for Layout {
             Job::StoreSharedChecks(names) => {
                 let checks = active_config(world, host).checks.iter().filter(|it| names.contains(&it.name));
                 files_mut(world, host).shared_checks = checks.cloned().collect();
+                None
+            }
+            Job::StoreClusterStarted => {
+                let disk = &world.host(host).disk;
+                if disk.works() {
+                    files_mut(world, host).started_in = Some((host, disk.reboots));
+                }
                 None
             }
             Job::StoreKeptConnections(all) => {

@@ -188,6 +188,9 @@ pub enum Job {
     /// Store the names of these checks for [`Startup::shared_checks`](crate::Startup::shared_checks). Only a host that sets
     /// that gets this job. No result.
     StoreSharedChecks(Vec<String>),
+    /// Remember until the host's next boot that the cluster's start-up is over, for
+    /// [`Startup::cluster_started`](crate::Startup::cluster_started). Only a host that sets that gets this job. No result.
+    StoreClusterStarted,
 }
 
 /// The result of a [`Job`].

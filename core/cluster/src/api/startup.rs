@@ -50,6 +50,10 @@ pub struct Startup {
     /// since. They have passed on several nodes at once, so they mark no role.
     #[cfg_attr(feature = "serde", serde(default))]
     pub shared_checks: Option<Vec<String>>,
+    /// Whether a daemon has run [`Job::StoreClusterStarted`](crate::Job::StoreClusterStarted) since the host has booted. With none,
+    /// each start of the daemon counts as a boot.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub cluster_started: Option<bool>,
     /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
     pub stored_serial: Result<Vec<u8>, FileError>,
     /// A bug planted in the leases, to test the simulator's checkers.
@@ -80,6 +84,7 @@ impl Startup {
             last_servers: BTreeMap::new(),
             kept_connections: None,
             shared_checks: None,
+            cluster_started: None,
             stored_serial: Err(FileError::Missing),
             plants,
             keeps_permits: false,

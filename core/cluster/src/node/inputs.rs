@@ -91,7 +91,7 @@ impl Node {
             beacons: Beacons::new(own, incarnation),
             clients: Clients::new(own, incarnation),
             maintenance: MaintenanceState::new(startup),
-            assignment: Assignment::default(),
+            assignment: Assignment::new(startup, had_stored_list),
             own: OwnReport::new(now),
             alerts: Alerts::default(),
             moves: Moves::resume(&startup.last_holders),

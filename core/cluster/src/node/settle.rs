@@ -265,6 +265,7 @@ impl Node {
 
     #[inline(never)]
     fn update_state(&mut self, cx: &mut Context<'_>) {
+        self.assignment.store_start(cx);
         let state = overview!(self).own_state(self.assignment.cluster_started(), self.shutdown.has_begun());
         if state.flags.is_empty() && !self.own.state().flags.is_empty() {
             self.moves.node_eligible(cx.now, self.quorum.me());

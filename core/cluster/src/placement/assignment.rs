@@ -20,7 +20,10 @@ use super::stages::{forget_holders, place_in_stages};
 use super::stranded::Stranded;
 use crate::addresses::last_holders::LastHolders;
 use crate::api::config::Config;
+use crate::api::host::Job;
+use crate::api::startup::Startup;
 use crate::beacons::Beacons;
+use crate::context::Context;
 use crate::health::criteria::{Criteria, Ranking};
 use crate::quorum::Quorum;
 use crate::transport::heartbeat::NodeState;
@@ -47,9 +50,31 @@ pub(crate) struct Assignment {
     outages: Outages,
     #[cfg_attr(feature = "serde", serde(default))]
     handovers: Handovers,
+    /// The host can remember the end of the start-up, and has not been told of that yet.
+    #[cfg_attr(feature = "serde", serde(default))]
+    must_store_start: bool,
 }
 
 impl Assignment {
+    /// A restart of the daemon does not reopen the cluster's start-up. Without a stored node list, the cluster may be a new one.
+    pub(crate) fn new(startup: &Startup, had_stored_list: bool) -> Self {
+        let mut assignment = Self::default();
+        if had_stored_list && startup.cluster_started == Some(true) {
+            assignment.set_cluster_started();
+        } else {
+            assignment.must_store_start = startup.cluster_started.is_some();
+        }
+        assignment
+    }
+
+    /// Has the host remember the end of the start-up, once that has come.
+    pub(crate) fn store_start(&mut self, cx: &mut Context<'_>) {
+        if self.must_store_start && self.cluster_started() {
+            self.must_store_start = false;
+            cx.run(Job::StoreClusterStarted);
+        }
+    }
+
     pub(crate) fn configure(&mut self, config: &Config, criteria: &Criteria) {
         self.failback.distinguish(criteria.by_required_checks());
         self.preferences = config.preferences();

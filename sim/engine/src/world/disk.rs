@@ -19,6 +19,9 @@ pub struct Disk {
     /// When the last [`DiskJob`] ends.
     #[doc(hidden, alias = "internal")]
     pub busy_until: super::time::Moment,
+    /// How often its host has booted again. A file can have that, as it would have Linux's boot ID.
+    #[doc(hidden, alias = "internal")]
+    pub reboots: u32,
     /// Files that a kit keeps as typed values. They are durable, and no fault of the disk concerns them.
     #[doc(hidden, alias = "internal")]
     pub typed: super::host_model::Attachment,

@@ -178,6 +178,7 @@ impl<M: Machine> World<M> {
             return;
         }
         there.powered = true;
+        there.disk.reboots += 1;
         there.kernel.boot(&there.wiring);
         (there.guard, there.packet_fence) = (Guard::default(), None);
         there.clock.set_drift(self.now, 0);
