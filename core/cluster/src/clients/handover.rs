@@ -309,7 +309,12 @@ impl Clients {
                 if quorum.leases().serves(address)
                     && !addresses.may_be_shared(now, address, peers, quorum) =>
             {
-                Clearance::Granted(place.interface.clone())
+                let interface = place.interface.clone();
+                if addresses.local().is_reachable(address) {
+                    Clearance::Granted(interface)
+                } else {
+                    Clearance::Impaired(interface)
+                }
             }
             _ if addresses.local().holds(address) => Clearance::Wait,
             _ => Clearance::NotHeld,
