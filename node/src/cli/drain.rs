@@ -17,6 +17,8 @@ use crate::os::instance;
 /// How long a drained node may take to release its addresses, and other nodes to acquire them.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A standby whose link has just returned is healthy, and offers its addresses within this time.
+const STANDBY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait for an undrained node to get addresses. It may never get any.
 const FAILBACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The same in a `standin.toml` cluster, where it gets them at once or only after `return-home-after`.
@@ -30,9 +32,14 @@ pub(crate) fn drain(
     (seconds, force, persist): (Option<u32>, bool, bool),
     as_json: bool,
 ) -> Outcome {
-    let before = client.status()?;
+    let mut before = client.status()?;
+    let number = reachable(&before, named)?.number;
+    let awaits_standby = |now: &Status| !force && now.is_healthy() && now.only_on(number).next().is_some();
+    if before.config_file.is_some() && awaits_standby(&before) {
+        before = client.wait_until(STANDBY_TIMEOUT, |now| !awaits_standby(now))?;
+    }
     let node = reachable(&before, named)?;
-    let (number, name) = (node.number, node.name());
+    let name = node.name();
     if let Some(last) = summarise(before.only_on(number)).filter(|_| !force) {
         return Err(Failure::refused(format!(
             "node {name} is not drained: no other node can serve {last} now (`--force` drains it anyway)"

@@ -8,8 +8,8 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
-use super::Commands;
 use super::move_refusals::{check_can_serve, is_withheld_on_probation};
+use super::{Commands, OUTCOME_UNKNOWN, POSTPONED_FOR};
 use crate::context::Context;
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -18,8 +18,6 @@ use crate::transport::replies::{Requester, WAITING_MAX};
 
 /// How long a move may take.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long it may wait before that for a link on probation.
-const POSTPONED_FOR: Duration = Duration::from_secs(1);
 
 /// A move to this node that waits for the end of its probation.
 #[derive(Clone, Debug)]
@@ -118,6 +116,36 @@ impl Commands {
         failed
     }
 
+    /// Refuses the postponed moves of `these` addresses.
+    pub(crate) fn cancel_postponed_moves(
+        &mut self,
+        cx: &mut Context<'_>,
+        these: impl Fn(IpAddr) -> bool,
+        reason: &str,
+        transport: &mut Transport,
+    ) {
+        for one in self.postponed.extract_if(.., |one| these(one.address)) {
+            transport.reply(cx, one.requester, Err(reason.into()));
+        }
+    }
+
+    /// The same for those that are under way. Returns the addresses that this node is to stop asking for.
+    pub(crate) fn cancel_moves(
+        &mut self,
+        cx: &mut Context<'_>,
+        these: impl Fn(IpAddr) -> bool,
+        reason: &str,
+        settings: &Settings,
+        transport: &mut Transport,
+    ) -> Vec<IpAddr> {
+        let mut cancelled = Vec::new();
+        for (address, requester, _) in self.moves.extract_if(.., |(address, ..)| these(*address)) {
+            cancelled.extend(settings.config.group_of(address));
+            transport.reply(cx, requester, Err(reason.into()));
+        }
+        cancelled
+    }
+
     /// Whether a request waits for this address, or for another of its group.
     pub(crate) fn awaits_move(&self, address: IpAddr, settings: &Settings) -> bool {
         if self.moves.is_empty() {
@@ -135,9 +163,11 @@ fn move_result(
     deadline: Instant,
     overview: &Overview<'_>,
 ) -> Option<Result<(), String>> {
-    let Overview { addresses, settings, .. } = *overview;
+    let Overview { addresses, settings, quorum, .. } = *overview;
     let is_verified = |one: &IpAddr| !addresses.claims().is_unverified(*one);
-    if addresses.local().serves(address) && settings.config.group_of(address).iter().all(is_verified) {
+    // An address that is leaving stays on the host while its units stop.
+    let is_here = addresses.local().serves(address) && quorum.leases().serves(address);
+    if is_here && settings.config.group_of(address).iter().all(is_verified) {
         return Some(Ok(()));
     }
     let problem = if let Some(refusal) = addresses.claim_refusal(address, settings) {
@@ -145,7 +175,7 @@ fn move_result(
     } else if now < deadline {
         return None;
     } else if !addresses.is_claiming_group(address, settings) {
-        format!("did not get it within {MOVE_TIMEOUT}: see its log")
+        format!("did not get it within {MOVE_TIMEOUT}; {OUTCOME_UNKNOWN} and that node's log")
     } else if now < deadline + addresses.claim_time(address, settings) {
         return None;
     } else {

@@ -1,5 +1,6 @@
-//! Operators' commands that wait for something: those forwarded to another node, `move`, `force-quorum` and `reload`.
+//! Operators' commands that wait for something: those forwarded to another node, `drain`, `move`, `force-quorum` and `reload`.
 
+mod drain;
 mod force_quorum;
 mod manual_move;
 mod move_refusals;
@@ -35,6 +36,10 @@ use crate::transport::wire::{Command, Message};
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a received command waits for a stream to its sender.
 const DEFERRED_FOR: Duration = Duration::from_secs(3);
+/// How long a move or drain waits for a link on probation.
+const POSTPONED_FOR: Duration = Duration::from_secs(1);
+/// Ends the message of a command that may have had its effect all the same.
+pub(crate) const OUTCOME_UNKNOWN: &str = "the outcome is unknown: see `standin status`";
 const NO_STREAM: &str = "has no TCP connection with this node";
 
 /// The requests that have not been answered yet.
@@ -54,6 +59,9 @@ pub(crate) struct Commands {
     moves: Vec<(IpAddr, Requester, Instant)>,
     #[cfg_attr(feature = "serde", serde(default))]
     postponed: Vec<PostponedMove>,
+    /// Drains that wait for a standby, with their deadlines.
+    #[cfg_attr(feature = "serde", serde(default))]
+    drains: Vec<(RequestId, Request, Instant)>,
     forcing: Forcing,
     reloads: Reloads,
 }
@@ -155,8 +163,9 @@ impl Commands {
             let is_unsent = self.unsent.remove(&id).is_some();
             let reason = match now >= deadline {
                 true if is_unsent => format!("node {asked} {NO_STREAM}"),
-                true => format!("node {asked} has not answered within {timeout}"),
-                false => format!("node {asked} was lost before it answered"),
+                true => format!("node {asked} has not answered within {timeout}; {OUTCOME_UNKNOWN}"),
+                false if is_unsent => format!("node {asked} is lost"),
+                false => format!("node {asked} was lost before it answered; {OUTCOME_UNKNOWN}"),
             };
             transport.reply(cx, Requester::Client(client), Err(reason));
         }

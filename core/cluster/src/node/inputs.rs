@@ -80,6 +80,7 @@ impl Node {
                 last_housekeeping: now,
                 peer_timeout: Instant::NEVER,
                 grace_ends: now,
+                lapse_ends: now,
             },
             changes,
             peers: Peers::default(),
@@ -153,6 +154,9 @@ impl Node {
         self.beacons.record_stall(cx.now, cx.now.since(due), gap, &beacon_parts!(self));
         if gap > self.pace.timing().heartbeat.times(2) {
             self.clock.grace_ends = cx.now + self.pace.timing().heartbeat.times(2);
+        }
+        if self.quorum.leases().lease_end().is_some_and(|end| end <= cx.now) {
+            self.moves_lapsed(cx);
         }
         self.transport.clear_tunneled();
         self.beacons.confirm(cx.now, &mut self.quorum);

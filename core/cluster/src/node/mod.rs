@@ -97,6 +97,9 @@ struct Clock {
     peer_timeout: Instant,
     /// After this node has stalled, no peer counts as lost before this: its heartbeats may be waiting to be read.
     grace_ends: Instant,
+    /// The same, if that stall has ended its lease.
+    #[cfg_attr(feature = "serde", serde(default))]
+    lapse_ends: Instant,
 }
 
 /// A running node.

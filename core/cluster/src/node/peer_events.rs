@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use core::net::IpAddr;
 
 use standin_base::sorted::difference;
-use standin_leases::lists::Lists;
+use standin_leases::lists::{Addresses, Lists};
 use standin_leases::message::Report;
 use standin_leases::{Member, Plant};
 
@@ -52,7 +52,7 @@ impl Node {
         }
     }
 
-    /// Takes in a peer's heartbeat that names this node's list.
+    /// Takes in a peer's heartbeat that names this node's list. Returns the addresses that an operator has just moved there.
     pub(super) fn heartbeat_received(
         &mut self,
         cx: &mut Context<'_>,
@@ -60,14 +60,14 @@ impl Node {
         number: u64,
         report: &Report,
         fields: &[u8],
-    ) {
+    ) -> Addresses {
         let trailer = Trailer::of(fields);
-        let Some(peer) = self.peers.get(at) else { return };
+        let Some(peer) = self.peers.get(at) else { return Addresses::new() };
         let (incarnation, heard) = (peer.incarnation(), peer.heard);
         let is_consecutive = peer.is_newest((report.life, number.wrapping_sub(1))) && !peer.lists_outdated;
         let Some((peer, update, changed)) = self.peers.accept_heartbeat(cx.now, at, number, report, fields)
         else {
-            return;
+            return Addresses::new();
         };
         if update.may_have_served {
             self.addresses
@@ -125,15 +125,19 @@ impl Node {
             &self.quorum,
             &self.pace,
         );
-        if let Some((before, after)) = lists {
-            if !is_consecutive
-                && incarnation == report.life
-                && !self.settings.plants.has(Plant::OutdatedReportIsAMove)
-            {
-                self.moves.report_overtaken(cx.now, member, &before, &after, &overview!(self));
-            }
-            self.peer_lists_changed(cx, member, &before, &after);
+        let Some((before, after)) = lists else { return Addresses::new() };
+        if !is_consecutive
+            && incarnation == report.life
+            && !self.settings.plants.has(Plant::OutdatedReportIsAMove)
+        {
+            self.moves.report_overtaken(cx.now, member, &before, &after, &overview!(self));
         }
+        self.peer_lists_changed(cx, member, &before, &after);
+        if update.returned {
+            // Its moves may be of any age.
+            return Addresses::new();
+        }
+        difference(&after.wants, &before.wants).copied().collect()
     }
 
     /// Finds the peers that have fallen silent, and those of an obsolete release.

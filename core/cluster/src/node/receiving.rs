@@ -233,7 +233,10 @@ impl Node {
             let known =
                 self.quorum.leases().report_of(said.from).filter(|known| known.digest == report.digest);
             let report = Report { lists: report.lists.clone().or_else(|| known?.lists.clone()), ..*report };
-            self.heartbeat_received(cx, from, number, &report, fields);
+            let wanted = self.heartbeat_received(cx, from, number, &report, fields);
+            if !wanted.is_empty() {
+                self.moves_replaced(cx, from, said.from, &wanted);
+            }
             if self.peers.get(from).is_some_and(|peer| peer.up && peer.is_newest((report.life, number))) {
                 self.newest_heartbeat(cx, from, requested, (number, &report, Trailer::tagged(fields)));
             }

@@ -2,12 +2,14 @@
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
 use standin_leases::Member;
+use standin_leases::lists::Addresses;
 
 use super::Node;
 use crate::api::config::Config;
@@ -16,9 +18,8 @@ use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::api::status::OtherHolder;
 use crate::changes::Changed;
-use crate::commands::check_request;
 use crate::commands::reload::Outcome;
-use crate::commands::renumbering;
+use crate::commands::{OUTCOME_UNKNOWN, check_request, renumbering};
 use crate::context::Context;
 use crate::health::checks::FirstRuns;
 use crate::maintenance::pause::Phase;
@@ -29,7 +30,13 @@ impl Node {
     #[inline(never)]
     pub(super) fn request(&mut self, cx: &mut Context<'_>, id: RequestId, request: Request) {
         if let Err(reason) = check_request(cx.now, &request, &overview!(self), &self.transport) {
-            return self.transport.reply(cx, Requester::Client(id), Err(reason));
+            return self.commands.refuse_or_postpone(
+                cx,
+                (id, request),
+                reason,
+                &overview!(self),
+                &mut self.transport,
+            );
         }
         let (node, command) = match request {
             Request::Status => {
@@ -89,7 +96,9 @@ impl Node {
     ) {
         let local_time = |micros| self.peers.get(from)?.clock_lead.local_time(micros);
         let expires = expires.and_then(local_time).unwrap_or(Instant::NEVER);
-        if cx.now >= expires {
+        // The sender has reported this node as lost if the move has waited for the end of its stall.
+        let is_from_a_lapse = matches!(command, Command::MoveHere { .. }) && cx.now < self.clock.lapse_ends;
+        if cx.now >= expires || is_from_a_lapse {
             self.transport.reply(
                 cx,
                 Requester::Peer(from, id),
@@ -152,6 +161,39 @@ impl Node {
         }
     }
 
+    /// A peer has begun to ask for these addresses. Of two moves that overlap, the later one wins.
+    pub(super) fn moves_replaced(
+        &mut self,
+        cx: &mut Context<'_>,
+        by: IpAddr,
+        member: Member,
+        wanted: &Addresses,
+    ) {
+        let reason = format!("a later move to node {by} has replaced this one");
+        let is_wanted = |address| wanted.contains(&address);
+        self.commands.cancel_postponed_moves(cx, is_wanted, &reason, &mut self.transport);
+        // If the two have crossed, each node sees the other's as the later one, and only one may give way.
+        let have_crossed = !self.quorum.leases().has_answered_lists(member);
+        if !have_crossed || by < self.settings.endpoint.ip() {
+            self.cancel_moves(cx, is_wanted, &reason);
+        }
+    }
+
+    /// The lease has ended. A move that went on with the next one would happen after its requester has given up.
+    #[inline(never)]
+    pub(super) fn moves_lapsed(&mut self, cx: &mut Context<'_>) {
+        let reason = format!("node {} has lost its lease; {OUTCOME_UNKNOWN}", self.settings.endpoint.ip());
+        self.commands.cancel_postponed_moves(cx, |_| true, &reason, &mut self.transport);
+        self.cancel_moves(cx, |_| true, &reason);
+        self.clock.lapse_ends = self.clock.grace_ends;
+    }
+
+    fn cancel_moves(&mut self, cx: &mut Context<'_>, these: impl Fn(IpAddr) -> bool, reason: &str) {
+        for address in self.commands.cancel_moves(cx, these, reason, &self.settings, &mut self.transport) {
+            self.own.unpin(address);
+        }
+    }
+
     fn pause(&mut self, cx: &mut Context<'_>, client: RequestId, phase: Phase, seconds: Option<u32>) {
         let changed = self.maintenance.request_pause(
             cx,
@@ -180,6 +222,9 @@ impl Node {
             self.move_here(cx, requester, address);
         }
         self.poll_manual_moves(cx);
+        for (id, request) in self.commands.poll_postponed_drains(cx, &overview!(self), &mut self.transport) {
+            self.request(cx, id, request);
+        }
         self.commands.poll_forwarded(cx, &self.peers, &mut self.transport);
         self.maintenance.poll_stored_drain(cx, &mut self.transport);
         self.poll_reload(cx);
