@@ -15,7 +15,7 @@ const INCARNATION_GAP: u64 = 1_000_000;
 
 impl Leases {
     pub(super) fn receive(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
-        if self.handle_death(now, from, message, out) {
+        if !self.is_other_voter(from) || self.handle_death(now, from, message, out) {
             return;
         }
         let was_silent = self.peers.record_contact(now, from, self.timing.lease);
@@ -34,6 +34,11 @@ impl Leases {
                 self.observe_term(term);
                 self.peers.acknowledge(from, knows);
                 self.on_grant(now, from, (life, number), out);
+                // Lists that change back may be left out, although the peer has replaced them since it acknowledged them.
+                let lacks_lists = (life, number) == (0, 0) && !self.has_answered_lists(from);
+                if lacks_lists && self.requires_permits {
+                    self.heartbeats.send_at(now);
+                }
             }
             Message::Over { life } => self.on_revocation(now, life, out),
             Message::HasEnded { of, number, term, lasts } => {

@@ -81,6 +81,12 @@ impl Leases {
         self.lease.sent_at(number)
     }
 
+    /// When the newest heartbeat was sent that another node has granted.
+    #[doc(hidden, alias = "internal")]
+    pub fn last_granted_by(&self, other: Member) -> Option<Instant> {
+        self.lease.granted_at(other)
+    }
+
     /// This node's current report.
     pub(super) fn report(&mut self, now: Instant) -> Report {
         let Digested { digest, lists } = self.holdings.publish();

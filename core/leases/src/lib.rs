@@ -238,12 +238,11 @@ impl Leases {
 
     /// Handles one input.
     pub fn handle(&mut self, now: Instant, input: Input, out: &mut Vec<Effect>) {
-        if let Input::Heard(from, message) = &input {
-            return self.handle_message(now, *from, message, out);
-        }
+        // Expiry comes first: a message that was queued while this node stalled must not revive its lease.
         self.poll_lease(now, out);
         match input {
-            Input::Wake | Input::Heard(..) => {}
+            Input::Wake => {}
+            Input::Heard(from, message) => self.receive(now, from, &message, out),
             Input::IsOn(address) => {
                 // One heartbeat reports a whole batch.
                 if self.holdings.acquired(address) && !self.holdings.any(State::Acquiring) {
@@ -261,15 +260,15 @@ impl Leases {
         self.poll_timers(now, out);
     }
 
-    /// Handles [`Input::Heard`] without a copy of the message.
+    /// Handles [`Input::Heard`] without a copy of the message. A heartbeat that is due waits for the next [`Input::Wake`], so
+    /// that the caller can first change its offers because of the message.
     #[doc(hidden, alias = "internal")]
     pub fn handle_message(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
-        // Expiry comes first: a message that was queued while this node stalled must not revive its lease.
         self.poll_lease(now, out);
-        if self.is_other_voter(from) {
-            self.receive(now, from, message, out);
+        self.receive(now, from, message, out);
+        if now < self.heartbeat_due() {
+            self.poll_timers(now, out);
         }
-        self.poll_timers(now, out);
     }
 
     fn poll_timers(&mut self, now: Instant, out: &mut Vec<Effect>) {
