@@ -35,6 +35,8 @@ impl Node {
                     self.execute(cx, requester, command);
                 }
             }
+            // Writing finds out whether the link still works.
+            Event::Redialled(peer) => _ = self.transport.send(cx, peer, &self.details_message(cx.now)),
             Event::Received(remote, message) => self.message_received(cx, remote, message),
             Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
             Event::Unreachable(at, since, why) => {

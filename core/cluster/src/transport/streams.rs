@@ -23,6 +23,8 @@ use crate::context::Context;
 const REDIAL_MIN: Duration = Duration::from_millis(50);
 const REDIAL_MAX: Duration = Duration::from_secs(1);
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// The rest of it, once the peer is heard again.
+const DIAL_TIMEOUT_AFTER_RETURN: Duration = Duration::from_millis(300);
 /// A peer that has shown nothing of its release for this long after a link opened is taken for a current one.
 const RELEASE_TIMEOUT: Duration = Duration::from_millis(250);
 /// A link that opened longer than this before a daemon's first heartbeat may lead to an earlier boot of its host.
@@ -223,11 +225,13 @@ struct Peer {
     copies: Copies,
 }
 
-/// What has happened on the streams. But for `Ready`, each names the peer's address on the stream's path.
+/// What has happened on the streams. But for `Ready` and `Redialled`, each names the peer's address on the stream's path.
 #[derive(Debug)]
 pub(crate) enum Event {
     /// Messages can be sent to a peer from now on, or on one more path.
     Ready(IpAddr),
+    /// A peer has dialled again, so this node's own link may be open on this side only.
+    Redialled(IpAddr),
     Received(IpAddr, Message),
     Undecodable(IpAddr, DecodeError),
     /// A peer could not be dialled for so long.
@@ -309,10 +313,15 @@ impl Streams {
     /// A peer has been heard after a silence or a restart: there is no point in waiting to dial it.
     pub(crate) fn peer_returned(&mut self, now: Instant, peer: IpAddr) {
         for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
-            if let Stream { outgoing: Outgoing::Idle { until }, pause, .. } = stream {
-                (*until, *pause) = ((*until).min(now + REDIAL_MIN), REDIAL_MIN);
-                self.due = self.due.min(*until);
-            }
+            let (until, wait) = match &mut stream.outgoing {
+                Outgoing::Idle { until } => (until, REDIAL_MIN),
+                // Its SYN may have been lost, and TCP repeats that only after a second.
+                Outgoing::Dialling { until, .. } => (until, DIAL_TIMEOUT_AFTER_RETURN),
+                Outgoing::Open { .. } | Outgoing::Ready { .. } => continue,
+            };
+            *until = (*until).min(now + wait);
+            self.due = self.due.min(*until);
+            stream.pause = REDIAL_MIN;
         }
     }
 
@@ -437,7 +446,7 @@ impl Streams {
         events: &mut Vec<Event>,
     ) {
         if let LinkInput::Accepted { from, .. } = &input {
-            return self.accept(cx, link, from.ip().map(|address| address.to_canonical()));
+            return self.accept(cx, link, from.ip().map(|address| address.to_canonical()), events);
         }
         let found = self.peers.iter_mut().find_map(|(address, Peer { streams, copies })| {
             let stream = streams.iter_mut().find(|stream| stream.links().any(|own| own == link))?;
@@ -455,7 +464,13 @@ impl Streams {
                 }
                 self.due = self.due.min(stream.redial(cx, false));
             }
-            (LinkInput::Closed(_), false) => stream.incoming = None,
+            (LinkInput::Closed(why), false) => {
+                stream.incoming = None;
+                if why == Why::TimedOut {
+                    // The peer knows nothing of that, and finds it out when it answers the new link.
+                    self.redial_old_links(cx, peer);
+                }
+            }
             (LinkInput::Bytes(bytes), false) => {
                 if let Some(release) = stream.receive(cx, bytes, copies, events) {
                     self.set_release(cx.now, peer, release);
@@ -465,7 +480,7 @@ impl Streams {
         }
     }
 
-    fn accept(&mut self, cx: &mut Context<'_>, link: LinkId, from: Option<IpAddr>) {
+    fn accept(&mut self, cx: &mut Context<'_>, link: LinkId, from: Option<IpAddr>, events: &mut Vec<Event>) {
         let Some((peer, stream)) = all(&mut self.peers).find(|(_, stream)| Some(stream.remote) == from)
         else {
             cx.out.push(Effect::Close { link, how: How::Abort });
@@ -480,6 +495,9 @@ impl Streams {
         // A peer that dials again has given its previous link up.
         stream.close_incoming(cx);
         stream.incoming = Some(Incoming { link, frames: FrameBuffer::new(), release: Release::Unknown });
+        if stream.ready_link().is_some() && cx.now.since(stream.opened) > STALE_AFTER {
+            events.push(Event::Redialled(peer));
+        }
         self.peer_returned(cx.now, peer);
     }
 }
