@@ -34,9 +34,8 @@ pub(crate) fn drain(
 ) -> Outcome {
     let mut before = client.status()?;
     let number = reachable(&before, named)?.number;
-    let awaits_standby = |now: &Status| !force && now.is_healthy() && now.only_on(number).next().is_some();
-    if before.config_file.is_some() && awaits_standby(&before) {
-        before = client.wait_until(STANDBY_TIMEOUT, |now| !awaits_standby(now))?;
+    if !force && awaits_standby(&before, number) {
+        before = client.wait_until(STANDBY_TIMEOUT, |now| !awaits_standby(now, number))?;
     }
     let node = reachable(&before, named)?;
     let name = node.name();
@@ -95,6 +94,14 @@ pub(crate) fn drain(
     table::say(format_args!("Node {name} is drained {until}."));
     print_holders(&now, &moved);
     Ok(exit_status)
+}
+
+/// Whether only this node of a `standin.toml` cluster can serve some address, although another server is healthy.
+fn awaits_standby(status: &Status, node: u32) -> bool {
+    let is_standby = |other: &NodeStatus| other.number != node && !other.witness && nodes::is_eligible(other);
+    status.config_file.is_some()
+        && status.nodes.iter().any(is_standby)
+        && status.only_on(node).next().is_some()
 }
 
 /// Ends the drain of a node whose `moved` addresses have `failed` elsewhere, and waits until they are back.

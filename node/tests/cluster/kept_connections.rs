@@ -105,6 +105,31 @@ fn connections_survive_an_outage_and_plain_ones_a_restart() {
 }
 
 #[test]
+fn a_restart_of_all_daemons_causes_no_failback_but_a_reboot_does() {
+    let Some(bed) = hosts("started", 2) else { return };
+    let address = format!("[[address]]\naddress = '{PLAIN}/16'\ninterface = 'eth1'\n{}", prefer(0));
+    write(&bed, &(nodes_line(&[0, 1]) + &address));
+    bed.start_all().unwrap();
+    let mark = "/var/lib/standin/started";
+    let is_marked = |node| bed.shell(node, &format!("cmp {mark} /proc/sys/kernel/random/boot_id")).unwrap().ok();
+    wait(LIMIT, || is_marked(0) && is_marked(1), || format!("{mark} does not have the boot ID"));
+
+    for (has_rebooted, holder) in [(false, 1), (true, 0)] {
+        for node in [0, 1] {
+            bed.stop(node).unwrap();
+            if has_rebooted {
+                shell(&bed, node, &format!("cat /proc/sys/kernel/random/uuid >{mark}"));
+            }
+        }
+        bed.start(1).unwrap();
+        wait_for_addresses(&bed, 1, 1);
+        bed.start(0).unwrap();
+        wait_out_start_up(&bed, &[0, 1]);
+        wait_for_addresses(&bed, holder, 1);
+    }
+}
+
+#[test]
 fn without_the_packet_fence_only_connections_that_fall_silent_are_kept() {
     let Some((bed, mut all)) = cluster("kept-guard", "guard") else { return };
     outage(&bed);

@@ -110,6 +110,26 @@ impl Addresses {
         }
     }
 
+    /// This node gives an address up, which the host may or may not have.
+    pub(super) fn count_release(&mut self, address: IpAddr) {
+        let is_held = self.local.holds(address);
+        if !is_held && !self.local.may_be_here(address) {
+            return;
+        }
+        self.releases.count();
+        if !is_held && self.local.kept_place(address).is_none() {
+            // It is being added, and may answer until it has been removed again.
+            self.last_holders.record(address, None, true);
+        }
+    }
+
+    /// The host has added an address. The provider may route it here long before its claim is verified.
+    pub(crate) fn count_unverified_arrival(&mut self, address: IpAddr) {
+        if self.claims.is_unverified(address) {
+            self.releases.count();
+        }
+    }
+
     /// The beacons of a pair's other node have begun or ceased to say that it serves an address.
     pub(crate) fn partner_served(&mut self, address: IpAddr, partner: Option<IpAddr>) {
         self.last_holders.record(address, partner, true);

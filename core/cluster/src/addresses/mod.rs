@@ -132,9 +132,7 @@ impl Addresses {
     }
 
     pub(crate) fn unassigned(&mut self, address: IpAddr) {
-        if self.local.holds(address) || self.local.may_be_here(address) {
-            self.releases.count();
-        }
+        self.count_release(address);
         self.serials.unassigned(address);
         self.local.mark(address);
     }

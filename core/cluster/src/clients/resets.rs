@@ -21,8 +21,9 @@ pub const CONNECTIONS_MAX: usize = 100_000;
 /// Linux answers one tickle in 500 ms, so an earlier second round would be wasted. The last outlasts spanning tree.
 const ROUNDS: [Duration; 4] =
     [Duration::from_millis(10), Duration::from_millis(550), Duration::from_secs(3), Duration::from_secs(32)];
-/// While clients may not reach this host, the round with this number is repeated.
-const REPEATED_ROUND: usize = 2;
+/// So many rounds are sent although clients may not reach this host. The next one waits, and checks this often whether they do.
+const ROUNDS_WHILE_IMPAIRED: usize = 2;
+const IMPAIRED_RETRY: Duration = Duration::from_secs(1);
 /// How often a reset that has to wait is tried again.
 const RETRY: Duration = Duration::from_millis(50);
 /// The most clients in one message: heartbeats are handled between messages.
@@ -332,9 +333,12 @@ impl Resets {
                 return true;
             }
             let late = core::mem::take(&mut reset.late);
-            let (interface, last_round) = match clearance(list.address) {
-                Clearance::Granted(interface) => (interface, ROUNDS.len()),
-                Clearance::Impaired(interface) => (interface, REPEATED_ROUND),
+            let interface = match clearance(list.address) {
+                Clearance::Impaired(_) if reset.round >= ROUNDS_WHILE_IMPAIRED && late.is_empty() => {
+                    reset.due = cx.now + IMPAIRED_RETRY;
+                    return true;
+                }
+                Clearance::Granted(interface) | Clearance::Impaired(interface) => interface,
                 Clearance::NotHeld => return false,
                 Clearance::Wait => {
                     (reset.round, reset.due) = (0, cx.now + RETRY);
@@ -353,7 +357,7 @@ impl Resets {
             self.reset += if is_first { clients.len() as u64 } else { 0 };
             let connections = clients.iter().map(|client| client.connection_to(list.address)).collect();
             cx.run(Job::Tickle { interface, connections });
-            reset.round = if is_first { 1 } else { last_round.min(reset.round + 1) };
+            reset.round = if is_first { 1 } else { reset.round + 1 };
             match ROUNDS.get(reset.round) {
                 Some(pause) => reset.due = cx.now + *pause,
                 None => finished.push(list),

@@ -28,6 +28,17 @@ impl Commands {
         }
     }
 
+    /// An `undrain` of a node ends its postponed drains.
+    pub(crate) fn cancel_drains(&mut self, cx: &mut Context<'_>, node: u32, transport: &mut Transport) {
+        for (id, ..) in self.drains.extract_if(.., |(_, request, _)| drained_node(request) == Some(node)) {
+            transport.reply(
+                cx,
+                Requester::Client(id),
+                Err("a later `undrain` has replaced this drain".into()),
+            );
+        }
+    }
+
     /// Returns the postponed drains that can begin, and refuses those whose time is over.
     pub(crate) fn poll_postponed_drains(
         &mut self,
@@ -47,10 +58,15 @@ impl Commands {
     }
 }
 
-fn may_get_a_standby(request: &Request, overview: &Overview<'_>) -> bool {
+fn drained_node(request: &Request) -> Option<u32> {
     let (Request::Drain { node, .. } | Request::DrainPersistently { node, .. }) = *request else {
-        return false;
+        return None;
     };
+    Some(node)
+}
+
+fn may_get_a_standby(request: &Request, overview: &Overview<'_>) -> bool {
+    let Some(node) = drained_node(request) else { return false };
     overview.views().iter().any(|view| view.name.number != node && may_be_on_probation(view))
 }
 

@@ -92,7 +92,12 @@ impl Commands {
             requester,
             now + MOVE_TIMEOUT + overview.addresses.services().stop_timeout(address),
         ));
+        self.last_move = now;
         Ok(group)
+    }
+
+    pub(crate) const fn last_move(&self) -> Instant {
+        self.last_move
     }
 
     /// Answers the moves that have succeeded or failed. Returns the addresses that this node is to stop asking for.

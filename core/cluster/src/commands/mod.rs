@@ -49,7 +49,7 @@ pub(crate) struct Commands {
     last_id: u64,
     /// By the id sent along: the client, the node that was asked, the timeout and the deadline.
     forwarded: BTreeMap<u64, (RequestId, IpAddr, Duration, Instant)>,
-    /// Those among them that wait for a stream to their node, which opens up to two seconds after a partition has healed.
+    /// Those among them that wait for a stream to their node, which may open only a moment after a partition has healed.
     #[cfg_attr(feature = "serde", serde(default))]
     unsent: BTreeMap<u64, Command>,
     /// Other nodes' commands that wait for a stream for the result: the sender, its id, and the deadline.
@@ -57,6 +57,9 @@ pub(crate) struct Commands {
     deferred: Vec<(IpAddr, u64, Command, Instant)>,
     /// Moves to this node, with their deadlines.
     moves: Vec<(IpAddr, Requester, Instant)>,
+    /// When the last of them began.
+    #[cfg_attr(feature = "serde", serde(default))]
+    last_move: Instant,
     #[cfg_attr(feature = "serde", serde(default))]
     postponed: Vec<PostponedMove>,
     /// Drains that wait for a standby, with their deadlines.

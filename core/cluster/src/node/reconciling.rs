@@ -139,6 +139,7 @@ impl Node {
         let address = match outcome {
             Outcome::Pending | Outcome::Present | Outcome::Absent(None) => return,
             Outcome::Acquired(place) => {
+                self.addresses.count_unverified_arrival(place.address);
                 self.addresses.announce(cx, place.address);
                 self.address_hook(cx, &place, true);
                 self.move_arrived(cx, place.address);

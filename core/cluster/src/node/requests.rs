@@ -69,7 +69,10 @@ impl Node {
             Request::Resume => return self.pause(cx, id, Phase::Ended, None),
             Request::Drain { node, state, seconds, .. } => (node, Command::Drain { state, seconds }),
             Request::DrainPersistently { node, .. } => (node, Command::DrainPersistently),
-            Request::Undrain { node, state } => (node, Command::Undrain { state }),
+            Request::Undrain { node, state } => {
+                self.commands.cancel_drains(cx, node, &mut self.transport);
+                (node, Command::Undrain { state })
+            }
             Request::Move { address, node } => (node, Command::MoveHere { address: address.to_canonical() }),
         };
         if Member(node) == self.quorum.me() {
@@ -96,7 +99,7 @@ impl Node {
     ) {
         let local_time = |micros| self.peers.get(from)?.clock_lead.local_time(micros);
         let expires = expires.and_then(local_time).unwrap_or(Instant::NEVER);
-        // The sender has reported this node as lost if the move has waited for the end of its stall.
+        // A move that is read right after a stall may have waited for its end, and its sender has then reported this node as lost.
         let is_from_a_lapse = matches!(command, Command::MoveHere { .. }) && cx.now < self.clock.lapse_ends;
         if cx.now >= expires || is_from_a_lapse {
             self.transport.reply(
@@ -173,7 +176,7 @@ impl Node {
         let is_wanted = |address| wanted.contains(&address);
         self.commands.cancel_postponed_moves(cx, is_wanted, &reason, &mut self.transport);
         // If the two have crossed, each node sees the other's as the later one, and only one may give way.
-        let have_crossed = !self.quorum.leases().has_answered_lists(member);
+        let have_crossed = self.quorum.leases().last_granted_by(member) < Some(self.commands.last_move());
         if !have_crossed || by < self.settings.endpoint.ip() {
             self.cancel_moves(cx, is_wanted, &reason);
         }

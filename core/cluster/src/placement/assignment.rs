@@ -12,7 +12,7 @@ use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::Report;
 use standin_leases::{Leases, Member, Mode};
 
-use super::handovers::Handovers;
+use super::handovers::{self, Handovers};
 use super::outages::Outages;
 use super::paused_placement::PausedPlacement;
 use super::rollout::Rollout;
@@ -230,7 +230,10 @@ impl Assignment {
         }
         // A new cluster spreads its addresses while its nodes are still in their start-up silence.
         if self.failback.has_started() {
-            self.handovers.postpone(now, &mut goal, &holding, &manual, leases);
+            let preferences = &self.preferences;
+            let inputs =
+                handovers::Inputs { reports: &holding, manual: &manual, preferences, criteria, leases };
+            self.handovers.postpone(now, &mut goal, &inputs);
         }
         self.awaits_echo = may_wait && hands_over_by_choice(&goal, &offered);
         if self.awaits_echo {

@@ -6,10 +6,12 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::net::IpAddr;
 
-use standin_base::sorted::difference;
 use standin_base::time::Instant;
+use standin_leases::addresses::placement::Preference;
 use standin_leases::message::Report;
 use standin_leases::{Leases, Member, Members};
+
+use crate::health::criteria::Criteria;
 
 /// The failbacks and other moves by choice that the last placement has postponed.
 #[derive(Clone, Debug, Default)]
@@ -20,25 +22,38 @@ pub(super) struct Handovers {
 }
 
 impl Handovers {
-    /// Leaves addresses with their holders in the `goal` until those are linked with their successors. `manual` moves do not wait.
-    pub(super) fn postpone(
-        &mut self,
-        now: Instant,
-        goal: &mut BTreeMap<IpAddr, Member>,
-        reports: &[(Member, Report)],
-        manual: &BTreeMap<IpAddr, Member>,
-        leases: &Leases,
-    ) {
-        self.postponed.clear();
-        for (holder, report) in reports.iter().filter(|(_, report)| works(report)) {
+    /// Leaves addresses with their holders in the `goal` until those are linked with their successors.
+    pub(super) fn postpone(&mut self, now: Instant, goal: &mut BTreeMap<IpAddr, Member>, it: &Inputs<'_>) {
+        let mut waiting = BTreeMap::new();
+        for (holder, report) in it.reports {
             for address in &report.lists().holds {
-                let Some(successor) = goal.get_mut(address) else { continue };
-                let is_by_choice = successor != holder && manual.get(address) != Some(successor);
-                if is_by_choice && !are_linked(now, *holder, *successor, leases) {
-                    self.postponed.insert((*holder, *successor));
-                    *successor = *holder;
+                let Some(&successor) = goal.get(address).filter(|successor| *successor != holder) else {
+                    continue;
+                };
+                if !are_linked(now, *holder, successor, it.leases)
+                    && it.is_by_choice(*address, report, successor)
+                {
+                    waiting.insert(*address, *holder);
                 }
             }
+        }
+        self.postponed.clear();
+        if waiting.is_empty() {
+            return;
+        }
+
+        // A group waits as a whole, or not at all.
+        let goes_ahead =
+            |one: &&Preference| goal.contains_key(&one.address) && !waiting.contains_key(&one.address);
+        let moving: BTreeSet<_> =
+            it.preferences.iter().filter(goes_ahead).filter_map(|one| one.group.as_ref()).collect();
+        for one in it.preferences {
+            if one.group.as_ref().is_some_and(|group| moving.contains(group)) {
+                waiting.remove(&one.address);
+            }
+        }
+        for (address, holder) in waiting {
+            self.postponed.extend(goal.insert(address, holder).map(|successor| (holder, successor)));
         }
     }
 
@@ -48,19 +63,35 @@ impl Handovers {
     }
 }
 
-/// Whether a node offers all that it holds, and none of its addresses' checks is down.
-fn works(report: &Report) -> bool {
-    let lists = report.lists();
-    let offers_all = difference(&lists.holds, &lists.offers).next().is_none();
-    report.leased && offers_all && lists.checks.values().all(|is_up| *is_up)
+/// What decides whether a move may wait.
+pub(super) struct Inputs<'a> {
+    pub(super) reports: &'a [(Member, Report)],
+    pub(super) manual: &'a BTreeMap<IpAddr, Member>,
+    pub(super) preferences: &'a [Preference],
+    pub(super) criteria: &'a Criteria,
+    pub(super) leases: &'a Leases,
 }
 
-/// Whether each of two nodes grants the other's heartbeats.
-fn are_linked(now: Instant, one: Member, other: Member, leases: &Leases) -> bool {
+impl Inputs<'_> {
+    /// Whether neither an operator nor a fault of the `holder` is the reason for a move.
+    fn is_by_choice(&self, address: IpAddr, holder: &Report, successor: Member) -> bool {
+        let Some((_, next)) = self.reports.iter().find(|(member, _)| *member == successor) else {
+            return false;
+        };
+        let checks = self.criteria.group_of(address);
+        let weighs_less =
+            checks.is_some_and(|it| it.has_fallen(&next.lists().checks, &holder.lists().checks));
+        let works = holder.leased && holder.lists().offers.contains(&address) && !weighs_less;
+        works && self.manual.get(&address) != Some(&successor)
+    }
+}
+
+/// Whether each of two nodes grants the other's heartbeats. The successor must also have reported in this leader's term.
+fn are_linked(now: Instant, holder: Member, successor: Member, leases: &Leases) -> bool {
     let reaches = |from, to: Member| match leases.report_of(from) {
         Some(report) => report.reaches.contains(to) || to.0 >= Members::MAX,
         // Only this node has no stored report.
         None => leases.is_live(now, to),
     };
-    reaches(one, other) && reaches(other, one)
+    reaches(holder, successor) && reaches(successor, holder) && !leases.is_expired(successor)
 }

@@ -13,7 +13,8 @@ use super::datagram;
 /// The tag of the heartbeat's field.
 const TAG: u8 = 15;
 
-/// How often a daemon has given up an address that its host had, or was adding. It wraps around.
+/// How often a daemon has given up an address that its host had, or was adding. An address that arrives with an unverified
+/// claim counts too, since heartbeats go on reporting it as coming. The count wraps around.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Releases(u32);
