@@ -10,11 +10,11 @@ use standin_sim_engine::world::ids::HostId;
 
 use super::burst::{Burst, Fault};
 use super::table::{CLIENTS, KINDS, Kind, PEERS};
-use crate::oracle::{Finding, Harm};
+use crate::oracle::{Finding, Harm, Socket};
 
 /// The words of `cluster`, each with its test.
 type Condition = (&'static str, fn(&Burst, &Finding) -> bool);
-const CONDITIONS: [Condition; 9] = [
+const CONDITIONS: [Condition; 13] = [
     ("any", |_, _| true),
     ("pair", |burst, _| burst.setup.nodes == 2),
     ("majority", |burst, _| burst.setup.nodes > 2),
@@ -22,9 +22,17 @@ const CONDITIONS: [Condition; 9] = [
     ("two-networks", |burst, _| !has(burst, "networks", "1")),
     ("failback", |burst, _| has(burst, "return-home", "true")),
     ("no-failback", |burst, _| !has(burst, "return-home", "true")),
+    ("planned-move", |burst, _| {
+        has(burst, "return-home", "true") || burst.faults.iter().any(|fault| fault.kind.name == "move")
+    }),
     ("guard", |burst, _| has(burst, "fence", "guard")),
-    ("standby", |_, finding| finding.has_standby),
+    ("socket-intact", |_, finding| finding.socket == Some(Socket::Intact)),
+    ("socket-closed", |_, finding| finding.socket == Some(Socket::Closed)),
+    ("socket-superseded", |_, finding| finding.socket == Some(Socket::Superseded)),
+    ("fault-follows-repair", |burst, _| follows_a_repair(burst)),
 ];
+/// Within this time a repaired host has exchanged heartbeats, and probed its gateway.
+const JUST_REPAIRED: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -104,8 +112,12 @@ impl Pattern {
             Some(false) => holder.is_some_and(|holder| fault.host != Target::One(holder)),
         };
         // Heartbeats then share the clients' link, and come from the host's own address.
-        let also_takes_peers = has(burst, "networks", "1")
+        let takes_the_link = has(burst, "networks", "1")
             && (fault.kind.takes.contains(&CLIENTS) || fault.kind.name == "own-address");
+        // Without UDP, heartbeats have only TCP.
+        let takes_the_stream = fault.kind.name == "udp"
+            && burst.faults.iter().any(|other| ["tcp", "loss"].contains(&other.kind.name));
+        let also_takes_peers = takes_the_link || takes_the_stream;
         is_placed
             && self.words.iter().any(|word| is_called(fault.kind, word) || *word == PEERS && also_takes_peers)
     }
@@ -129,6 +141,13 @@ impl Pattern {
 
 fn is_called(kind: &Kind, word: &str) -> bool {
     kind.name == word || kind.takes.contains(&word)
+}
+
+fn follows_a_repair(burst: &Burst) -> bool {
+    let mut repairs = burst.faults.iter().filter_map(|fault| fault.end);
+    repairs.any(|repair| {
+        burst.faults.iter().any(|fault| (repair..repair + JUST_REPAIRED).contains(&fault.begin))
+    })
 }
 
 fn has(burst: &Burst, name: &str, value: &str) -> bool {

@@ -51,12 +51,6 @@ impl<'l> Ideal<'l> {
         self.servers().find(|host| !faults.has(*host, unfit) && self.has_quorum(faults, *host, ABSENT))
     }
 
-    /// Whether another host would offer to serve, if only as the last resort.
-    pub(super) fn has_standby(self, faults: &Faults, holder: Option<HostId>) -> bool {
-        let unwilling = Trouble::DAEMON | Trouble::SERVICE | Trouble::DRAINED;
-        self.servers().any(|host| Some(host) != holder && !faults.has(host, unwilling))
-    }
-
     /// Whether a holder has no reason to stop. It "serves only while it reaches the leader", which any node with a quorum can be.
     pub(super) fn is_sound(self, faults: &Faults, host: HostId) -> bool {
         !faults.has(host, UNFIT | Trouble::ROUTE)

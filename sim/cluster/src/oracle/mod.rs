@@ -83,9 +83,20 @@ pub(crate) struct Finding {
     pub(crate) evident: Moment,
     /// The host that had served last when it began.
     pub(crate) holder: Option<HostId>,
-    /// Whether another host has seemed ready to take over, since shortly before that one last served.
-    pub(crate) has_standby: bool,
+    /// What has become of the connection that it concerns, if that is notable.
+    pub(crate) socket: Option<Socket>,
     pub(crate) what: String,
+}
+
+/// What has become of a connection's socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Socket {
+    /// It still exists.
+    Intact,
+    /// Its host has destroyed it while it still had the address.
+    Closed,
+    /// It was destroyed, and another host's kernel has had the address.
+    Superseded,
 }
 
 impl Finding {

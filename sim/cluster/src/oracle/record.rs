@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use standin_base::time::Duration;
-use standin_cluster::Connection;
+use standin_cluster::{Connection, Request};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
@@ -28,6 +28,8 @@ pub(crate) struct Record {
     pub(super) sessions: Vec<Session>,
     /// When a host's status was not healthy, [`RECOVERY`] after the last repair.
     pub(super) alarms: Vec<(Moment, HostId)>,
+    /// When some `move` has waited for its answer.
+    pub(super) waiting_moves: Vec<Range<Moment>>,
     hosts: Vec<KnownHost>,
     status_due: Option<Moment>,
     due: Moment,
@@ -39,8 +41,12 @@ pub(super) struct Session {
     pub(super) connection: Connection,
     pub(super) server: HostId,
     pub(super) opened: Moment,
+    /// When another host's kernel first had its address, whether a client could tell or not.
+    pub(super) moved: Option<Moment>,
     /// From then on it cannot work any more.
     pub(super) lost: Option<Moment>,
+    /// Its server still had the address then.
+    pub(super) was_closed: bool,
     /// When its client learnt that.
     pub(super) reset: Option<Moment>,
 }
@@ -62,6 +68,7 @@ impl Record {
             periods: Vec::new(),
             sessions: Vec::new(),
             alarms: Vec::new(),
+            waiting_moves: Vec::new(),
             hosts: vec![KnownHost::default(); layout.hosts.len()],
             status_due: None,
             due: Moment::START,
@@ -102,6 +109,18 @@ impl Record {
         self.begin_period(now, momentary);
         self.begin_period(now, lasting);
         self.follow_connections(world);
+        self.follow_moves(world);
+    }
+
+    fn follow_moves(&mut self, world: &World<impl Simulated>) {
+        let activities = world.members().filter_map(|host| host::activity(world, host));
+        let mut requests = activities.flat_map(|activity| &activity.requests);
+        let waits = requests.any(|request| matches!(request, (Request::Move { .. }, None)));
+        match self.waiting_moves.last_mut().filter(|time| time.end == Moment::NEVER) {
+            None if waits => self.waiting_moves.push(world.now()..Moment::NEVER),
+            Some(time) if !waits => time.end = world.now(),
+            None | Some(_) => {}
+        }
     }
 
     fn begin_period(&mut self, now: Moment, faults: Faults) {
@@ -126,14 +145,27 @@ impl Record {
             {
                 self.sessions.insert(
                     place,
-                    Session { connection, server: socket.host, opened: now, lost: None, reset: None },
+                    Session {
+                        connection,
+                        server: socket.host,
+                        opened: now,
+                        moved: None,
+                        lost: None,
+                        was_closed: false,
+                        reset: None,
+                    },
                 );
             }
         }
         for session in &mut self.sessions {
+            let address = session.connection.server.ip();
+            if world.members().any(|host| host != session.server && world.host(host).kernel.holds(address)) {
+                session.moved.get_or_insert(now);
+            }
             let socket = open.get(&session.connection);
-            if !socket.is_some_and(|socket| socket.exists(world)) {
-                session.lost.get_or_insert(now);
+            if session.lost.is_none() && !socket.is_some_and(|socket| socket.exists(world)) {
+                session.lost = Some(now);
+                session.was_closed = world.host(session.server).kernel.holds(address);
             }
             if socket.is_none() {
                 session.reset.get_or_insert(now);

@@ -18,7 +18,7 @@ use standin_sim_engine::world::time::Moment;
 use super::faults::Trouble;
 use super::ideal::{AT_ONCE, Ideal, LAST_HOLDER};
 use super::record::{Record, Session};
-use super::{Finding, Harm};
+use super::{Finding, Harm, Socket};
 
 /// A new cluster spreads its addresses for three seconds after its nodes have arrived.
 const START_UP: Duration = Duration::from_secs(4);
@@ -50,7 +50,7 @@ pub(crate) fn judge(record: &Record, client: &[(IpAddr, Vec<Sighting>)], end: Mo
             time: at..at,
             evident: at,
             holder: None,
-            has_standby: false,
+            socket: None,
             what,
         });
     }
@@ -125,10 +125,9 @@ impl Case<'_> {
             }
             let next = tenures.get(index + 1);
             let gap = left..next.map_or(self.end, |(time, _)| time.start);
-            let is_requested = self
-                .record
-                .during(before(left, MOVE_WAIT + self.ideal.failover())..left)
-                .any_has(Trouble::MOVE);
+            let recent = self.record.during(before(left, MOVE_WAIT + self.ideal.failover())..left);
+            let is_awaited = self.record.waiting_moves.iter().any(|time| time.contains(&left));
+            let is_requested = recent.any_has(Trouble::MOVE) || is_awaited;
             let complaint = if !is_requested && !self.ideal.config().return_home {
                 "without a reason"
             } else if last_planned
@@ -136,7 +135,9 @@ impl Case<'_> {
                 .is_some_and(|last| self.is_steady(before(last, AT_ONCE)..left))
             {
                 "for a second planned move"
-            } else if self.has_new_fault(before(left, self.ideal.failover())..gap.end) {
+            } else if self.has_new_fault(before(left, self.ideal.failover())..gap.end)
+                || self.record.during(left + Duration(1)..gap.end).any_has(Trouble::MOVE)
+            {
                 // No cluster can foresee that. The first rule judges what follows.
                 continue;
             } else if next.is_some_and(|(_, successor)| *successor == holder) {
@@ -189,12 +190,17 @@ impl Case<'_> {
         let answers = spans(self.history.iter().map(|seen| (seen.at, &seen.answering)), self.end);
         let mut meanwhile =
             answers.iter().filter(|(time, _)| time.end > life.start && time.start <= life.end);
-        let has_moved = meanwhile.any(|(_, hosts)| hosts.iter().any(|host| *host != server));
-        if has_moved || self.record.during(life.clone()).has(server, Trouble::SOCKETS) {
+        let has_other_served = meanwhile.any(|(_, hosts)| hosts.iter().any(|host| *host != server));
+        if has_other_served || self.record.during(life.clone()).has(server, Trouble::SOCKETS) {
             return None;
         }
         let what = format!("loses a connection at {lost}s, although only {server} has served it");
-        Some(Finding { evident: life.end, ..self.finding(Harm::Reset, lost..lost, &what) })
+        let socket = if session.moved.is_some_and(|moved| moved <= life.end) {
+            Some(Socket::Superseded)
+        } else {
+            session.was_closed.then_some(Socket::Closed)
+        };
+        Some(Finding { evident: life.end, socket, ..self.finding(Harm::Reset, lost..lost, &what) })
     }
 
     fn missing_reset(&self, session: &Session) -> Option<Finding> {
@@ -213,24 +219,24 @@ impl Case<'_> {
                 during(&time),
                 session.server
             );
-            is_overdue
-                .then(|| Finding { holder: Some(session.server), ..self.finding(Harm::Hang, time, &what) })
+            let socket = session.lost.is_none_or(|lost| lost >= time.end).then_some(Socket::Intact);
+            is_overdue.then(|| Finding {
+                holder: Some(session.server),
+                socket,
+                ..self.finding(Harm::Hang, time, &what)
+            })
         })
     }
 
     fn finding(&self, harm: Harm, time: Range<Moment>, what: &str) -> Finding {
         let last = self.holders.iter().rfind(|(tenure, host)| tenure.start < time.start && host.is_some());
         let holder = last.and_then(|(_, host)| *host);
-        let served = last.map_or(time.start, |(tenure, _)| tenure.end.min(time.start));
-        let recent = self.record.during(before(served, self.ideal.failover())..served);
-        let mut periods = self.record.within(before(served, self.ideal.reaction(&recent))..time.start);
-        let has_standby = periods.any(|(_, faults)| self.ideal.has_standby(faults, holder));
         Finding {
             harm,
             evident: time.end,
             time,
             holder,
-            has_standby,
+            socket: None,
             what: format!("{} {what}", self.address),
         }
     }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_base::time::Duration;
-use standin_cluster::{AddressState, Notice};
+use standin_cluster::Notice;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -17,7 +17,7 @@ use crate::check::observe::client_link::Passage;
 use crate::check::observe::observer::{Holders, Link, Observer};
 use crate::check::observe::timeline::before;
 use crate::check::{Rule, TICK, Verdict};
-use crate::daemon::{Simulated, daemon};
+use crate::daemon::Simulated;
 use crate::host;
 use crate::options::{group_of, is_for_addresses, limits_nodes};
 
@@ -35,8 +35,6 @@ const FAILS_OVER: fn(String) -> Violation = |what| Violation::liveness("dead-por
 pub(super) struct RoutedClients {
     /// The node of a divided pair that alone has reached the gateway, and when that was last so.
     keeper: Option<(HostId, Moment)>,
-    /// Its daemon has started during that split, so that the cluster's start-up may still spread the addresses.
-    keeper_is_starting: bool,
     acquired: Moment,
     looked: u64,
 }
@@ -122,7 +120,6 @@ impl RoutedClients {
             return Ok(());
         }
         self.keeper = Some((other, world.now()));
-        self.keeper_is_starting = seen.hosts.link(host, other).since <= seen.hosts.get(other).started;
         let announces = host::activity(world, host).is_some_and(|it| world.now().since(it.announced) < TICK);
         let is_recent = world.now().since(seen.client_link.gateway_since(host)) < QUIET_FOR;
         if announces && is_recent && self.acquired < from {
@@ -145,14 +142,12 @@ impl RoutedClients {
         let (other, from, file) =
             (partner(seen, host)?, seen.horizon(world.now())?, &seen.hosts.get(host).file);
         let demands = Demands::of(seen, file, address);
-        let partner_has_yielded = daemon(world, other)?.0.address_state(address) != AddressState::Open;
         Some(
             self.keeper.is_some_and(|(keeper, at)| keeper == host && world.now().since(at) < TICK.times(2))
                 && world.public_holders(address).any(|it| it == other)
                 && are_peers(seen, [host, other], from)
                 && seen.is_eligible(host, from)
                 && demands.are_met(host, from)
-                && !(self.keeper_is_starting && partner_has_yielded)
                 && !(file.return_home || demands.may_preempt(host, from))
                 && !seen.requests.was_moved(&group_of(file, address))
                 && !world.is_added_by_hand(host, address),

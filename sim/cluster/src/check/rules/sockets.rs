@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Notice};
+use standin_cluster::Notice;
 use standin_leases::lists::Lists;
 use standin_leases::message::Message;
 use standin_sim_engine::check::Violation;
@@ -22,11 +22,14 @@ use crate::check::observe::timeline::before;
 use crate::check::observe::wire::Sent;
 use crate::check::{Rule, Verdict};
 use crate::clients::{Destruction, socket_losses};
-use crate::daemon::{RunsCluster as _, Simulated};
+use crate::daemon::Simulated;
 use crate::host;
 
 /// The time in which a daemon acts on what it has heard, or on a timer.
 const REACTION: Duration = Duration::from_millis(500);
+
+/// The time in which two daemons connect again.
+const REDIAL: Duration = Duration::from_secs(4);
 
 /// The sockets that a host has for an address.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +45,8 @@ struct Tenure {
     is_lapse: bool,
     /// The manual lets the daemon destroy them.
     may_end: bool,
+    /// When another host was first assigned the address.
+    reassigned: Option<Moment>,
     /// The host that has served the address since the release, and from when on.
     successor: Option<(HostId, Moment)>,
 }
@@ -49,8 +54,10 @@ struct Tenure {
 #[derive(Default)]
 pub(super) struct Sockets {
     tenures: BTreeMap<(IpAddr, HostId), Tenure>,
-    /// The provider does not route these addresses to their hosts, which therefore do not serve them yet.
-    unclaimed: BTreeSet<(IpAddr, HostId)>,
+    /// Until when the provider does not route an address to its host, which therefore does not serve it yet.
+    unclaimed: BTreeMap<(IpAddr, HostId), Moment>,
+    /// A host has begun to add these addresses, and has not failed.
+    added: BTreeSet<(IpAddr, HostId)>,
     /// Until when a destruction runs.
     destroying: BTreeMap<(IpAddr, HostId), Moment>,
     /// The start of each daemon, and the digest of the lists that it has sent last.
@@ -66,11 +73,18 @@ const fn on_any_host(address: IpAddr) -> RangeInclusive<(IpAddr, HostId)> {
     (address, HostId(0))..=(address, HostId(u32::MAX))
 }
 
-/// Whether a daemon other than that of `host` has an address in its assignment.
-fn is_assigned_elsewhere(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
-    let others = world.members().filter(|other| *other != host);
-    let mut leases = others.filter_map(|other| world.host(other).cluster().and_then(Cluster::leases));
-    leases.any(|leases| leases.lists().holds.contains(&address))
+/// Whether a host that was assigned an address `since` then may have served it unnoticed, for all that the others know.
+fn may_have_served(seen: &Observer, since: Moment) -> bool {
+    seen.horizon(since).is_none_or(|from| !seen.is_undisturbed(from))
+}
+
+/// Whether a host's TCP connection to another may be down.
+fn may_lack_stream(seen: &Observer, host: HostId, other: HostId) -> bool {
+    before(seen.hosts.now, REDIAL).is_none_or(|from| {
+        let steady = seen.hosts.steady(from);
+        let is_clear = seen.hosts.link(host, other).was(Link::Clear, from);
+        !(is_clear && steady.contains(host) && steady.contains(other))
+    })
 }
 
 /// Whether the manual lets a host destroy the sockets of an address for a reason of its own.
@@ -113,9 +127,16 @@ fn informant(
 }
 
 impl Sockets {
-    /// Whether another daemon offers an address, or has withdrawn that too recently for `host` to know.
-    fn has_possible_successor(&self, world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
-        let others = self.offered.iter().filter(|(other, _)| **other != host && world.host(**other).runs());
+    /// Whether `host` may be unable to pass its clients on to a daemon that offers an address, or has only just ceased to.
+    fn must_reset_clients(
+        &self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        address: IpAddr,
+    ) -> bool {
+        let others =
+            self.offered.iter().filter(|(other, _)| **other != host && may_lack_stream(seen, host, **other));
         others.flat_map(|(_, all)| all).any(|(lists, replaced)| {
             (*replaced == Moment::NEVER || world.now().since(*replaced) < REACTION)
                 && (lists.offers.contains(&address) || lists.failed.contains(&address))
@@ -129,8 +150,8 @@ impl Sockets {
         {
             self.destroying.insert((address, host), until);
             let Some(it) = self.tenures.remove(&(address, host)) else { continue };
-            let has_successor = is_assigned_elsewhere(world, host, address)
-                || resets_clients && self.has_possible_successor(world, host, address);
+            let has_successor = it.reassigned.is_some_and(|since| may_have_served(seen, since))
+                || resets_clients && self.must_reset_clients(seen, world, host, address);
             let must_stay = it.is_known
                 && it.losses == socket_losses(world, host)
                 && !it.may_end
@@ -138,7 +159,7 @@ impl Sockets {
                 && !has_successor;
             if must_stay {
                 let what = format!(
-                    "{host} destroys the sockets of {address}, although no other node has been assigned it since {}",
+                    "{host} destroys the sockets of {address}, although no other node has had it since {}",
                     it.acquired
                 );
                 return Err(Violation::safety("connections-survive", what));
@@ -169,19 +190,56 @@ impl Sockets {
         }
         let (is_known, may_end) = old.map_or((false, false), |old| (old.is_known, old.may_end));
         let acquired = old.map_or(now, |old| old.acquired);
-        let tenure =
-            Tenure { losses, acquired, is_known, released: None, is_lapse: false, may_end, successor: None };
+        let reassigned = old.and_then(|old| old.reassigned);
+        let tenure = Tenure {
+            losses,
+            acquired,
+            is_known,
+            released: None,
+            is_lapse: false,
+            may_end,
+            reassigned,
+            successor: None,
+        };
         self.tenures.insert(key, tenure);
-        self.assigned(address, host);
+        self.taken(address, host);
+        // Heartbeats report an address with an unverified claim as coming, and only count its arrival.
+        if host::active_config(world, host).addresses.iter().any(|one| one.claim.is_some()) {
+            self.last_lists(host).coming.iter().for_each(|address| self.taken(*address, host));
+        }
         for (_, other) in self.tenures.range_mut(on_any_host(address)) {
             other.successor = other.successor.or(other.released.map(|_| (host, now)));
         }
         Ok(())
     }
 
-    /// An address is assigned to a host, so the others may destroy their sockets.
-    fn assigned(&mut self, address: IpAddr, host: HostId) {
+    /// A host has had an address, or may have, so the others may destroy their sockets.
+    fn taken(&mut self, address: IpAddr, host: HostId) {
         self.tenures.range_mut(on_any_host(address)).for_each(|((_, at), it)| it.may_end |= *at != host);
+    }
+
+    fn last_lists(&self, host: HostId) -> Arc<Lists> {
+        let last = self.offered.get(&host).and_then(|all| all.last());
+        last.map(|(lists, _)| Arc::clone(lists)).unwrap_or_default()
+    }
+
+    /// Follows a change of a host's lists.
+    fn follow_assignment(&mut self, sent: &Sent<'_>, lists: &Lists) {
+        let host = sent.host;
+        let earlier = self.last_lists(host);
+        for address in &lists.holds {
+            for (_, it) in self.tenures.range_mut(on_any_host(*address)).filter(|((_, at), _)| *at != host) {
+                it.reassigned.get_or_insert(sent.at);
+            }
+        }
+        // Heartbeats say that the host has had some address without reporting that, but not which.
+        let is_unreported = |address: &IpAddr| {
+            let is_given_up = earlier.coming.contains(address) && !lists.holds.contains(address);
+            is_given_up && self.added.contains(&(*address, host))
+        };
+        if earlier.holds.iter().any(is_unreported) {
+            earlier.coming.iter().for_each(|address| self.taken(*address, host));
+        }
     }
 
     /// Judges the sockets of an address that a host has released.
@@ -190,6 +248,7 @@ impl Sockets {
         world: &World<impl Simulated>,
         key: (IpAddr, HostId),
         it: &Tenure,
+        unclaimed: &BTreeMap<(IpAddr, HostId), Moment>,
     ) -> Verdict {
         let ((address, host), now) = (key, world.now());
         let (Some((released, life)), Some(from)) = (it.released, before(now, REACTION)) else {
@@ -213,6 +272,7 @@ impl Sockets {
         let is_taken = holder.zip(it.successor).is_some_and(|(holders, successor)| {
             holders.was(Holders::One(successor.0), from)
                 && seen.hosts.link(host, successor.0).was(Link::Clear, from)
+                && unclaimed.get(&(address, successor.0)).is_none_or(|until| *until <= from)
                 && is_believed(successor.0)
                 && informant(seen, world, host, successor).is_some()
         });
@@ -239,7 +299,7 @@ impl Rule for Sockets {
             && let Some(lists) = &report.lists
             && self.reported.insert(sent.host, (sent.life, report.digest)) != Some((sent.life, report.digest))
         {
-            lists.holds.iter().for_each(|address| self.assigned(*address, sent.host));
+            self.follow_assignment(sent, lists);
             let offered = self.offered.entry(sent.host).or_default();
             offered.iter_mut().for_each(|(_, replaced)| *replaced = sent.at.min(*replaced));
             offered.retain(|(_, replaced)| sent.at.since(*replaced) < REACTION);
@@ -267,9 +327,14 @@ impl Rule for Sockets {
             self.follow_destructions(seen, world)?;
             self.acquired(seen, world, (*address, host))?;
         } else if let Notice::Claiming { address } = notice {
-            self.unclaimed.insert((*address, host));
-        } else if let Notice::Claimed { address, .. } | Notice::Acquiring { address, .. } = notice {
+            self.unclaimed.insert((*address, host), Moment::NEVER);
+        } else if let Notice::Claimed { address, .. } = notice {
+            self.unclaimed.insert((*address, host), world.now());
+        } else if let Notice::Acquiring { address, .. } = notice {
             self.unclaimed.remove(&(*address, host));
+            self.added.insert((*address, host));
+        } else if let Notice::AcquireFailed { address } = notice {
+            self.added.remove(&(*address, host));
         } else if let Notice::Released { address } | Notice::AddressFenced { address } = notice
             && let Some(it) = self.tenures.get_mut(&(*address, host))
         {
@@ -285,14 +350,15 @@ impl Rule for Sockets {
         let calm =
             seen.calms.current(Degree::Still).filter(|calm| seen.membership.settled() == Some(calm.nodes));
         for (key, it) in &mut self.tenures {
-            let is_served = it.released.is_none() && !self.unclaimed.contains(key);
+            let is_served = it.released.is_none() && self.unclaimed.get(key) != Some(&Moment::NEVER);
             if calm.is_some_and(|calm| is_served && it.acquired <= calm.from) {
                 it.is_known = true;
                 it.may_end = world.is_guard_killed(key.1);
+                it.reassigned = None;
             }
             it.is_known &= seen.membership.has_never_changed();
             it.may_end |= it.released.is_some() && has_own_reason(seen, world, *key, it);
-            Self::check_kept(seen, world, *key, it)?;
+            Self::check_kept(seen, world, *key, it, &self.unclaimed)?;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 //! its exit; and without `return-home` an address stays where it is, also when the other node of a pair boots unheard, or
 //! the two have been split.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::rc::Rc;
 
@@ -28,16 +28,18 @@ const START_UP: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, Default)]
 struct HostState {
-    /// When its daemon was first part of a cluster whose start-up was over.
+    /// When a daemon there was first part of a cluster whose start-up was over.
     established: Option<Moment>,
+    /// How often the host had rebooted or got another node list at its daemon's start. The next daemon knows nothing of the
+    /// start-up if this has changed, or if the disk has ever failed.
+    resets: u32,
+    has_disk_failed: bool,
     /// What it served when it was told to stop.
     last_served: Vec<IpAddr>,
     /// When a daemon last started there.
     started: Moment,
     /// That daemon could not hear its partner at its start, and their link has changed so often since.
     deaf: Option<(Link, u32)>,
-    /// When that daemon last began to acquire each address, and whether another host was still serving it then.
-    acquired: BTreeMap<IpAddr, (Moment, bool)>,
 }
 
 #[derive(Default)]
@@ -117,7 +119,6 @@ impl Stability {
                 && Rc::ptr_eq(&there.file, &it.file)
                 && seen.membership.counts(other)
                 && has_served(there.started)
-                && !self.may_be_claimed_late(seen, host, address, there.started)
         });
         let was_split =
             self.reunion.served_since(host, address).zip(partner(seen, host)).is_some_and(|(from, other)| {
@@ -134,13 +135,6 @@ impl Stability {
             return Err(Violation::safety("address-stays", what));
         }
         Ok(())
-    }
-
-    /// Whether a late heartbeat of the partner's previous daemon may claim an address: this host has acquired it since the
-    /// partner's `restart`, or shortly before, while that daemon still served it.
-    fn may_be_claimed_late(&self, seen: &Observer, host: HostId, address: IpAddr, restart: Moment) -> bool {
-        let Some(&(at, was_served)) = self.hosts[host.index()].acquired.get(&address) else { return false };
-        at > restart || was_served && restart.since(at) < seen.hosts.reaction()
     }
 
     fn check_stopping(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
@@ -203,6 +197,7 @@ impl Rule for Stability {
         self.hosts.resize(seen.layout.hosts.len(), HostState::default());
         self.reunion.follow(seen, world);
         for (host, state) in world.members().zip(&mut self.hosts) {
+            state.has_disk_failed |= !world.host(host).disk.works();
             let started = seen.hosts.get(host).started;
             if state.started == started && state.deaf.is_none() {
                 continue;
@@ -210,7 +205,21 @@ impl Rule for Stability {
             let link = partner(seen, host).map(|other| seen.hosts.link(host, other).value);
             if state.started != started {
                 let deaf = link.filter(|link| *link == Link::Severed).map(|link| (link, 0));
-                *state = HostState { started, deaf, ..HostState::default() };
+                let files = host::files(world, host);
+                let resets = world.host(host).power_losses + files.list_replacements;
+                let has_disk_failed = state.has_disk_failed;
+                if resets != state.resets || has_disk_failed || files.copied_from.is_some() {
+                    state.established = None;
+                }
+                let established = state.established;
+                *state = HostState {
+                    established,
+                    resets,
+                    has_disk_failed,
+                    started,
+                    deaf,
+                    last_served: Vec::new(),
+                };
             }
             state.deaf = state
                 .deaf
@@ -236,13 +245,6 @@ impl Rule for Stability {
             Notice::Releasing { address } => {
                 self.looked += 1;
                 self.releasing(seen, world, host, *address)
-            }
-            Notice::Acquiring { address, .. } => {
-                if let Some(state) = self.hosts.get_mut(host.index()) {
-                    let was_served = world.public_holders(*address).any(|holder| holder != host);
-                    state.acquired.insert(*address, (world.now(), was_served));
-                }
-                Ok(())
             }
             Notice::Reloaded { .. } => {
                 let it = seen.hosts.get(host);
