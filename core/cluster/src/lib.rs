@@ -13,7 +13,8 @@
 //! | `health/` | health checks, and the scores of single addresses | `HealthChecks` |
 //! | `shutdown` | the stages of a graceful stop | `Shutdown` |
 //! | `addresses/` | addresses on this host: their life cycle, announcements, routes, claims, systemd units, serial numbers | `Addresses` |
-//! | `beacons/` | evidence from the clients' link: a pair's rule, other clusters, dead ports | `Beacons` |
+//! | `beacons/` | evidence from the clients' link: a pair's rule, and other clusters | `Beacons` |
+//! | `reachability/` | whether clients reach this host: own addresses, routes, gateways, dead ports | in those two |
 //! | `hooks` | the order in which hooks run | `Hooks` |
 //! | `clients/` | the connections of clients, which the next holder resets | `Clients` |
 //! | `maintenance/` | `drain` and `pause` | `MaintenanceState` |
@@ -27,7 +28,7 @@
 //! | `redaction` | removes the text and output of commands from inputs, for the flight recorder | |
 //! | `wire_text` | messages in a few words, for traces and pages | |
 //!
-//! A module uses only those above it in this table. A part owns its state, takes the other parts that it needs as
+//! A module uses only those above it in this table, but `addresses/` and `beacons/` hold the state of `reachability/`. A part owns its state, takes the other parts that it needs as
 //! arguments, and never receives `Node`. If it changes something that is reported, it returns `Changed`, which `Node` records.
 //! The exceptions are `LocalAddresses`, which counts its revisions, and the pins of `OwnReport`, which outdate its offers.
 //!
@@ -56,6 +57,7 @@ mod maintenance;
 mod node;
 mod placement;
 mod quorum;
+mod reachability;
 mod redaction;
 mod report;
 mod settings;

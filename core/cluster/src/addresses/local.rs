@@ -2,7 +2,6 @@
 
 mod announcing;
 mod links;
-mod own_addresses;
 mod problems;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -18,13 +17,13 @@ use standin_leases::addresses::kernel::{Change, Kernel};
 use standin_leases::addresses::reconcile::{Reconciler, Step, Then};
 use standin_leases::message::Lists;
 
-use self::own_addresses::OwnAddresses;
 use self::problems::Stray;
 use crate::api::config::AddressConfig;
 use crate::api::host::{Fact, Job};
 use crate::api::notice::Notice;
 use crate::api::status::InterfaceStatus;
 use crate::context::{Context, Purpose};
+use crate::reachability::own_addresses::OwnAddresses;
 
 /// The problem of an interface whose switch port is dead. Peers recognise it by this text.
 pub(crate) const CUT_OFF: &str = "has a carrier, but is cut off from its network";

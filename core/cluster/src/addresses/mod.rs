@@ -10,14 +10,13 @@ pub(crate) mod life_cycle;
 pub(crate) mod local;
 mod numbering;
 mod pair;
-pub(crate) mod reachability;
 mod routes;
 mod serial_file;
 pub(crate) mod serials;
 pub(crate) mod services;
 mod serving;
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -35,7 +34,7 @@ use self::routes::Routes;
 use self::serial_file::SerialFile;
 use self::serials::Serials;
 use self::services::Services;
-use crate::api::host::Fact;
+use crate::api::host::{Fact, RouteFailure};
 use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
@@ -124,6 +123,29 @@ impl Addresses {
     /// Takes in a fact about interfaces or addresses. Returns any other.
     pub(crate) fn take_fact(&mut self, cx: &mut Context<'_>, fact: Fact) -> Option<Fact> {
         self.local.take_fact(cx, fact)
+    }
+
+    /// Beacons show that these interfaces are cut off from their links.
+    pub(crate) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeMap<String, bool>) -> Changed {
+        Changed::OFFERS.when(self.local.set_cut_off(cx, names))
+    }
+
+    pub(crate) fn poll_problems(&mut self, cx: &mut Context<'_>) {
+        self.local.poll_problems(cx);
+    }
+
+    pub(crate) fn routes_finished(&mut self, cx: &mut Context<'_>, failures: &[RouteFailure]) -> Changed {
+        Changed::OFFERS.when(self.routes.finished(cx, failures))
+    }
+
+    /// Offers again what has been withheld long enough.
+    #[inline(never)]
+    pub(crate) fn poll_withheld_routes(&mut self, now: Instant, peers: &Peers) -> Changed {
+        let holder_fails_too = |address| {
+            let mut peers = peers.iter().map(|(_, peer)| peer);
+            peers.any(|peer| peer.up && peer.serves(address) && peer.lists.refused.contains(&address))
+        };
+        Changed::OFFERS.when(self.routes.poll_withheld(now, holder_fails_too))
     }
 
     pub(crate) fn assigned(&mut self, address: IpAddr) {

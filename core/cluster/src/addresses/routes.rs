@@ -137,7 +137,7 @@ impl Routes {
         changed
     }
 
-    pub(super) fn withholds(&self, address: IpAddr) -> bool {
+    pub(crate) fn withholds(&self, address: IpAddr) -> bool {
         self.failing.get(&address).is_some_and(|failing| failing.until.is_some())
     }
 

@@ -7,7 +7,7 @@ use core::net::IpAddr;
 use standin_base::time::Instant;
 use standin_leases::addresses::reason::Obstacle;
 
-use crate::addresses::reachability::unreachable;
+use crate::reachability::withholding::unreachable;
 use crate::report::Overview;
 
 /// Whether the leader would give this node an address, with its group.

@@ -22,9 +22,9 @@ use standin_leases::message::Report;
 use standin_leases::{Leases, Member};
 
 use crate::addresses::last_holders::LastHolders;
-use crate::addresses::reachability::{unreachable, with_interfaces_of};
 use crate::api::config::{AddressConfig, Config};
 use crate::api::node_flags::NodeFlags;
+use crate::reachability::withholding::{unreachable, with_interfaces_of};
 use crate::transport::heartbeat::NodeState;
 use crate::transport::peers::{Peer, Peers};
 use crate::transport::wire::Details;

@@ -12,10 +12,10 @@ use standin_leases::timing::peer_silence;
 
 use super::Overview;
 use super::view::View;
-use crate::addresses::reachability::{unreachable, with_interfaces_of};
 use crate::api::control::Maintenance;
 use crate::api::node_flags::NodeFlags;
 use crate::health::criteria::result_of;
+use crate::reachability::withholding::{unreachable, with_interfaces_of};
 use crate::transport::heartbeat::NodeState;
 use crate::transport::wire::ClaimFailure;
 

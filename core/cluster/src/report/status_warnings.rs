@@ -11,12 +11,12 @@ use super::Overview;
 use super::check_alarms::passes_nowhere;
 use super::log_levels::differing_sections;
 use super::view::View;
-use crate::addresses::reachability::{link_problem, with_interfaces_of};
 use crate::api::config::Alarm;
 use crate::api::host::FailedHook;
 use crate::api::status::{InterfaceStatus, NodeName, Status, Warning};
 use crate::api::timing_status::Misfit;
 use crate::health::criteria::result_of;
+use crate::reachability::withholding::{link_problem, with_interfaces_of};
 use crate::transport::wire::Details;
 
 impl Overview<'_> {

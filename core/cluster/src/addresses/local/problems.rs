@@ -45,7 +45,7 @@ impl LocalAddresses {
     }
 
     /// The groups of which an address cannot be reached here because its interface is cut off.
-    pub(in crate::addresses) fn cut_off_groups(&self) -> BTreeSet<&String> {
+    pub(crate) fn cut_off_groups(&self) -> BTreeSet<&String> {
         let all = self.configured.values().take_while(|_| !self.cut_off.is_empty());
         let there = all.filter(|one| one.interfaces.iter().any(|name| self.cut_off.contains(name)));
         there.filter(|one| !self.is_reachable(one.address)).filter_map(|one| one.group.as_ref()).collect()

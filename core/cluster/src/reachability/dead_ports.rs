@@ -12,10 +12,10 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::{Member, Plant};
 
-use super::frame::{Flags, Header};
-use super::link::{Contact, Link};
-use super::{Beacons, Parts};
 use crate::api::config::{AddressConfig, Config};
+use crate::beacons::frame::Header;
+use crate::beacons::link::{Contact, Link};
+use crate::beacons::{Beacons, Parts};
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::transport::datagram;
@@ -50,7 +50,7 @@ struct Verdict {
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct DeadPorts {
+pub(crate) struct DeadPorts {
     /// The peers that reply to beacons.
     verdicts: SortedMap<IpAddr, Verdict>,
     /// The value of this node's field.
@@ -63,7 +63,7 @@ pub(super) struct DeadPorts {
 }
 
 impl DeadPorts {
-    pub(super) fn configure(&mut self, config: &Config, served: &[&AddressConfig]) {
+    pub(crate) fn configure(&mut self, config: &Config, served: &[&AddressConfig]) {
         let limits = config.node_limits();
         self.absent.clear();
         for one in served {
@@ -80,11 +80,11 @@ impl DeadPorts {
         }
     }
 
-    pub(super) fn put_field(&self, fields: &mut Vec<u8>) {
+    pub(crate) fn put_field(&self, fields: &mut Vec<u8>) {
         datagram::put_field(fields, TAG, &self.losses);
     }
 
-    pub(super) fn heartbeat(&mut self, from: IpAddr, fields: &[u8], me: Member) {
+    pub(crate) fn heartbeat(&mut self, from: IpAddr, fields: &[u8], me: Member) {
         let Some(losses) = datagram::field(fields, TAG) else {
             self.verdicts.remove(&from);
             return;
@@ -96,12 +96,12 @@ impl DeadPorts {
     }
 
     /// Whether a peer should reply to beacons on an interface's link.
-    pub(super) fn expects(&self, peer: IpAddr, interface: &str) -> bool {
+    pub(crate) fn expects(&self, peer: IpAddr, interface: &str) -> bool {
         self.verdicts.contains_key(&peer)
             && self.absent.get(interface).is_none_or(|nodes| !nodes.contains(&peer))
     }
 
-    pub(super) fn next_deadline(&self) -> Instant {
+    pub(crate) fn next_deadline(&self) -> Instant {
         if self.is_bursting { self.checked + BURST_EVERY } else { Instant::NEVER }
     }
 
@@ -160,7 +160,7 @@ impl DeadPorts {
 }
 
 impl Contact {
-    pub(super) const fn is_lost(&self) -> bool {
+    pub(crate) const fn is_lost(&self) -> bool {
         self.misses >= BURST
     }
 
@@ -170,7 +170,7 @@ impl Contact {
 }
 
 impl Link {
-    pub(super) fn lost(&self) -> impl Iterator<Item = IpAddr> {
+    pub(crate) fn lost(&self) -> impl Iterator<Item = IpAddr> {
         self.contacts.iter().filter(|(_, contact)| contact.is_lost()).map(|(at, _)| *at)
     }
 
@@ -218,7 +218,7 @@ impl Beacons {
 
     #[inline(never)]
     fn check_ports(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) {
-        let ping = Header { flags: Flags::PING, ..self.header(cx.now, parts, quorum) };
+        let ping = self.ping(cx.now, parts, quorum);
         let (ports, serves) = (&mut self.ports, parts.local.configured_count() > 0);
         ports.checked = cx.now;
         let mut links: Vec<&mut Link> = self.links.values_mut().filter(|link| link.is_up && serves).collect();

@@ -7,9 +7,9 @@ use standin_base::bytes::{Reader, Writer};
 use standin_base::time::Duration;
 
 /// The tag of the heartbeat's field.
-pub(super) const TAG: u8 = 13;
+pub(crate) const TAG: u8 = 13;
 /// The most bytes in one message: seven links with IPv4, or three with IPv6.
-pub(super) const BYTES_MAX: usize = 60;
+pub(crate) const BYTES_MAX: usize = 60;
 
 const IPV6: u8 = 1;
 const SILENT: u8 = 2;
@@ -20,17 +20,17 @@ const VOUCHED: u8 = 16;
 /// Names a link, since hosts may have different names for their interfaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct LinkId {
+pub(crate) struct LinkId {
     /// A floating address on it.
-    pub(super) address: IpAddr,
+    pub(crate) address: IpAddr,
     /// Its position among that address's links.
-    pub(super) position: u8,
+    pub(crate) position: u8,
 }
 
 /// What a node has found out about a gateway.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Finding {
+pub(crate) enum Finding {
     #[default]
     Unknown,
     Silent,
@@ -38,13 +38,13 @@ pub(super) enum Finding {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Report {
-    pub(super) link: LinkId,
-    pub(super) latest: Finding,
+pub(crate) struct Report {
+    pub(crate) link: LinkId,
+    pub(crate) latest: Finding,
     /// How long ago the last probe was sent.
-    pub(super) age: Duration,
+    pub(crate) age: Duration,
     /// The finding of a pair's node from before it met its partner again.
-    pub(super) while_apart: Finding,
+    pub(crate) while_apart: Finding,
 }
 
 impl Finding {
@@ -66,7 +66,7 @@ impl Finding {
 }
 
 /// The newest reports, as many as fit.
-pub(super) fn encode(mut reports: Vec<Report>) -> Vec<u8> {
+pub(crate) fn encode(mut reports: Vec<Report>) -> Vec<u8> {
     reports.sort_by_key(|report| report.age);
     let mut bytes = Vec::new();
     for Report { link, latest, age, while_apart } in reports {
@@ -86,7 +86,7 @@ pub(super) fn encode(mut reports: Vec<Report>) -> Vec<u8> {
 }
 
 /// The reports up to the first that is cut short.
-pub(super) fn decode(bytes: &[u8]) -> impl Iterator<Item = Report> {
+pub(crate) fn decode(bytes: &[u8]) -> impl Iterator<Item = Report> {
     let mut from = Reader::new(bytes);
     core::iter::from_fn(move || {
         let [flags, position] = *from.array().ok()?;

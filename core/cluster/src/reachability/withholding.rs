@@ -2,24 +2,18 @@
 //! nodes. If none can do better it is still served, and the status has a warning.
 
 use alloc::borrow::Cow;
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::time::Instant;
 use standin_leases::Plant;
 use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
 
-use super::Addresses;
-use super::local::{CUT_OFF, NO_DEFAULT_ROUTE};
+use crate::addresses::Addresses;
+use crate::addresses::local::{CUT_OFF, NO_DEFAULT_ROUTE};
 use crate::api::config::AddressConfig;
-use crate::api::host::RouteFailure;
-use crate::changes::Changed;
-use crate::context::Context;
 use crate::settings::Settings;
-use crate::transport::peers::Peers;
 use crate::transport::wire::Details;
 
 const NO_LINK: &str = "has no link";
@@ -28,11 +22,11 @@ impl Addresses {
     /// Makes this node the last resort for the addresses that clients could not reach here.
     pub(crate) fn withhold_unreachable(&self, lists: &mut Lists, settings: &Settings) {
         // Otherwise two nodes that are cut off from different links would split a group.
-        let groups = self.local.cut_off_groups();
-        let group_of = |address| self.local.configured(address)?.group.as_ref();
+        let groups = self.local().cut_off_groups();
+        let group_of = |address| self.local().configured(address)?.group.as_ref();
         let is_withheld = |address: &IpAddr| {
-            self.routes.withholds(*address)
-                || !self.local.is_reachable(*address)
+            self.routes().withholds(*address)
+                || !self.local().is_reachable(*address)
                 || !groups.is_empty() && group_of(*address).is_some_and(|group| groups.contains(group))
         };
         let withheld: Vec<IpAddr> =
@@ -43,29 +37,6 @@ impl Addresses {
         lists.offers.retain(|address| !is_withheld(address));
         lists.failed.retain(|address| !is_withheld(address));
         lists.refused.extend(withheld);
-    }
-
-    /// Beacons show that these interfaces are cut off from their links.
-    pub(crate) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeMap<String, bool>) -> Changed {
-        Changed::OFFERS.when(self.local.set_cut_off(cx, names))
-    }
-
-    pub(crate) fn poll_problems(&mut self, cx: &mut Context<'_>) {
-        self.local.poll_problems(cx);
-    }
-
-    pub(crate) fn routes_finished(&mut self, cx: &mut Context<'_>, failures: &[RouteFailure]) -> Changed {
-        Changed::OFFERS.when(self.routes.finished(cx, failures))
-    }
-
-    /// Offers again what has been withheld long enough.
-    #[inline(never)]
-    pub(crate) fn poll_withheld_routes(&mut self, now: Instant, peers: &Peers) -> Changed {
-        let holder_fails_too = |address| {
-            let mut peers = peers.iter().map(|(_, peer)| peer);
-            peers.any(|peer| peer.up && peer.serves(address) && peer.lists.refused.contains(&address))
-        };
-        Changed::OFFERS.when(self.routes.poll_withheld(now, holder_fails_too))
     }
 }
 

@@ -10,7 +10,7 @@ use crate::api::beacon_types::GatewayProbe;
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct DefaultRoute {
+pub(crate) struct DefaultRoute {
     /// When the configuration was loaded.
     loaded: Instant,
     /// A probe has found the route since then, or it was already lost then.
@@ -21,7 +21,7 @@ pub(super) struct DefaultRoute {
 
 impl DefaultRoute {
     /// A reload does not forget a loss: failback would then bring addresses to a host that cannot serve them.
-    pub(super) fn follow(&mut self, local: &LocalAddresses, interface: &str) {
+    pub(crate) fn follow(&mut self, local: &LocalAddresses, interface: &str) {
         if self.loaded != local.loaded() {
             *self = Self { loaded: local.loaded(), is_expected: self.may_be_lost(), checked: None };
         } else if local.last_own_change(interface) > self.checked {
@@ -29,22 +29,22 @@ impl DefaultRoute {
         }
     }
 
-    pub(super) const fn doubt(&mut self) {
+    pub(crate) const fn doubt(&mut self) {
         self.checked = None;
     }
 
-    pub(super) fn probed(&mut self, asked: Instant, result: GatewayProbe) {
+    pub(crate) fn probed(&mut self, asked: Instant, result: GatewayProbe) {
         self.is_expected |= matches!(result, GatewayProbe::Reached | GatewayProbe::Silent);
         if !self.is_expected || result != GatewayProbe::NoDefaultRoute {
             self.checked = Some(asked);
         }
     }
 
-    pub(super) const fn needs_probe(&self) -> bool {
+    pub(crate) const fn needs_probe(&self) -> bool {
         self.checked.is_none()
     }
 
-    pub(super) const fn may_be_lost(&self) -> bool {
+    pub(crate) const fn may_be_lost(&self) -> bool {
         self.is_expected && self.needs_probe()
     }
 }

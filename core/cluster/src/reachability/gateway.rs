@@ -34,7 +34,7 @@ const MUTED_MAX: Duration = Duration::from_secs(60);
 /// Why a gateway is probed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Need {
+pub(crate) enum Need {
     #[default]
     None,
     /// It matters only whether the host has a default route.
@@ -53,7 +53,7 @@ struct PeerFinding {
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-pub(super) struct Gateway {
+pub(crate) struct Gateway {
     need: Need,
     /// The peers that this node misses on the link.
     missed: Vec<IpAddr>,
@@ -79,7 +79,7 @@ pub(super) struct Gateway {
 
 impl Gateway {
     /// Sets whom this node misses, and why it would probe of its own accord.
-    pub(super) fn follow(&mut self, now: Instant, missed: Vec<IpAddr>, need: Need) {
+    pub(crate) fn follow(&mut self, now: Instant, missed: Vec<IpAddr>, need: Need) {
         self.peers.retain(|_, peer| now < peer.until);
         let is_asked = self.peers.values().any(|peer| peer.latest == Finding::Silent);
         self.need = if is_asked || self.demotion.is_some() { Need::Answer } else { need };
@@ -90,7 +90,7 @@ impl Gateway {
         }
     }
 
-    pub(super) fn hear(&mut self, now: Instant, from: IpAddr, report: &Report) {
+    pub(crate) fn hear(&mut self, now: Instant, from: IpAddr, report: &Report) {
         let Report { latest, age, while_apart, .. } = *report;
         let asked = Instant(now.0.saturating_sub(age.0));
         let finding = PeerFinding { latest, asked, while_apart, until: now + REPORT_VALIDITY };
@@ -102,7 +102,7 @@ impl Gateway {
     }
 
     /// When the next probe is due, unless the host's limit delays it. With `awaits_route` the default route may return soon.
-    pub(super) fn probe_at(&self, awaits_route: bool) -> Instant {
+    pub(crate) fn probe_at(&self, awaits_route: bool) -> Instant {
         let interval = match (self.need, self.last) {
             (Need::None, _) => return Instant::NEVER,
             (_, None) => return Instant::START,
@@ -118,12 +118,12 @@ impl Gateway {
         self.asked + interval
     }
 
-    pub(super) fn probing(&mut self, now: Instant) {
+    pub(crate) fn probing(&mut self, now: Instant) {
         self.running = Some((now, self.voucher()));
     }
 
     /// Returns when the probe was sent, unless it is no longer awaited.
-    pub(super) fn probed(&mut self, now: Instant, result: GatewayProbe) -> Option<Instant> {
+    pub(crate) fn probed(&mut self, now: Instant, result: GatewayProbe) -> Option<Instant> {
         let (asked, voucher) = self.running.take()?;
         self.asked = asked;
         self.last = Some(result);
@@ -156,12 +156,12 @@ impl Gateway {
     }
 
     /// Ends the demotion if the peer that caused it is not missed, and `has_replied` since that time.
-    pub(super) fn end_demotion_if(&mut self, has_replied: impl FnOnce(IpAddr, Instant) -> bool) {
+    pub(crate) fn end_demotion_if(&mut self, has_replied: impl FnOnce(IpAddr, Instant) -> bool) {
         self.demotion.take_if(|(peer, since)| !self.missed.contains(peer) && has_replied(*peer, *since));
     }
 
     /// Follows whether a pair's nodes hear each other. After they have met, the finding stays until one has released.
-    pub(super) fn follow_partner(&mut self, now: Instant, is_apart: bool, both_hold: impl FnOnce() -> bool) {
+    pub(crate) fn follow_partner(&mut self, now: Instant, is_apart: bool, both_hold: impl FnOnce() -> bool) {
         if is_apart {
             let is_silent = now < self.silent_until;
             self.apart_at = now;
@@ -176,7 +176,7 @@ impl Gateway {
     }
 
     /// Whether the partner keeps what both hold, if only one of them has reached the gateway.
-    pub(super) fn partner_keeps(&self, partner: IpAddr) -> Option<bool> {
+    pub(crate) fn partner_keeps(&self, partner: IpAddr) -> Option<bool> {
         match (self.while_apart, self.peers.get(&partner)?.while_apart) {
             (Finding::Silent, Finding::Vouches) => Some(true),
             (Finding::Vouches, Finding::Silent) => Some(false),
@@ -184,7 +184,7 @@ impl Gateway {
         }
     }
 
-    pub(super) fn report(&self, now: Instant, link: impl FnOnce() -> Option<LinkId>) -> Option<Report> {
+    pub(crate) fn report(&self, now: Instant, link: impl FnOnce() -> Option<LinkId>) -> Option<Report> {
         let (latest, while_apart) = (self.finding(), self.while_apart);
         (latest != Finding::Unknown || while_apart != Finding::Unknown).then_some(())?;
         Some(Report { link: link()?, latest, age: now.since(self.asked), while_apart })
@@ -199,40 +199,40 @@ impl Gateway {
     }
 
     /// Whether no next hop on the link answers, or there is none.
-    pub(super) const fn is_missing(&self) -> bool {
+    pub(crate) const fn is_missing(&self) -> bool {
         matches!(self.last, Some(GatewayProbe::Absent | GatewayProbe::NoDefaultRoute))
             || self.failures >= FAILURES_IF_OUTNUMBERED
     }
 
     /// Whether more than a single probe of the default gateway was lost.
-    pub(super) fn is_silent(&self) -> bool {
+    pub(crate) fn is_silent(&self) -> bool {
         self.last == Some(GatewayProbe::Silent) && self.failures > 1
     }
 
     /// Whether the default gateway has not been probed, or has not answered.
-    pub(super) const fn may_be_silent(&self) -> bool {
+    pub(crate) const fn may_be_silent(&self) -> bool {
         matches!(self.last, None | Some(GatewayProbe::Silent))
     }
 
     /// Whether the default gateway is silent, but has not had all its probes. Links take turns.
-    pub(super) fn is_undecided(&self) -> bool {
+    pub(crate) fn is_undecided(&self) -> bool {
         self.last == Some(GatewayProbe::Silent) && self.failures <= FAILURES
     }
 
-    pub(super) fn lacks_default_route(&self) -> bool {
+    pub(crate) fn lacks_default_route(&self) -> bool {
         self.last == Some(GatewayProbe::NoDefaultRoute)
     }
 
-    pub(super) const fn demotes(&self) -> bool {
+    pub(crate) const fn demotes(&self) -> bool {
         self.demotion.is_some()
     }
 
-    pub(super) const fn while_apart(&self) -> Finding {
+    pub(crate) const fn while_apart(&self) -> Finding {
         self.while_apart
     }
 
     /// Whether announcements could draw clients away from the partner, should the port begin to work.
-    pub(super) const fn is_muted(&self) -> bool {
+    pub(crate) const fn is_muted(&self) -> bool {
         self.is_muted
     }
 }

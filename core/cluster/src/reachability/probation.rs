@@ -9,7 +9,7 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
 
-use super::{Beacons, Parts};
+use crate::beacons::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
 use crate::changes::Changed;
 use crate::transport::peers::Peers;
@@ -19,7 +19,7 @@ const LASTS: Duration = Duration::from_millis(2_500);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Probation {
+pub(crate) enum Probation {
     /// No peer has held an address since the link came up.
     Pending,
     Until(Instant),
@@ -28,7 +28,7 @@ pub(super) enum Probation {
 }
 
 impl Probation {
-    pub(super) const fn is_running(self) -> bool {
+    pub(crate) const fn is_running(self) -> bool {
         matches!(self, Self::Until(_))
     }
 }

@@ -11,10 +11,10 @@ use standin_leases::Plant;
 use super::dead_ports::DeadPorts;
 use super::gateway::Need;
 use super::gateway_reports::{self, Finding, LinkId};
-use super::link::{Contact, Link};
-use super::pair_slot::LinkState;
+use crate::beacons::link::{Contact, Link};
+use crate::beacons::pair_slot::LinkState;
 use super::probation::Probation;
-use super::{Beacons, Parts};
+use crate::beacons::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
 use crate::api::beacon_types::GatewayProbe;
 use crate::api::config::AddressConfig;
@@ -37,7 +37,7 @@ const NEXT_REPLY_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Reachability {
+pub(crate) struct Reachability {
     ids: BTreeMap<String, LinkId>,
     checked: Instant,
     /// When the last probe began, and whether its result is awaited.
@@ -52,7 +52,7 @@ pub(super) struct Reachability {
 }
 
 impl Reachability {
-    pub(super) fn configure(&mut self, served: &[&AddressConfig]) {
+    pub(crate) fn configure(&mut self, served: &[&AddressConfig]) {
         self.ids.clear();
         self.told = None;
         // A peer knows its interface only for the addresses that it may serve.
@@ -68,7 +68,7 @@ impl Reachability {
         }
     }
 
-    pub(super) fn next_deadline(&self) -> Instant {
+    pub(crate) fn next_deadline(&self) -> Instant {
         self.due.unwrap_or(Instant::NEVER)
     }
 }
@@ -246,14 +246,14 @@ impl Beacons {
     }
 
     /// What this node has to say of its gateways; mostly nothing.
-    pub(super) fn gateway_reports(&self, now: Instant) -> Vec<u8> {
+    pub(crate) fn gateway_reports(&self, now: Instant) -> Vec<u8> {
         let report =
             |link: &Link| link.gateway.report(now, || self.reachability.ids.get(&link.name).copied());
         gateway_reports::encode(self.links.values().filter_map(report).collect())
     }
 
     #[inline(never)]
-    pub(super) fn gateway_reports_received(
+    pub(crate) fn gateway_reports_received(
         &mut self,
         now: Instant,
         from: IpAddr,

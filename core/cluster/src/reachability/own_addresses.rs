@@ -49,7 +49,7 @@ impl Reach {
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct OwnAddresses {
+pub(crate) struct OwnAddresses {
     /// Where floating addresses may be, each with the interface's addresses of that family when the host last had an address
     /// there. While one of those remains, the one that has gone may have been another program's floating address.
     #[cfg_attr(feature = "serde", serde(with = "standin_leases::serde_as::pairs"))]
@@ -65,7 +65,7 @@ pub(super) struct OwnAddresses {
 }
 
 impl OwnAddresses {
-    pub(super) fn new<'a>(floating: impl Iterator<Item = &'a AddressConfig>) -> Self {
+    pub(crate) fn new<'a>(floating: impl Iterator<Item = &'a AddressConfig>) -> Self {
         let mut served = BTreeMap::new();
         for one in floating {
             for reach in [Reach::Family(one.address.is_ipv6()), Reach::network(one.address, one.prefix)] {
@@ -76,7 +76,7 @@ impl OwnAddresses {
     }
 
     /// Takes in the host's own addresses, with their interfaces and prefix lengths.
-    pub(super) fn follow(
+    pub(crate) fn follow(
         &mut self,
         now: Instant,
         own: &[(IpAddr, String, u8)],
@@ -105,24 +105,24 @@ impl OwnAddresses {
         self.due = self.missing.values().copied().filter(|at| now < *at).min();
     }
 
-    pub(super) fn lost(&self, now: Instant) -> impl Iterator<Item = &String> {
+    pub(crate) fn lost(&self, now: Instant) -> impl Iterator<Item = &String> {
         self.missing.iter().filter(move |(_, from)| now >= **from).map(|(name, _)| name)
     }
 
-    pub(super) fn record_change(&mut self, now: Instant, interface: &str) {
+    pub(crate) fn record_change(&mut self, now: Instant, interface: &str) {
         self.changes.insert(interface.into(), now);
     }
 
-    pub(super) fn last_change(&self, interface: &str) -> Option<Instant> {
+    pub(crate) fn last_change(&self, interface: &str) -> Option<Instant> {
         self.changes.get(interface).copied()
     }
 
-    pub(super) fn is_numbered(&self, interface: &str) -> bool {
+    pub(crate) fn is_numbered(&self, interface: &str) -> bool {
         self.numbered.contains(interface)
     }
 
     /// When to [`follow`](Self::follow) again.
-    pub(super) const fn next_deadline(&self) -> Option<Instant> {
+    pub(crate) const fn next_deadline(&self) -> Option<Instant> {
         self.due
     }
 }

@@ -1,0 +1,25 @@
+//! Decides when clients cannot reach this host, so that it becomes the last resort for its addresses.
+//!
+//! **A loss may move an address. A mere difference between hosts never does.** No node demotes another.
+//!
+//! | evidence | verdict | effect | what ends it |
+//! |---|---|---|---|
+//! | The host reports a bridge or bond without an uplink | its text | last resort on that interface | the host's next report |
+//! | An own address that counts has been gone for 0.5 s ([`own_addresses`]) | lost address | last resort on that interface | an address that reaches as far; a reload |
+//! | The default route is gone after a change of its link ([`default_route`]), and a peer reaches the gateway | lost route | the same, and for the groups there | the route's return; a restart |
+//! | Five probes of the [`gateway`] fail, and between two of them a peer that is missed on the link gets an answer | cut off | the same | an answer of the gateway, or of that peer |
+//! | Pings show that this node is on the smaller side of its link, and no next hop answers ([`dead_ports`]) | cut off | the same | a reply, or an answer of a next hop |
+//! | The gateway is silent while a pair is apart | isolated | no repeated announcements or resets; the partner keeps what both hold | their reunion, an answer, or a minute |
+//! | The daemon has started, or a link has returned ([`probation`]) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
+//!
+//! [`probing`] applies the rules of the gateway to all links, and [`withholding`] applies the verdicts to this node's offers.
+//! The state of the rules is kept with what it describes: in each link of the beacons, and with the host's addresses.
+
+pub(crate) mod dead_ports;
+pub(crate) mod default_route;
+pub(crate) mod gateway;
+pub(crate) mod gateway_reports;
+pub(crate) mod own_addresses;
+pub(crate) mod probation;
+pub(crate) mod probing;
+pub(crate) mod withholding;
