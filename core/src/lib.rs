@@ -43,12 +43,12 @@ pub mod cluster {
         BeaconStatus, CONNECTIONS_MAX, CheckConfig, CheckStatus, ClaimAction, ClaimOptions, ClaimResult,
         ClaimState, ClaimStatus, Cluster, CommandEnd, Config, Connection, ConnectionCounts, Done, Fact,
         FailingCheck, Fence, FileProbe, FlagsCause, GatewayProbe, HolderCheckConfig, HookConfig, HostList,
-        HostName, HttpProbe, InterfaceStatus, Job, KeyStatus, LastMove, LinkConfig, Maintenance, MoveRecord,
-        MoveStage, NodeFlags, NodeName, NodeStatus, Notice, Order, OtherHolder, PATHS_MAX, PEER_PORT, PORT,
-        PRIORITY_DEFAULT, PathStatus, PeerKey, Probe, Problem, ProgramProbe, Redactor, Request, RequestId,
-        RequestOrigin, Response, Risk, RouteFailure, RouteSet, SCORES, Score, ServiceOutage, ServiceState,
-        ServiceStatus, Startup, Status, TimingProfile, TimingStatus, UnitState, Warning, is_peer_port, plan,
-        problem_kinds, rounded_up, summarise,
+        HostName, HttpProbe, InterfaceStatus, Job, KeyStatus, LastMove, LinkConfig, LinkRoutes, Maintenance,
+        MoveRecord, MoveStage, NodeFlags, NodeName, NodeStatus, Notice, Order, OtherHolder, PATHS_MAX,
+        PEER_PORT, PORT, PRIORITY_DEFAULT, PathStatus, PeerKey, Probe, Problem, ProgramProbe, Redactor,
+        Request, RequestId, RequestOrigin, Response, Risk, RouteFailure, RouteSet, SCORES, Score,
+        ServiceOutage, ServiceState, ServiceStatus, Startup, Status, TimingProfile, TimingStatus, UnitState,
+        Warning, is_peer_port, plan, problem_kinds, rounded_up, summarise,
     };
     #[doc(hidden, alias = "internal")]
     pub use standin_cluster::{FenceInstructor, Renumbering, ScenarioSettings};

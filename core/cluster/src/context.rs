@@ -38,7 +38,7 @@ pub(super) enum Purpose {
     Hook(Option<IpAddr>),
     Claim(IpAddr),
     FlushBeacons,
-    /// Asking the gateway on this interface.
+    /// Asking the gateway on this interface, or first listing its routes.
     ProbeGateway(String),
     /// Starting or stopping this unit.
     Unit(String),

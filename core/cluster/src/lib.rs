@@ -86,7 +86,7 @@ use standin_leases::node_list::NodeList;
 #[doc(hidden, alias = "internal")]
 pub use self::addresses::life_cycle::AddressState;
 pub use self::api::beacon_types::{
-    BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus, GatewayProbe,
+    BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus, GatewayProbe, LinkRoutes,
 };
 pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::api::config::{

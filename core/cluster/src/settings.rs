@@ -26,6 +26,9 @@ pub(crate) struct Settings {
     /// The host can remove an address without its sockets.
     #[cfg_attr(feature = "serde", serde(default))]
     can_keep_sockets: bool,
+    /// [`Startup::lists_routes`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) lists_routes: bool,
     /// The index of each address in `config`, and the nodes of those that are limited.
     #[cfg_attr(feature = "serde", serde(default))]
     indices: BTreeMap<IpAddr, usize>,
@@ -42,6 +45,7 @@ impl Settings {
             configured_fence: startup.config.fence,
             plants: startup.plants,
             can_keep_sockets: startup.kept_connections.is_some(),
+            lists_routes: startup.lists_routes,
             indices: indices(&startup.config),
             limits: startup.config.node_limits(),
         }
@@ -56,6 +60,16 @@ impl Settings {
     /// An address, unless the node is a witness.
     pub(crate) fn address_of(&self, node: IpAddr, address: IpAddr) -> Option<&AddressConfig> {
         self.config.addresses_of(node).get(*self.indices.get(&address)?)
+    }
+
+    /// Whether an address is a floating one, or that of a node.
+    pub(crate) fn is_cluster_address(&self, address: IpAddr) -> bool {
+        self.indices.contains_key(&address) || self.is_node_address(address)
+    }
+
+    pub(crate) fn is_node_address(&self, address: IpAddr) -> bool {
+        let additional = self.config.additional_addresses.values().flatten();
+        self.config.nodes.iter().chain(additional).any(|node| *node == address)
     }
 
     /// Whether an address is limited to other nodes.

@@ -22,7 +22,6 @@ use super::last_reload::LastReload;
 use super::restart::recorder_change;
 use super::{Address, ClusterFile};
 use crate::net::Net;
-use crate::net::gateways::ClusterAddresses;
 use crate::net::routes::worker::WithAddress;
 use crate::os::instance;
 use crate::os::launcher::{Launcher, Proposal};
@@ -137,7 +136,8 @@ impl Loaded {
 #[derive(Debug)]
 pub(super) struct Active {
     pub(super) file: Arc<ClusterFile>,
-    pub(super) addresses: Arc<ClusterAddresses>,
+    /// The floating addresses that the kernel may have.
+    pub(super) floating: Arc<BTreeSet<IpAddr>>,
     /// The addresses of this host whose interface is still to be chosen, and when that was last tried.
     unchosen: BTreeSet<IpAddr>,
     searched: Instant,
@@ -160,7 +160,7 @@ impl Active {
         let edits = Edits::start(kernel.facts.clone());
         let mut active = Self {
             file,
-            addresses: Arc::default(),
+            floating: Arc::default(),
             unchosen: BTreeSet::new(),
             searched: Instant::now(),
             edits,
@@ -268,12 +268,8 @@ impl Active {
             .map(|one| one.public.address)
             .collect();
         // An address that this reload removes may still be in the kernel.
-        let floating =
-            file.addresses.iter().chain(&self.file.addresses).map(|one| one.public.address).collect();
-        let nodes = file.nodes.iter().flat_map(|node| file.addresses_of_node(*node)).collect();
-        let ipv4 = served.clone().filter(|one| one.public.address.is_ipv4());
-        let ipv4_interfaces = ipv4.flat_map(|one| one.public.interfaces.iter().cloned()).collect();
-        self.addresses = Arc::new(ClusterAddresses { floating, nodes, ipv4_interfaces });
+        let floating = file.addresses.iter().chain(&self.file.addresses).map(|one| one.public.address);
+        self.floating = Arc::new(floating.collect());
         self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
         self.metrics.name_nodes(file.names.clone());
         self.edits.activated(&file, &sources, labels);

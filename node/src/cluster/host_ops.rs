@@ -38,7 +38,7 @@ use super::views::{Schedule, Views};
 use super::{claims, commands, kept_connections, maintenance_files, shared_checks, started_mark};
 use crate::clock::Clock;
 use crate::net::Which;
-use crate::net::gateways::GatewayProbes;
+use crate::net::gateways::{self, RouteLister};
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::{on_file, within};
 use crate::os::instance;
@@ -98,7 +98,7 @@ pub(super) struct Work {
     lacks_guard: bool,
     /// What the next daemon has to know. It is written at the exit, when no heartbeat waits for the disk.
     kept_connections: BTreeMap<IpAddr, i64>,
-    gateways: GatewayProbes,
+    route_lister: RouteLister,
     units: units::UnitWatch,
     upkeep: AddressUpkeep,
     protection: ProtectionWatch,
@@ -346,10 +346,16 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::SendBeacon(beacon) => self.beacons.send(&beacon),
             Job::FlushBeacons => self.spawn(job, self.beacons.flush().map(|()| Done::Finished)),
-            Job::ProbeGateway { interface } => {
-                let probe =
-                    self.work.gateways.probe(kernel.net, interface, Arc::clone(&self.active.addresses));
-                self.spawn(job, probe.map(Done::GatewayProbed));
+            Job::ListRoutes(interface) => {
+                let floating = Arc::clone(&self.active.floating);
+                let listing = self.work.route_lister.clone().list(kernel.net, interface, floating);
+                self.spawn(job, listing.map(Done::LinkRoutes));
+            }
+            Job::AskGateway { interface, gateway, source } => {
+                self.spawn(
+                    job,
+                    gateways::ask(kernel.net, interface, gateway, source).map(Done::GatewayProbed),
+                );
             }
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),

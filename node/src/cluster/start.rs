@@ -112,6 +112,7 @@ fn start(
     startup.kept_connections = Some(kept_connections::take());
     startup.shared_checks = Some(shared_checks::read(&startup.config.checks));
     startup.cluster_started = started_mark::read();
+    startup.lists_routes = true;
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);
     }

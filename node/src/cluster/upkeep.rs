@@ -61,7 +61,7 @@ impl AddressUpkeep {
                 cluster.held_places().filter(|at| wanted.contains(&(at.address, at.prefix))).collect();
         }
         if !self.held.is_empty() {
-            net.restore_options(Arc::clone(&self.held), Arc::clone(&active.addresses), move || {
+            net.restore_options(Arc::clone(&self.held), Arc::clone(&active.floating), move || {
                 clock.now() < end
             });
         }

@@ -205,10 +205,10 @@ impl Net {
     pub(crate) fn restore_options(
         &self,
         all: Arc<[Placed]>,
-        cluster: Arc<gateways::ClusterAddresses>,
+        floating: Arc<BTreeSet<IpAddr>>,
         still: impl Fn() -> bool + Send + 'static,
     ) {
-        self.shared.requests.send(Request::RestoreOptions(all, cluster, Box::new(still)));
+        self.shared.requests.send(Request::RestoreOptions(all, floating, Box::new(still)));
     }
 
     /// From now on tools call these addresses so, those that are here too. An address that is put on an interface with whose

@@ -11,6 +11,7 @@ use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteType, RouteVia};
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::libc;
+use standin_core::cluster::LinkRoutes;
 
 use super::netlink::{Message, Netlink, bytes};
 use super::routes::OWN;
@@ -24,8 +25,8 @@ const REUSE: u32 = 50;
 pub(super) struct NextHops {
     /// By the interface's index and the hop: whether it is that of a default route.
     all: BTreeMap<(u32, IpAddr), bool>,
-    has_default_route: bool,
     has_ipv4_default_route: bool,
+    has_ipv6_default_route: bool,
     valid_until: Option<Instant>,
 }
 
@@ -49,8 +50,8 @@ impl NextHops {
         for route in routes {
             // Only its holder has the routes of a floating address, so they cannot decide between nodes.
             let is_default = route.header.destination_prefix_length == 0 && route.header.protocol != OWN;
-            self.has_default_route |= is_default;
             self.has_ipv4_default_route |= is_default && route.header.address_family == AddressFamily::Inet;
+            self.has_ipv6_default_route |= is_default && route.header.address_family == AddressFamily::Inet6;
             for hop in next_hops(0, &route.attributes) {
                 *self.all.entry(hop).or_default() |= is_default;
             }
@@ -58,18 +59,16 @@ impl NextHops {
         Ok(())
     }
 
-    /// The hops on an interface, each with whether it is that of a default route.
-    pub(super) fn on(&self, index: u32) -> impl Iterator<Item = (IpAddr, bool)> {
-        let there = self.all.iter().filter(move |((on, _), _)| *on == index);
-        there.map(|((_, hop), is_default)| (*hop, *is_default))
-    }
-
-    pub(super) const fn has_default_route(&self) -> bool {
-        self.has_default_route
-    }
-
-    pub(super) const fn has_ipv4_default_route(&self) -> bool {
-        self.has_ipv4_default_route
+    /// Adds the hops on the interface with this index, and the host's default routes.
+    pub(super) fn add_to(&self, routes: &mut LinkRoutes, index: u32) {
+        for (&(_, hop), &is_default) in self.all.iter().filter(|((on, _), _)| *on == index) {
+            routes.next_hops.insert(hop);
+            if is_default {
+                routes.default_gateways.insert(hop);
+            }
+        }
+        routes.has_ipv4_default_route = self.has_ipv4_default_route;
+        routes.has_ipv6_default_route = self.has_ipv6_default_route;
     }
 }
 

@@ -17,7 +17,6 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Mutex, oneshot};
 
 use super::addresses;
-use super::gateways::ClusterAddresses;
 use super::kernel_state::Kernel;
 use super::packet_fence::FencedInterfaces;
 use crate::os::realtime;
@@ -36,7 +35,7 @@ pub(super) enum Request {
     /// Gives addresses these labels from now on.
     Label(BTreeMap<IpAddr, String>),
     /// Restores the options of these addresses, if the function says that this is still wanted then.
-    RestoreOptions(Arc<[Placed]>, Arc<ClusterAddresses>, Box<dyn Fn() -> bool + Send>),
+    RestoreOptions(Arc<[Placed]>, Arc<BTreeSet<IpAddr>>, Box<dyn Fn() -> bool + Send>),
 }
 
 /// An address to be put on or taken off.
@@ -105,8 +104,8 @@ fn take_in(kernel: &Mutex<Kernel>, requests: impl Iterator<Item = Request>, wait
             Request::Change(change) => waiting.push(change),
             Request::PutBehind(fence) => kernel.blocking_lock().fence = Some(fence),
             Request::Renew(all, expire, still) => renewal = Some((all, expire, still)),
-            Request::RestoreOptions(all, cluster, still) => {
-                addresses::restore_options(&mut kernel.blocking_lock(), &all, &cluster.floating, &still);
+            Request::RestoreOptions(all, floating, still) => {
+                addresses::restore_options(&mut kernel.blocking_lock(), &all, &floating, &still);
             }
             Request::Label(all) => addresses::label(&mut kernel.blocking_lock(), all),
         }

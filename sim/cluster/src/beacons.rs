@@ -12,11 +12,13 @@ use standin_sim_engine::world::ids::{HostId, Net};
 use self::capture::{Mark, Round};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host::{self, Faults};
-use crate::reach::{has_default_route, has_own_address, reaches_gateway};
+use crate::reach::{link_routes, reaches_gateway};
 use crate::settings::Layout;
 
 /// How long a daemon takes to empty its socket.
 const FLUSH: Duration = Duration(50);
+/// How long it takes to list the routes.
+const LISTING: Duration = Duration(50);
 /// How long the gateway takes to answer, and how long a daemon waits for that.
 const GATEWAY_ANSWERS: Duration = Duration::from_millis(1);
 const GATEWAY_TIMEOUT: Duration = Duration::from_millis(180);
@@ -71,8 +73,12 @@ pub(crate) fn start_job(
         }
         // The result queues behind the frames that have arrived.
         Job::FlushBeacons => world.finish_after(host, job, FLUSH, Done::Finished),
-        Job::ProbeGateway { interface } => {
-            let result = probe_gateway(layout, world, host, &interface);
+        Job::ListRoutes(interface) => {
+            let routes = link_routes(layout, world, host, &interface);
+            world.finish_after(host, job, LISTING, Done::LinkRoutes(routes.map(Box::new)));
+        }
+        Job::AskGateway { .. } => {
+            let result = ask_gateway(layout, world, host);
             let takes = if result == GatewayProbe::Silent { GATEWAY_TIMEOUT } else { GATEWAY_ANSWERS };
             world.finish_after(host, job, takes, Done::GatewayProbed(result));
         }
@@ -131,17 +137,7 @@ fn send(world: &mut World<impl Simulated>, from: HostId, beacon: &Beacon) {
     copies.into_iter().for_each(|(to, copy)| world.send_frame(from, to, Fact::Beacons(vec![copy])));
 }
 
-fn probe_gateway(
-    layout: &Layout,
-    world: &mut World<impl Simulated>,
-    host: HostId,
-    interface: &str,
-) -> GatewayProbe {
-    if !has_default_route(layout, world, host) {
-        return GatewayProbe::NoDefaultRoute;
-    } else if !has_own_address(world, host, interface) {
-        return GatewayProbe::Absent;
-    }
+fn ask_gateway(layout: &Layout, world: &mut World<impl Simulated>, host: HostId) -> GatewayProbe {
     let now = world.host(host).machine_time(world.now());
     let probes = &mut host::activity_mut(world, host).gateway_probes;
     probes[0] = now;

@@ -301,6 +301,7 @@ impl Translator<Cluster> for Layout {
         startup.kept_connections = Some(files.kept_connections.clone());
         startup.shared_checks = Some(commands::unchanged_checks(&files.shared_checks, &startup.config));
         startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));
+        startup.lists_routes = true;
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }

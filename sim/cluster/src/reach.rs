@@ -3,16 +3,25 @@
 //! The gateway's neighbour table follows the same announcements as that of the client on the link. So both clients ask the same
 //! host, and differ only in the way back.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use standin_cluster::LinkRoutes;
 use standin_sim_engine::kit_helpers::{second_address, usual_address};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::{CutScope, Fault};
 use standin_sim_engine::world::ids::{HostId, Net};
 
-use crate::daemon::Simulated;
+use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
 use crate::settings::Layout;
+
+const GATEWAY: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 18, 255, 254));
+const IPV6_GATEWAY: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfd01, 0, 0, 0, 0, 0, 0, 1));
+
+/// The own IPv6 address of a dual-stack host. It is in the network of the usual floating ones.
+pub(crate) fn own_ipv6_address(host: u32) -> IpAddr {
+    Ipv6Addr::new(0xfd01, 0, 0, 0, 0, 0, 0xffff, host as u16 + 1).into()
+}
 
 /// Whether frames pass between a host and the client.
 pub(crate) fn reaches_client(world: &World<impl Simulated>, host: HostId) -> bool {
@@ -36,17 +45,62 @@ pub(crate) fn has_own_address(world: &World<impl Simulated>, host: HostId, inter
     })
 }
 
-/// Whether a host has its default route of IPv4. That of IPv6 comes from the router, and is never lost.
+/// Whether a host has a default route of IPv4. That of IPv6 comes from the router, and is never lost.
 pub(crate) fn has_default_route(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
-    !layout.lacks_gateway
-        && !host::faults(world, host).lacks_default_route
-        && layout.interfaces.iter().any(|name| has_own_address(world, host, name))
+    let holds_any = || world.host(host).cluster().is_some_and(|it| it.held_addresses().next().is_some());
+    if layout.holder_route && !holds_any() {
+        return false;
+    }
+    can_have_default_route(layout, world, host)
+}
+
+/// Whether it would have that route as a holder.
+pub(crate) fn can_have_default_route(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
+    let has_source = layout.routed_elsewhere.contains(&host)
+        || layout.interfaces.iter().any(|name| has_own_address(world, host, name));
+    !layout.lacks_gateway && !host::faults(world, host).lacks_default_route && has_source
+}
+
+/// What a host reports of an interface's addresses and routes.
+pub(crate) fn link_routes(
+    layout: &Layout,
+    world: &World<impl Simulated>,
+    host: HostId,
+    interface: &str,
+) -> Option<LinkRoutes> {
+    let mut routes = LinkRoutes::default();
+    for held in &world.host(host).kernel.interface(interface)?.addresses {
+        if world.watched().contains(&held.address) {
+            continue;
+        }
+        routes.addresses.insert(held.address, held.prefix);
+        if is_autoconfigured(held.address) {
+            routes.autoconfigured.insert(held.address);
+        }
+    }
+    routes.has_ipv4_default_route = has_default_route(layout, world, host);
+    routes.has_ipv6_default_route = layout.dual_stack && !layout.lacks_gateway;
+    if !layout.routed_elsewhere.contains(&host) {
+        if routes.has_ipv4_default_route && has_own_address(world, host, interface) {
+            routes.default_gateways.insert(GATEWAY);
+        }
+        if routes.has_ipv6_default_route {
+            routes.default_gateways.insert(IPV6_GATEWAY);
+        }
+    }
+    routes.next_hops = routes.default_gateways.clone();
+    Some(routes)
+}
+
+/// Addresses in 2001:db8::/32 stand for those that a router's advertisements give.
+fn is_autoconfigured(address: IpAddr) -> bool {
+    matches!(address, IpAddr::V6(address) if address.segments().starts_with(&[0x2001, 0xdb8]))
 }
 
 /// Whether the client behind the gateway gets answers from an address.
 pub(crate) fn answers_routed_client(layout: &Layout, world: &World<impl Simulated>, address: IpAddr) -> bool {
     let Some(host) = world.client_served_by(address) else { return false };
-    !layout.lacks_gateway && (address.is_ipv6() || has_default_route(layout, world, host))
+    !layout.lacks_gateway && (address.is_ipv6() || can_have_default_route(layout, world, host))
 }
 
 /// The switch port behind which these hosts are stops forwarding, or works again. They keep their carrier.

@@ -27,6 +27,15 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ("node-names", "what a rehearsal calls the hosts, with commas between them"),
     ("cables", "1 or 2: with 1, heartbeats and clients share a host's cable"),
     ("gateway", "true or false: the clients' network has a gateway"),
+    (
+        "dual-stack",
+        "true or false: the hosts also have an IPv6 address and default route on the clients' network",
+    ),
+    ("routed-elsewhere", "hosts whose default routes use another link, as `n1` or `n1,n3`, or `none`"),
+    (
+        "holder-route",
+        "true or false: a host has its default route only while it holds an address, as hooks may arrange",
+    ),
     ("provider-latency", "how long a call of a claim takes: from `10ms` to `60s`"),
     ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
@@ -73,6 +82,11 @@ pub struct Layout {
     pub(super) duplicate_detection: bool,
     pub(super) nonlocal_bind: bool,
     pub(super) lacks_gateway: bool,
+    pub(super) dual_stack: bool,
+    /// The hosts whose default routes use another link.
+    pub(super) routed_elsewhere: Vec<HostId>,
+    /// Only holders have a default route.
+    pub(super) holder_route: bool,
     pub(super) plants: Plants,
     pub(super) keeps_permits: bool,
     pub(super) restraint: Restraint,
@@ -171,6 +185,9 @@ impl Layout {
                 (value.split(',').count() <= count && !value.split(',').any(str::is_empty)).then_some(())?;
             }
             "gateway" => self.lacks_gateway = !switch(value)?,
+            "dual-stack" => self.dual_stack = switch(value)?,
+            "routed-elsewhere" => self.routed_elsewhere = options::host_list(value, count)?,
+            "holder-route" => self.holder_route = switch(value)?,
             "cables" => self.one_cable = choice(value, "2", "1")? || self.one_network,
             "provider-latency" => {
                 let range = Duration::from_millis(10)..=Duration::from_secs(60);

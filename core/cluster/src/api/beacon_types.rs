@@ -1,7 +1,9 @@
 //! Beacons as the host and the status see them.
 
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 /// The type of the Ethernet frames that carry beacons: IEEE 802's first one for local experiments.
 pub const BEACON_ETHER_TYPE: u16 = 0x88b5;
@@ -48,6 +50,25 @@ pub enum GatewayProbe {
     NoDefaultRoute,
     /// Nothing was sent, for any other reason.
     Absent,
+}
+
+/// The host's own addresses and next hops on one interface, and its default routes on any. All routing tables count.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
+#[non_exhaustive]
+pub struct LinkRoutes {
+    /// The usable addresses with their prefix lengths, link-local ones included and floating ones not.
+    pub addresses: BTreeMap<IpAddr, u8>,
+    /// Those of IPv6 that have come from a router or a DHCP server, and expire.
+    pub autoconfigured: BTreeSet<IpAddr>,
+    /// The next hops of all routes.
+    pub next_hops: BTreeSet<IpAddr>,
+    /// Those of default routes. Here and below, the routes that the daemon has installed do not count.
+    pub default_gateways: BTreeSet<IpAddr>,
+    /// Whether the host has a default route of IPv4.
+    pub has_ipv4_default_route: bool,
+    /// The same for IPv6.
+    pub has_ipv6_default_route: bool,
 }
 
 /// Whether beacons pass on one interface of this node.

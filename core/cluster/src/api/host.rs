@@ -11,7 +11,7 @@ use standin_base::host;
 use standin_base::host::{AddressError, FileError, Placed};
 use standin_base::time::Duration;
 
-use super::beacon_types::{Beacon, GatewayProbe};
+use super::beacon_types::{Beacon, GatewayProbe, LinkRoutes};
 use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
@@ -139,7 +139,8 @@ pub enum Job {
     SendBeacon(Beacon),
     /// Report all beacons that have arrived by now, and then [`Done::Finished`].
     FlushBeacons,
-    /// Ask a gateway on a link once, by ARP or neighbour discovery: [`Done::GatewayProbed`], within 0.2 s.
+    /// Choose a gateway on a link and ask it once, by ARP or neighbour discovery: [`Done::GatewayProbed`], within 0.2 s. A host
+    /// that sets [`Startup::lists_routes`](crate::Startup::lists_routes) gets [`Job::AskGateway`] instead.
     ProbeGateway {
         /// The interface on that link.
         interface: String,
@@ -191,6 +192,19 @@ pub enum Job {
     /// Remember until the host's next boot that the cluster's start-up is over, for
     /// [`Startup::cluster_started`](crate::Startup::cluster_started). Only a host that sets that gets this job. No result.
     StoreClusterStarted,
+    /// Report the addresses and routes of an interface: [`Done::LinkRoutes`]. Only a host that sets
+    /// [`Startup::lists_routes`](crate::Startup::lists_routes) gets this job and the next.
+    ListRoutes(String),
+    /// Ask for a neighbour once, by ARP or neighbour discovery: [`Done::GatewayProbed`], within 0.2 s. The result is `Reached`,
+    /// `OtherReached` if a guest of this host has answered, `Silent`, or `Absent` if nothing could be sent.
+    AskGateway {
+        /// The interface on its link.
+        interface: String,
+        /// Its address.
+        gateway: IpAddr,
+        /// The sender's address; the unspecified one if none.
+        source: Option<IpAddr>,
+    },
 }
 
 /// The result of a [`Job`].
@@ -224,6 +238,8 @@ pub enum Done {
     Units(Vec<(String, UnitState)>),
     /// What the probe of a gateway has found.
     GatewayProbed(GatewayProbe),
+    /// None if the interface does not exist, or the routes cannot be read.
+    LinkRoutes(Option<Box<LinkRoutes>>),
 }
 
 /// How a check or hook ended.

@@ -54,6 +54,9 @@ pub struct Startup {
     /// each start of the daemon counts as a boot.
     #[cfg_attr(feature = "serde", serde(default))]
     pub cluster_started: Option<bool>,
+    /// The host carries out [`Job::ListRoutes`](crate::Job::ListRoutes), and leaves the choice of a gateway to the machine.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub lists_routes: bool,
     /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
     pub stored_serial: Result<Vec<u8>, FileError>,
     /// A bug planted in the leases, to test the simulator's checkers.
@@ -85,6 +88,7 @@ impl Startup {
             kept_connections: None,
             shared_checks: None,
             cluster_started: None,
+            lists_routes: false,
             stored_serial: Err(FileError::Missing),
             plants,
             keeps_permits: false,

@@ -116,6 +116,9 @@ pub(crate) struct Link {
     pub(crate) is_suspect: bool,
     pub(crate) is_cut_off: bool,
     pub(crate) gateway: Gateway,
+    /// How many probes have gone unanswered, which decides whose turn it is.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) unanswered: usize,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) default_route: DefaultRoute,
     #[cfg_attr(feature = "serde", serde(default))]

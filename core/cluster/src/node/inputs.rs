@@ -321,6 +321,9 @@ impl Node {
                 let result = if answers { GatewayProbe::OtherReached } else { GatewayProbe::Absent };
                 self.beacons.gateway_probed(cx.now, &interface, result);
             }
+            (Purpose::ProbeGateway(interface), Done::LinkRoutes(routes)) => {
+                self.beacons.ask_gateway(cx, interface, routes.as_deref(), &beacon_parts!(self));
+            }
             (Purpose::ProbeGateway(interface), Done::GatewayProbed(result)) => {
                 self.beacons.gateway_probed(cx.now, &interface, result);
             }

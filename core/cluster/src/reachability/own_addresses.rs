@@ -47,6 +47,11 @@ impl Reach {
     }
 }
 
+/// Whether an address is in the network that another one has with this prefix length.
+pub(crate) fn is_in_network(address: IpAddr, other: IpAddr, bits: u8) -> bool {
+    Reach::network(address, bits) == Reach::network(other, bits)
+}
+
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct OwnAddresses {

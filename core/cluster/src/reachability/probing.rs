@@ -10,15 +10,16 @@ use standin_leases::Plant;
 
 use super::dead_ports::DeadPorts;
 use super::gateway::Need;
+use super::gateway_choice::{Floating, Question};
 use super::gateway_reports::{self, Finding, LinkId};
-use crate::beacons::link::{Contact, Link};
-use crate::beacons::pair_slot::LinkState;
 use super::probation::Probation;
-use crate::beacons::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
-use crate::api::beacon_types::GatewayProbe;
+use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
 use crate::api::config::AddressConfig;
 use crate::api::host::Job;
+use crate::beacons::link::{Contact, Link};
+use crate::beacons::pair_slot::LinkState;
+use crate::beacons::{Beacons, Parts};
 use crate::context::{Context, Purpose};
 use crate::quorum::Quorum;
 use crate::transport::datagram;
@@ -49,12 +50,23 @@ pub(crate) struct Reachability {
     told: Option<BTreeMap<String, LinkState>>,
     /// When each interface last reached nothing, while the partner of a pair may have been serving.
     isolated: BTreeMap<String, Instant>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    floating: BTreeMap<String, Floating>,
+    /// What the running probe has asked, if the machine has chosen that.
+    #[cfg_attr(feature = "serde", serde(default))]
+    question: Option<Question>,
 }
 
 impl Reachability {
     pub(crate) fn configure(&mut self, served: &[&AddressConfig]) {
         self.ids.clear();
         self.told = None;
+        self.floating.clear();
+        for one in served {
+            for name in &one.interfaces {
+                self.floating.entry(name.clone()).or_default().add(one.address);
+            }
+        }
         // A peer knows its interface only for the addresses that it may serve.
         let unlimited = served.iter().filter(|one| one.nodes.is_empty());
         for one in unlimited.chain(served) {
@@ -192,11 +204,11 @@ impl Beacons {
                 }
             }
         }
-        self.probe_next_gateway(cx);
+        self.probe_next_gateway(cx, parts);
         self.inform_pair_rule(parts.local);
     }
 
-    fn probe_next_gateway(&mut self, cx: &mut Context<'_>) {
+    fn probe_next_gateway(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
         let it = &mut self.reachability;
         it.due = None;
         let probe_at = |link: &Link| link.gateway.probe_at(link.default_route.may_be_lost());
@@ -208,22 +220,53 @@ impl Beacons {
         }
         (it.probed, it.is_probing) = (cx.now, true);
         link.gateway.probing(cx.now);
-        cx.start(
-            Purpose::ProbeGateway(link.name.clone()),
-            Job::ProbeGateway { interface: link.name.clone() },
-        );
+        let interface = link.name.clone();
+        let job = if parts.settings.lists_routes {
+            Job::ListRoutes(interface)
+        } else {
+            Job::ProbeGateway { interface }
+        };
+        cx.start(Purpose::ProbeGateway(link.name.clone()), job);
     }
 
-    pub(crate) fn gateway_probed(&mut self, now: Instant, interface: &str, result: GatewayProbe) {
+    /// Goes on with a probe once the routes of its link are known.
+    pub(crate) fn ask_gateway(
+        &mut self,
+        cx: &mut Context<'_>,
+        interface: String,
+        routes: Option<&LinkRoutes>,
+        parts: &Parts<'_>,
+    ) {
+        let Some((link, routes)) = self.links.get(&interface).zip(routes) else {
+            return self.gateway_probed(cx.now, &interface, GatewayProbe::Absent);
+        };
+        let floating = self.reachability.floating.entry(interface.clone()).or_default();
+        match floating.choose(routes, link.unanswered, |hop| parts.settings.is_cluster_address(hop)) {
+            Ok(question) => {
+                self.reachability.question = Some(question);
+                self.reachability.probed = cx.now;
+                let Question { gateway, source, .. } = question;
+                let purpose = Purpose::ProbeGateway(interface.clone());
+                cx.start(purpose, Job::AskGateway { interface, gateway, source });
+            }
+            Err(result) => self.gateway_probed(cx.now, &interface, result),
+        }
+    }
+
+    pub(crate) fn gateway_probed(&mut self, now: Instant, interface: &str, answer: GatewayProbe) {
         let it = &mut self.reachability;
+        let question = it.question.take();
+        let result = question.map_or(answer, |question| question.result(answer));
         (it.is_probing, it.due) = (false, Some(now));
         if matches!(result, GatewayProbe::Absent | GatewayProbe::NoDefaultRoute) {
             // No packet was sent.
             it.probed = Instant::START;
         }
-        if let Some(link) = self.links.get_mut(interface)
-            && let Some(asked) = link.gateway.probed(now, result)
-        {
+        let Some(link) = self.links.get_mut(interface) else { return };
+        if matches!(result, GatewayProbe::Silent | GatewayProbe::OtherSilent) {
+            link.unanswered = link.unanswered.wrapping_add(1);
+        }
+        if let Some(asked) = link.gateway.probed(now, result) {
             link.default_route.probed(asked, result);
         }
     }

@@ -13,8 +13,8 @@ use standin_sim_engine::world::{Translator, World};
 
 use super::{Files, State, provider_mut};
 use crate::daemon::Simulated;
-use crate::provider;
 use crate::settings::Layout;
+use crate::{provider, reach};
 
 /// The hosts on their networks, with their files.
 pub(crate) fn world<M: Simulated>(
@@ -59,9 +59,12 @@ fn kernel(layout: &Layout, own: IpAddr, host: u32) -> Kernel {
         kernel = kernel.plugged(interface_name(Net::Private), Net::Private, own, prefix);
     }
     kernel = kernel.plugged(interface_name(Net::Public), Net::Public, public, 16);
-    if !kernel.holds(own) {
-        let placed = Placed { interface: interface_name(Net::Public).to_owned(), address: own, prefix };
-        kernel.add_address(&placed).expect("the interface exists, and lacks the address");
+    let ipv6 = layout.dual_stack.then(|| (reach::own_ipv6_address(host), 64));
+    for (address, prefix) in [(own, prefix)].into_iter().chain(ipv6) {
+        if !kernel.holds(address) {
+            let placed = Placed { interface: interface_name(Net::Public).to_owned(), address, prefix };
+            kernel.add_address(&placed).expect("the interface exists, and lacks the address");
+        }
     }
     kernel.promote_secondaries = true;
     kernel.nonlocal_bind = layout.nonlocal_bind;

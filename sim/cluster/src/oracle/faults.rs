@@ -116,7 +116,7 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
     let faults = host::faults(world, host);
     let has_carrier = layout.interfaces.iter().any(|name| mac_of(world, host, name).is_some());
     let has_link = has_carrier && !faults.lacks_uplink;
-    let has_route = layout.lacks_gateway || reach::has_default_route(layout, world, host);
+    let has_route = layout.lacks_gateway || reach::can_have_default_route(layout, world, host);
     // `service-stop` can also name a unit, which no check watches.
     let lacks_service = faults.stopped.iter().any(|name| !faults.units.contains_key(name));
     let is_tolerable = faults.is_ignored_by_gateway

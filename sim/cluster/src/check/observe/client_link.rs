@@ -105,7 +105,9 @@ impl ClientLink {
                 has_beacons: is_on && layout.interfaces.iter().any(passes),
                 is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
                 reaches_gateway: reach::reaches_gateway(layout, world, host),
-                lacks_default_route: faults.lacks_default_route,
+                lacks_default_route: faults.lacks_default_route
+                    || layout.holder_route
+                    || layout.routed_elsewhere.contains(&host),
                 lacks_own_address: layout
                     .interfaces
                     .iter()

@@ -1,0 +1,99 @@
+//! Chooses the next hop that a probe asks, and says what its answer is worth.
+//!
+//! A probe is one packet. If a link has several gateways, it goes to the one that answered last, and to the next after a failure.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use super::own_addresses::is_in_network;
+use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
+
+/// Five probes decide, so more gateways would not all be asked twice.
+const GATEWAYS_MAX: usize = 3;
+
+/// What this node may serve on a link.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Floating {
+    has_ipv4: bool,
+    has_ipv6: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) enum Role {
+    /// The next hop of one of the host's default routes.
+    Default,
+    /// Any other next hop. It decides nothing between two nodes.
+    Other,
+}
+
+/// One probe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Question {
+    pub(crate) gateway: IpAddr,
+    pub(crate) source: Option<IpAddr>,
+    pub(crate) role: Role,
+    /// The host has an own address from which it could serve clients.
+    is_numbered: bool,
+}
+
+impl Floating {
+    pub(crate) const fn add(&mut self, address: IpAddr) {
+        self.has_ipv4 |= address.is_ipv4();
+        self.has_ipv6 |= address.is_ipv6();
+    }
+
+    /// The question after so many have gone `unanswered` on the link, or the result if there is nobody to ask. No address that
+    /// `is_ours` counts as a gateway.
+    pub(crate) fn choose(
+        &self,
+        routes: &LinkRoutes,
+        unanswered: usize,
+        is_ours: impl Fn(IpAddr) -> bool,
+    ) -> Result<Question, GatewayProbe> {
+        let is_numbered = routes.addresses.keys().any(|own| match own {
+            IpAddr::V4(own) => !own.is_link_local(),
+            IpAddr::V6(own) => !own.is_unicast_link_local() && !self.has_ipv4,
+        });
+        let lacks_ipv4_route = self.has_ipv4 && !routes.has_ipv4_default_route;
+        if lacks_ipv4_route && !is_numbered {
+            return Err(GatewayProbe::NoDefaultRoute);
+        }
+        // An IPv6 gateway is of no use to the clients of an IPv4 address.
+        let is_of_use = |hop: &IpAddr| hop.is_ipv4() || !lacks_ipv4_route;
+        let is_gateway = |hop: &IpAddr| is_of_use(hop) && !is_ours(*hop);
+        let defaults: Vec<IpAddr> = routes.default_gateways.iter().copied().filter(is_gateway).collect();
+        let others: Vec<IpAddr> = routes.next_hops.iter().copied().filter(is_of_use).collect();
+
+        let candidates = [(Role::Default, defaults), (Role::Other, others)];
+        let Some((role, hops)) = candidates.into_iter().find(|(_, hops)| !hops.is_empty()) else {
+            let has_route = routes.has_ipv4_default_route || routes.has_ipv6_default_route && !self.has_ipv4;
+            return Err(if has_route { GatewayProbe::Absent } else { GatewayProbe::NoDefaultRoute });
+        };
+        let gateway = hops[unanswered % hops.len().min(GATEWAYS_MAX)];
+        let source = nearest_address(routes, gateway);
+        Ok(Question { gateway, source, role, is_numbered: is_numbered && source.is_some() })
+    }
+}
+
+impl Question {
+    /// What the probe has found, given the host's `answer`.
+    pub(crate) fn result(&self, answer: GatewayProbe) -> GatewayProbe {
+        let is_other = self.role == Role::Other;
+        match answer {
+            GatewayProbe::Reached if is_other || !self.is_numbered => GatewayProbe::OtherReached,
+            // A router among this host's guests answers behind a dead port too.
+            GatewayProbe::OtherReached | GatewayProbe::Silent if is_other => GatewayProbe::OtherSilent,
+            same => same,
+        }
+    }
+}
+
+/// An own address in the gateway's subnet, or else any of its family.
+fn nearest_address(routes: &LinkRoutes, gateway: IpAddr) -> Option<IpAddr> {
+    let of_family = routes.addresses.iter().filter(|(own, _)| own.is_ipv4() == gateway.is_ipv4());
+    let nearest = of_family.max_by_key(|(own, bits)| is_in_network(gateway, **own, **bits));
+    nearest.map(|(own, _)| *own)
+}
