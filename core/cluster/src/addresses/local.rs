@@ -24,11 +24,7 @@ use crate::api::notice::Notice;
 use crate::api::status::InterfaceStatus;
 use crate::context::{Context, Purpose};
 use crate::reachability::own_addresses::OwnAddresses;
-
-/// The problem of an interface whose switch port is dead. Peers recognise it by this text.
-pub(crate) const CUT_OFF: &str = "has a carrier, but is cut off from its network";
-pub(crate) const NO_DEFAULT_ROUTE: &str =
-    "is cut off from other networks, because the host has no default route";
+use crate::reachability::verdict::Verdict;
 
 /// An address that this node has acquired and not released.
 #[derive(Clone, Debug)]
@@ -99,14 +95,11 @@ pub(crate) struct LocalAddresses {
     unnamed: BTreeMap<IpAddr, BTreeMap<String, u32>>,
     /// The interfaces that clients cannot reach, and why.
     problems: BTreeMap<String, String>,
-    /// The sources of that: the host, the beacons, and the host's own addresses.
+    /// The sources of that: the host, probes and pings, and the host's own addresses.
     #[cfg_attr(feature = "serde", serde(default))]
     reported_problems: BTreeMap<String, String>,
     #[cfg_attr(feature = "serde", serde(default))]
-    cut_off: BTreeSet<String>,
-    /// Those of them that only lack a default route.
-    #[cfg_attr(feature = "serde", serde(default))]
-    without_route: BTreeSet<String>,
+    verdicts: BTreeMap<String, Verdict>,
     #[cfg_attr(feature = "serde", serde(default))]
     own: OwnAddresses,
     /// The configured interfaces that the host has had since the daemon started.

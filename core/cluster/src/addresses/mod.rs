@@ -39,6 +39,7 @@ use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
+use crate::reachability::verdict::Verdict;
 use crate::settings::Settings;
 use crate::transport::datagram::Counter;
 use crate::transport::peers::Peers;
@@ -125,9 +126,13 @@ impl Addresses {
         self.local.take_fact(cx, fact)
     }
 
-    /// Beacons show that these interfaces are cut off from their links.
-    pub(crate) fn set_cut_off(&mut self, cx: &mut Context<'_>, names: BTreeMap<String, bool>) -> Changed {
-        Changed::OFFERS.when(self.local.set_cut_off(cx, names))
+    /// Probes and pings show that clients cannot reach these interfaces.
+    pub(crate) fn set_verdicts(
+        &mut self,
+        cx: &mut Context<'_>,
+        verdicts: BTreeMap<String, Verdict>,
+    ) -> Changed {
+        Changed::OFFERS.when(self.local.set_verdicts(cx, verdicts))
     }
 
     pub(crate) fn poll_problems(&mut self, cx: &mut Context<'_>) {

@@ -17,8 +17,8 @@ use standin_leases::addresses::reason::{Obstacle, Reason};
 use super::Moves;
 use super::records::{Downtime, Entry, Event};
 use crate::addresses::Addresses;
-use crate::addresses::local::{CUT_OFF, NO_DEFAULT_ROUTE};
 use crate::quorum::{Changes, Quorum};
+use crate::reachability::verdict::{CUT_OFF, is_verdict};
 use crate::report::Overview;
 use crate::settings::Settings;
 use crate::transport::peers::Peers;
@@ -304,7 +304,7 @@ fn last_passed(entry: &Entry, reason: &Reason, overview: &Overview<'_>) -> Optio
 fn date_dead_port(entry: &mut Entry, reason: &Reason, earliest: Instant, overview: &Overview<'_>) {
     if let Reason::Ineligible(_, Obstacle::Unreachable { interface, problem }) = reason
         && let Some((_, at)) = entry.from
-        && (problem == CUT_OFF || problem == NO_DEFAULT_ROUTE)
+        && is_verdict(problem)
     {
         let peer = Some(at).filter(|at| *at != overview.settings.endpoint.ip());
         (entry.down_since, entry.downtime) = match overview.beacons.last_crossed(interface, peer) {

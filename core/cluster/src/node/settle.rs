@@ -44,8 +44,8 @@ impl Node {
         if self.beacons.poll_ports(cx, &parts, &self.quorum)
             | self.beacons.poll_gateways(cx, &parts, &self.quorum)
         {
-            let cut_off = self.beacons.cut_off(&parts);
-            self.changes.record(self.addresses.set_cut_off(cx, cut_off));
+            let verdicts = self.beacons.verdicts(&parts);
+            self.changes.record(self.addresses.set_verdicts(cx, verdicts));
             self.addresses.set_muted(cx, self.beacons.muted());
         }
         self.changes.record(self.beacons.poll_link_reports(cx.now, self.addresses.local()));

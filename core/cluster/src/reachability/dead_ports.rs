@@ -210,7 +210,7 @@ fn doubt_old_losses(links: &mut [&mut Link]) {
 }
 
 impl Beacons {
-    /// Returns whether [`cut_off`](Self::cut_off) may have changed.
+    /// Returns whether [`verdicts`](Self::verdicts) may have changed.
     pub(crate) fn poll_ports(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> bool {
         let every = if self.ports.is_bursting { BURST_EVERY } else { CHECK_EVERY };
         (cx.now.since(self.ports.checked) >= every).then(|| self.check_ports(cx, parts, quorum)).is_some()

@@ -1,6 +1,7 @@
 //! What this node and its peers know of one link's gateway, and what follows from that.
 //!
-//! A node is the last resort if its gateway is silent, while a peer that it misses on the link vouches for the gateway.
+//! A node is the last resort if its gateway is silent, while a peer that it misses on the link vouches for the gateway. If it has
+//! lost its default route, any peer can vouch.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -57,6 +58,8 @@ pub(crate) struct Gateway {
     need: Need,
     /// The peers that this node misses on the link.
     missed: Vec<IpAddr>,
+    /// The host lacks a default route that it has had, or has neither one nor an own address on the link.
+    has_lost_route: bool,
     peers: SortedMap<IpAddr, PeerFinding>,
     /// The last result, and when its probe was sent.
     last: Option<GatewayProbe>,
@@ -78,12 +81,13 @@ pub(crate) struct Gateway {
 }
 
 impl Gateway {
-    /// Sets whom this node misses, and why it would probe of its own accord.
-    pub(crate) fn follow(&mut self, now: Instant, missed: Vec<IpAddr>, need: Need) {
+    /// Sets whom this node misses, whether it has lost its route, and why it would probe of its own accord.
+    pub(crate) fn follow(&mut self, now: Instant, missed: Vec<IpAddr>, has_lost_route: bool, need: Need) {
         self.peers.retain(|_, peer| now < peer.until);
         let is_asked = self.peers.values().any(|peer| peer.latest == Finding::Silent);
         self.need = if is_asked || self.demotion.is_some() { Need::Answer } else { need };
         self.missed = missed;
+        self.has_lost_route = has_lost_route;
         if self.need == Need::None {
             (self.last, self.failures, self.running) = (None, 0, None);
             self.silent_until = self.silent_until.min(now + MEETS_WITHIN);
@@ -148,16 +152,26 @@ impl Gateway {
         Some(asked)
     }
 
-    /// A missed peer whose probe was answered after this node's had begun to fail.
-    fn voucher(&self) -> Option<IpAddr> {
-        let vouches = |peer: &PeerFinding| peer.latest == Finding::Vouches && peer.asked > self.failing_since;
-        let mut missed = self.missed.iter().copied().filter(|_| self.finding() == Finding::Silent);
-        missed.find(|at| self.peers.get(at).is_some_and(vouches))
+    /// Whether a peer's answer from the gateway would count against this node.
+    fn heeds(&self, peer: IpAddr) -> bool {
+        self.has_lost_route || self.missed.contains(&peer)
     }
 
-    /// Ends the demotion if the peer that caused it is not missed, and `has_replied` since that time.
+    /// Such a peer, if its probe was answered after this node's had begun to fail.
+    fn voucher(&self) -> Option<IpAddr> {
+        if self.finding() != Finding::Silent {
+            return None;
+        }
+        let vouches = |peer: &PeerFinding| peer.latest == Finding::Vouches && peer.asked > self.failing_since;
+        let found = self.peers.iter().find(|(at, peer)| vouches(peer) && self.heeds(**at));
+        found.map(|(at, _)| *at)
+    }
+
+    /// Ends the demotion if the peer that caused it no longer counts, and `has_replied` since that time.
     pub(crate) fn end_demotion_if(&mut self, has_replied: impl FnOnce(IpAddr, Instant) -> bool) {
-        self.demotion.take_if(|(peer, since)| !self.missed.contains(peer) && has_replied(*peer, *since));
+        if self.demotion.is_some_and(|(peer, since)| !self.heeds(peer) && has_replied(peer, since)) {
+            self.demotion = None;
+        }
     }
 
     /// Follows whether a pair's nodes hear each other. After they have met, the finding stays until one has released.

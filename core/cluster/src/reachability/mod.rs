@@ -24,4 +24,5 @@ pub(crate) mod gateway_reports;
 pub(crate) mod own_addresses;
 pub(crate) mod probation;
 pub(crate) mod probing;
+pub(crate) mod verdict;
 pub(crate) mod withholding;

@@ -13,6 +13,7 @@ use super::gateway::Need;
 use super::gateway_choice::{Floating, Question};
 use super::gateway_reports::{self, Finding, LinkId};
 use super::probation::Probation;
+use super::verdict::Verdict;
 use crate::addresses::local::LocalAddresses;
 use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
 use crate::api::config::AddressConfig;
@@ -85,6 +86,20 @@ impl Reachability {
     }
 }
 
+impl Link {
+    fn verdict(&self) -> Option<Verdict> {
+        if self.is_cut_off {
+            Some(Verdict::CutOff)
+        } else if !self.gateway.demotes() {
+            None
+        } else if self.gateway.lacks_default_route() {
+            Some(Verdict::LostRoute)
+        } else {
+            Some(Verdict::CutOff)
+        }
+    }
+}
+
 /// This host's interfaces on a link.
 fn interfaces_on(link: LinkId, local: &LocalAddresses) -> &[String] {
     let Some(config) = local.configured(link.address) else { return &[] };
@@ -127,27 +142,28 @@ impl Neighbours<'_> {
         link.default_route.follow(self.parts.local, &link.name);
         let is_unnumbered = !self.parts.local.has_own_address(&link.name);
         let needs_route = is_unnumbered || link.default_route.may_be_lost();
-        let misses_all = needs_route && link.gateway.lacks_default_route();
-        let missed = peers.iter().filter(|(at, peer)| misses_all || self.misses(link, *at, peer));
+        let has_peers = peers.iter().next().is_some();
+        let mut has_lost_route = needs_route && link.gateway.lacks_default_route() && has_peers;
+        let missed = peers.iter().filter(|(at, peer)| self.misses(link, *at, peer));
         let mut missed: Vec<IpAddr> = missed.map(|(at, _)| at).collect();
         let is_losing = link.contacts.iter().any(|(at, it)| {
             it.misses >= PINGS_BEFORE_PROBES && !it.is_lost() && peers.get(*at).is_some_and(|peer| peer.up)
         });
-        let need = match () {
-            () if link.is_suspect || link.probation.is_running() || is_losing || !missed.is_empty() => {
-                Need::Answer
-            }
-            () if (is_unnumbered || link.default_route.needs_probe()) && peers.iter().next().is_some() => {
-                Need::Routes
-            }
-            () => Need::None,
+        let is_in_doubt = link.is_suspect || link.probation.is_running() || is_losing;
+        let need = if is_in_doubt || has_lost_route || !missed.is_empty() {
+            Need::Answer
+        } else if (is_unnumbered || link.default_route.needs_probe()) && has_peers {
+            Need::Routes
+        } else {
+            Need::None
         };
-        let awaits_route = misses_all && link.default_route.may_be_lost();
+        let awaits_route = has_lost_route && link.default_route.may_be_lost();
         if self.parts.local.has_reported_problem(&link.name) && !awaits_route {
             // This node is the last resort already, and the kernel knows of the repair before a probe does.
             missed.clear();
+            has_lost_route = false;
         }
-        link.gateway.follow(self.now, missed, need);
+        link.gateway.follow(self.now, missed, has_lost_route, need);
         link.gateway.end_demotion_if(|at, since| {
             peers.get(at).is_none() || link.contacts.get(&at).is_some_and(|it| it.replied > Some(since))
         });
@@ -155,7 +171,7 @@ impl Neighbours<'_> {
 }
 
 impl Beacons {
-    /// Returns whether [`cut_off`](Self::cut_off) or [`muted`](Self::muted) may have changed.
+    /// Returns whether [`verdicts`](Self::verdicts) or [`muted`](Self::muted) may have changed.
     pub(crate) fn poll_gateways(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) -> bool {
         let (now, it) = (cx.now, &self.reachability);
         // The first result is to be known when this node takes over.
@@ -327,14 +343,12 @@ impl Beacons {
         self.partner.as_ref()?.rule.partner_keeps(address)
     }
 
-    /// The interfaces that are cut off, each with whether that is for lack of a default route.
-    pub(crate) fn cut_off(&self, parts: &Parts<'_>) -> BTreeMap<String, bool> {
+    /// The interfaces that clients cannot reach, and why.
+    pub(crate) fn verdicts(&self, parts: &Parts<'_>) -> BTreeMap<String, Verdict> {
         if parts.settings.plants.has(Plant::DeadPortIsKept) {
             return BTreeMap::new();
         }
-        let lacks_route = |link: &Link| !link.is_cut_off && link.gateway.lacks_default_route();
-        let all = self.links.values().filter(|link| link.is_cut_off || link.gateway.demotes());
-        all.map(|link| (link.name.clone(), lacks_route(link))).collect()
+        self.links.values().filter_map(|link| Some((link.name.clone(), link.verdict()?))).collect()
     }
 
     /// The interfaces on which announcements have to wait.

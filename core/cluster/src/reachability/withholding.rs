@@ -10,8 +10,8 @@ use standin_leases::Plant;
 use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
 
+use super::verdict::is_verdict;
 use crate::addresses::Addresses;
-use crate::addresses::local::{CUT_OFF, NO_DEFAULT_ROUTE};
 use crate::api::config::AddressConfig;
 use crate::settings::Settings;
 use crate::transport::wire::Details;
@@ -66,7 +66,7 @@ pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lis
     let mut links = config.links.iter().map(|link| &link.interfaces).chain([&config.interfaces]);
     let of_group = || {
         let mut all = details.interfaces.iter().filter(|_| may_follow_group);
-        let one = all.find(|one| matches!(one.problem.as_deref(), Some(CUT_OFF | NO_DEFAULT_ROUTE)))?;
+        let one = all.find(|one| one.problem.as_deref().is_some_and(is_verdict))?;
         Some((one.name.clone(), one.problem.clone()?))
     };
     match links.find_map(|names| link_problem(names, details)).or_else(of_group) {

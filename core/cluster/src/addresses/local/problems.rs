@@ -9,11 +9,11 @@ use standin_base::address_options::is_link_local;
 use standin_base::host::{Fact, Placed};
 use standin_base::time::{Duration, Instant};
 
-use super::{CUT_OFF, LocalAddresses, NO_DEFAULT_ROUTE};
+use super::LocalAddresses;
 use crate::api::notice::Notice;
 use crate::context::Context;
+use crate::reachability::verdict::{ADDRESS_LOST, Verdict};
 
-const OWN_ADDRESS_LOST: &str = "has lost the host's own address";
 /// Another program manages an address that it adds so many times, each within [`READDED_WITHIN`] of the last.
 const READDED_TIMES: u8 = 3;
 const READDED_WITHIN: Duration = Duration::from_secs(10);
@@ -27,18 +27,15 @@ pub(super) struct Stray {
 }
 
 impl LocalAddresses {
-    /// These interfaces are cut off, each with whether that is for lack of a default route. Returns whether that is news.
-    pub(in crate::addresses) fn set_cut_off(
+    /// Returns whether these verdicts on interfaces are news.
+    pub(in crate::addresses) fn set_verdicts(
         &mut self,
         cx: &mut Context<'_>,
-        names: BTreeMap<String, bool>,
+        verdicts: BTreeMap<String, Verdict>,
     ) -> bool {
-        let without_route = names.iter().filter(|(_, lacks)| **lacks).map(|(name, _)| name.clone()).collect();
-        let cut_off = names.into_keys().collect();
-        let is_news = cut_off != self.cut_off || without_route != self.without_route;
+        let is_news = verdicts != self.verdicts;
         if is_news {
-            self.cut_off = cut_off;
-            self.without_route = without_route;
+            self.verdicts = verdicts;
             self.update_problems(cx);
         }
         is_news
@@ -46,15 +43,14 @@ impl LocalAddresses {
 
     /// The groups of which an address cannot be reached here because its interface is cut off.
     pub(crate) fn cut_off_groups(&self) -> BTreeSet<&String> {
-        let all = self.configured.values().take_while(|_| !self.cut_off.is_empty());
-        let there = all.filter(|one| one.interfaces.iter().any(|name| self.cut_off.contains(name)));
+        let all = self.configured.values().take_while(|_| !self.verdicts.is_empty());
+        let there = all.filter(|one| one.interfaces.iter().any(|name| self.verdicts.contains_key(name)));
         there.filter(|one| !self.is_reachable(one.address)).filter_map(|one| one.group.as_ref()).collect()
     }
 
     pub(super) fn update_problems(&mut self, cx: &mut Context<'_>) {
-        let cause = |name| if self.without_route.contains(name) { NO_DEFAULT_ROUTE } else { CUT_OFF };
-        let cut_off = self.cut_off.iter().map(|name| (name.clone(), cause(name).into()));
-        let unnumbered = self.own.lost(cx.now).map(|name| (name.clone(), OWN_ADDRESS_LOST.into()));
+        let cut_off = self.verdicts.iter().map(|(name, verdict)| (name.clone(), verdict.text().into()));
+        let unnumbered = self.own.lost(cx.now).map(|name| (name.clone(), ADDRESS_LOST.into()));
         let problems = cut_off.chain(unnumbered).chain(self.reported_problems.clone()).collect();
         let before = core::mem::replace(&mut self.problems, problems);
         if before == self.problems {
