@@ -102,6 +102,9 @@ pub(crate) struct LocalAddresses {
     verdicts: BTreeMap<String, Verdict>,
     #[cfg_attr(feature = "serde", serde(default))]
     own: OwnAddresses,
+    /// For each interface, the groups that have members of both families there.
+    #[cfg_attr(feature = "serde", serde(default))]
+    dual_stack_groups: BTreeMap<String, BTreeSet<String>>,
     /// The configured interfaces that the host has had since the daemon started.
     #[cfg_attr(feature = "serde", serde(default))]
     has_existed: BTreeSet<String>,
@@ -150,6 +153,7 @@ impl LocalAddresses {
             }
         }
         self.widen_scopes();
+        self.find_dual_stack_groups();
         self.loaded = cx.now;
         self.own = OwnAddresses::new(self.configured.values());
         self.follow_own_addresses(cx);
@@ -305,7 +309,7 @@ impl LocalAddresses {
     /// Where an address belongs: where it is while that has a link, else on the least loaded interface that has one.
     fn target(&self, address: IpAddr) -> Option<Placed> {
         let config = self.configured.get(&address)?;
-        let usable = || self.usable(&config.interfaces);
+        let usable = || self.usable(&config.interfaces, config);
         let current = usable().find(|name| self.chosen.get(&address) == Some(name));
         let load = |name: &&String| self.interfaces.get(*name).map_or(0, |interface| interface.load);
         let interface = current.or_else(|| usable().min_by_key(load))?.clone();

@@ -6,10 +6,10 @@
 use standin_base::time::Instant;
 
 use crate::addresses::local::LocalAddresses;
-use crate::api::beacon_types::GatewayProbe;
+use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
 
 #[derive(Clone, Debug, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
 pub(crate) struct DefaultRoute {
     /// When the configuration was loaded.
     loaded: Instant,
@@ -17,13 +17,17 @@ pub(crate) struct DefaultRoute {
     is_expected: bool,
     /// When the last probe was sent that found nothing missing, unless the link has changed since.
     checked: Option<Instant>,
+    /// Whether the host has a default route of IPv6; none until it has had one.
+    has_ipv6_route: Option<bool>,
 }
 
 impl DefaultRoute {
     /// A reload does not forget a loss: failback would then bring addresses to a host that cannot serve them.
     pub(crate) fn follow(&mut self, local: &LocalAddresses, interface: &str) {
         if self.loaded != local.loaded() {
-            *self = Self { loaded: local.loaded(), is_expected: self.may_be_lost(), checked: None };
+            self.loaded = local.loaded();
+            self.is_expected = self.may_be_lost();
+            self.doubt();
         } else if local.last_own_change(interface) > self.checked {
             self.doubt();
         }
@@ -31,6 +35,16 @@ impl DefaultRoute {
 
     pub(crate) const fn doubt(&mut self) {
         self.checked = None;
+    }
+
+    pub(crate) const fn listed(&mut self, routes: &LinkRoutes) {
+        if routes.has_ipv6_default_route || self.has_ipv6_route.is_some() {
+            self.has_ipv6_route = Some(routes.has_ipv6_default_route);
+        }
+    }
+
+    pub(crate) fn has_lost_ipv6_route(&self) -> bool {
+        self.has_ipv6_route == Some(false)
     }
 
     pub(crate) fn probed(&mut self, asked: Instant, result: GatewayProbe) {

@@ -241,6 +241,11 @@ impl Gateway {
         self.demotion.is_some()
     }
 
+    /// Whether the peer that has caused the demotion is missed on the link, so that the port may be dead.
+    pub(crate) fn misses_its_voucher(&self) -> bool {
+        self.demotion.is_some_and(|(peer, _)| self.missed.contains(&peer))
+    }
+
     pub(crate) const fn while_apart(&self) -> Finding {
         self.while_apart
     }

@@ -61,8 +61,9 @@ pub(crate) struct OwnAddresses {
     served: BTreeMap<(String, Reach), Vec<IpAddr>>,
     /// The interfaces that have one now. Where an IPv4 address may be served, only one of IPv4 counts.
     numbered: BTreeSet<String>,
-    /// The interfaces that have a link but lack an expected one, and from when on that counts.
-    missing: BTreeMap<String, Instant>,
+    /// The interfaces that have a link but lack an expected one, with its family, and from when on that counts.
+    #[cfg_attr(feature = "serde", serde(default, with = "standin_leases::serde_as::pairs"))]
+    lacking: BTreeMap<(String, bool), Instant>,
     due: Option<Instant>,
     /// When each interface last gained or lost any of the host's addresses.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -93,7 +94,7 @@ impl OwnAddresses {
         let serves_ipv4 = |name: &String| self.served.contains_key(&(name.clone(), Reach::Family(false)));
         let numbered = own.iter().filter(|(address, name, _)| address.is_ipv4() || !serves_ipv4(name));
         self.numbered = numbered.map(|(_, name, _)| name.clone()).collect();
-        let mut missing = Vec::new();
+        let mut lacking = Vec::new();
         for ((name, reach), known) in &mut self.served {
             let there =
                 || own.iter().filter(|(address, on, _)| on == name && address.is_ipv6() == reach.is_ipv6());
@@ -102,16 +103,23 @@ impl OwnAddresses {
             } else if there().any(|(address, ..)| known.contains(address)) {
                 known.clear();
             } else if !known.is_empty() && is_up(name) {
-                missing.push(name);
+                lacking.push((name.clone(), reach.is_ipv6()));
             }
         }
-        let counts_from = |name| self.missing.get(name).copied().unwrap_or(now + GRACE);
-        self.missing = missing.into_iter().map(|name| (name.clone(), counts_from(name))).collect();
-        self.due = self.missing.values().copied().filter(|at| now < *at).min();
+        let counts_from = |key| self.lacking.get(key).copied().unwrap_or(now + GRACE);
+        self.lacking = lacking.iter().map(|key| (key.clone(), counts_from(key))).collect();
+        self.due = self.lacking.values().copied().filter(|at| now < *at).min();
     }
 
-    pub(crate) fn lost(&self, now: Instant) -> impl Iterator<Item = &String> {
-        self.missing.iter().filter(move |(_, from)| now >= **from).map(|(name, _)| name)
+    /// The interfaces that have lost an address, each with whether that was of IPv6.
+    pub(crate) fn lost(&self, now: Instant) -> impl Iterator<Item = &(String, bool)> {
+        self.lacking.iter().filter(move |(_, from)| now >= **from).map(|(key, _)| key)
+    }
+
+    /// Whether addresses of both families may float on an interface.
+    pub(crate) fn is_dual_stack(&self, interface: &str) -> bool {
+        let floats = |is_ipv6| self.served.contains_key(&(interface.into(), Reach::Family(is_ipv6)));
+        floats(false) && floats(true)
     }
 
     pub(crate) fn record_change(&mut self, now: Instant, interface: &str) {

@@ -92,10 +92,12 @@ impl Link {
             Some(Verdict::CutOff)
         } else if !self.gateway.demotes() {
             None
-        } else if self.gateway.lacks_default_route() {
+        } else if !self.gateway.lacks_default_route() {
+            Some(Verdict::CutOff)
+        } else if self.gateway.misses_its_voucher() || self.default_route.has_lost_ipv6_route() {
             Some(Verdict::LostRoute)
         } else {
-            Some(Verdict::CutOff)
+            Some(Verdict::LostIpv4Route)
         }
     }
 }
@@ -253,9 +255,10 @@ impl Beacons {
         routes: Option<&LinkRoutes>,
         parts: &Parts<'_>,
     ) {
-        let Some((link, routes)) = self.links.get(&interface).zip(routes) else {
+        let Some((link, routes)) = self.links.get_mut(&interface).zip(routes) else {
             return self.gateway_probed(cx.now, &interface, GatewayProbe::Absent);
         };
+        link.default_route.listed(routes);
         let floating = self.reachability.floating.entry(interface.clone()).or_default();
         match floating.choose(routes, link.unanswered, |hop| parts.settings.is_cluster_address(hop)) {
             Ok(question) => {

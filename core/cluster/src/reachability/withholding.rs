@@ -10,9 +10,10 @@ use standin_leases::Plant;
 use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
 
-use super::verdict::is_verdict;
+use super::verdict::{affects, is_verdict, only_family};
 use crate::addresses::Addresses;
 use crate::api::config::AddressConfig;
+use crate::api::status::InterfaceStatus;
 use crate::settings::Settings;
 use crate::transport::wire::Details;
 
@@ -64,21 +65,28 @@ pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lis
     let is_unrouted = details.unrouted.contains(&config.address);
     let may_follow_group = config.group.is_some() && !is_unrouted && lists.refused.contains(&config.address);
     let mut links = config.links.iter().map(|link| &link.interfaces).chain([&config.interfaces]);
+    let takes_group_along = |one: &&InterfaceStatus| {
+        let Some(problem) = &one.problem else { return false };
+        is_verdict(problem) || only_family(problem).is_some() && config.interfaces.contains(&one.name)
+    };
     let of_group = || {
-        let mut all = details.interfaces.iter().filter(|_| may_follow_group);
-        let one = all.find(|one| one.problem.as_deref().is_some_and(is_verdict))?;
+        if !may_follow_group {
+            return None;
+        }
+        let one = details.interfaces.iter().find(takes_group_along)?;
         Some((one.name.clone(), one.problem.clone()?))
     };
-    match links.find_map(|names| link_problem(names, details)).or_else(of_group) {
+    match links.find_map(|names| link_problem(config.address, names, details)).or_else(of_group) {
         Some((interface, problem)) => Some(Obstacle::Unreachable { interface, problem }),
         None => is_unrouted.then_some(Obstacle::RoutesFailed),
     }
 }
 
-/// One of these interfaces with its problem, if none of them works.
-pub(crate) fn link_problem(names: &[String], details: &Details) -> Option<(String, String)> {
+/// One of these interfaces with its problem, if none of them works for an address.
+pub(crate) fn link_problem(address: IpAddr, names: &[String], details: &Details) -> Option<(String, String)> {
+    let problem_of = |one: &InterfaceStatus| one.problem.clone().filter(|problem| affects(problem, address));
     let interfaces = details.interfaces.iter().filter(|one| names.contains(&one.name));
-    let best = interfaces.max_by_key(|one| (one.up, one.problem.is_none()))?;
-    let problem = if best.up { best.problem.clone()? } else { NO_LINK.into() };
+    let best = interfaces.max_by_key(|one| (one.up, problem_of(one).is_none()))?;
+    let problem = if best.up { problem_of(best)? } else { NO_LINK.into() };
     Some((best.name.clone(), problem))
 }

@@ -122,14 +122,17 @@ impl Overview<'_> {
         for one in
             addresses().filter(|one| !one.links.is_empty()).map(|one| with_interfaces_of(one, Some(details)))
         {
-            problems.extend(one.links.iter().filter_map(|link| link_problem(&link.interfaces, details)));
+            problems.extend(
+                one.links.iter().filter_map(|link| link_problem(one.address, &link.interfaces, details)),
+            );
         }
         // A node without any link is unhealthy. An interface that it has never had is reported below.
         if details.interfaces.iter().any(|one| one.up) && details.interfaces.iter().any(|one| !one.up) {
             let has_existed =
                 |name: &String| details.links.iter().any(|one| one.interface == *name && one.has_existed);
-            let down = addresses()
-                .filter_map(|one| link_problem(&with_interfaces_of(one, Some(details)).interfaces, details));
+            let down = addresses().filter_map(|one| {
+                link_problem(one.address, &with_interfaces_of(one, Some(details)).interfaces, details)
+            });
             problems.extend(down.filter(|(name, _)| has_existed(name)));
         }
         let warning = |(interface, problem)| Warning::InterfaceUnreachable { node, interface, problem };

@@ -144,16 +144,17 @@ impl LocalAddresses {
         places: &mut Vec<Placed>,
     ) -> bool {
         let (address, mut missing) = (target.address, Vec::new());
-        let links = self.configured.get(&address).into_iter().flat_map(|one| &one.links);
-        for LinkConfig { interfaces, .. } in links.filter(|link| !link.interfaces.contains(&target.interface))
+        let Some(config) = self.configured.get(&address) else { return false };
+        for LinkConfig { interfaces, .. } in
+            config.links.iter().filter(|link| !link.interfaces.contains(&target.interface))
         {
-            let is_usable = |at: &Placed| self.usable(interfaces).any(|name| *name == at.interface);
+            let is_usable = |at: &Placed| self.usable(interfaces, config).any(|name| *name == at.interface);
             if let Some(at) = places.iter().position(is_usable) {
                 // With another prefix it stays among the places that are to be removed, and is added afterwards.
                 if places[at].prefix == target.prefix {
                     places.remove(at);
                 }
-            } else if let Some(name) = self.usable(interfaces).next() {
+            } else if let Some(name) = self.usable(interfaces, config).next() {
                 missing.push(Placed { interface: name.clone(), ..target.clone() });
             }
         }
@@ -209,10 +210,16 @@ impl LocalAddresses {
         sets
     }
 
-    /// Those of these interfaces that have a link, without the unreachable ones unless all are.
-    pub(super) fn usable<'n>(&self, names: &'n [String]) -> impl Iterator<Item = &'n String> {
-        let any_works = !self.problems.is_empty() && names.iter().any(|name| self.works(name));
-        names.iter().filter(move |name| if any_works { self.works(name) } else { self.kernel.is_up(name) })
+    /// Those of an address's interfaces that have a link, without the unreachable ones unless all are.
+    pub(super) fn usable<'n>(
+        &self,
+        names: &'n [String],
+        config: &AddressConfig,
+    ) -> impl Iterator<Item = &'n String> {
+        let any_works = !self.problems.is_empty() && names.iter().any(|name| self.works(name, config));
+        names
+            .iter()
+            .filter(move |name| if any_works { self.works(name, config) } else { self.kernel.is_up(name) })
     }
 
     /// Grows whenever [`interfaces`](Self::interfaces) may return something else.
@@ -268,15 +275,10 @@ impl LocalAddresses {
         })
     }
 
-    fn works(&self, name: &str) -> bool {
-        self.kernel.is_up(name) && !self.problems.contains_key(name)
-    }
-
     /// Whether clients could reach an address here on each of its links.
     pub(crate) fn is_reachable(&self, address: IpAddr) -> bool {
-        let any_works = |names: &[String]| names.iter().any(|name| self.works(name));
-        self.configured.get(&address).is_some_and(|one| {
-            any_works(&one.interfaces) && one.links.iter().all(|link| any_works(&link.interfaces))
-        })
+        let Some(config) = self.configured.get(&address) else { return false };
+        let any_works = |names: &[String]| names.iter().any(|name| self.works(name, config));
+        any_works(&config.interfaces) && config.links.iter().all(|link| any_works(&link.interfaces))
     }
 }

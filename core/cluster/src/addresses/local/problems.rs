@@ -10,9 +10,10 @@ use standin_base::host::{Fact, Placed};
 use standin_base::time::{Duration, Instant};
 
 use super::LocalAddresses;
+use crate::api::config::AddressConfig;
 use crate::api::notice::Notice;
 use crate::context::Context;
-use crate::reachability::verdict::{ADDRESS_LOST, Verdict};
+use crate::reachability::verdict::{self, Verdict};
 
 /// Another program manages an address that it adds so many times, each within [`READDED_WITHIN`] of the last.
 const READDED_TIMES: u8 = 3;
@@ -48,10 +49,43 @@ impl LocalAddresses {
         there.filter(|one| !self.is_reachable(one.address)).filter_map(|one| one.group.as_ref()).collect()
     }
 
+    /// Finds the groups that have members of both families on an interface.
+    pub(super) fn find_dual_stack_groups(&mut self) {
+        let mut families: BTreeMap<(&String, &String), BTreeSet<bool>> = BTreeMap::new();
+        for one in self.configured.values() {
+            let Some(group) = &one.group else { continue };
+            for name in &one.interfaces {
+                families.entry((name, group)).or_default().insert(one.address.is_ipv6());
+            }
+        }
+        self.dual_stack_groups.clear();
+        for ((name, group), _) in families.into_iter().filter(|(_, all)| all.len() == 2) {
+            self.dual_stack_groups.entry(name.clone()).or_default().insert(group.clone());
+        }
+    }
+
+    /// Whether clients could reach an address on this interface. It follows its group there, which would otherwise be split
+    /// between two hosts that have lost different families.
+    pub(super) fn works(&self, name: &str, config: &AddressConfig) -> bool {
+        let is_affected = |problem: &String| {
+            let groups = self.dual_stack_groups.get(name).zip(config.group.as_ref());
+            verdict::affects(problem, config.address) || groups.is_some_and(|(all, own)| all.contains(own))
+        };
+        self.kernel.is_up(name) && !self.problems.get(name).is_some_and(is_affected)
+    }
+
     pub(super) fn update_problems(&mut self, cx: &mut Context<'_>) {
-        let cut_off = self.verdicts.iter().map(|(name, verdict)| (name.clone(), verdict.text().into()));
-        let unnumbered = self.own.lost(cx.now).map(|name| (name.clone(), ADDRESS_LOST.into()));
-        let problems = cut_off.chain(unnumbered).chain(self.reported_problems.clone()).collect();
+        let mut found = BTreeMap::new();
+        for (name, verdict) in &self.verdicts {
+            found.insert(name, verdict.text(self.own.is_dual_stack(name)));
+        }
+        for (name, is_ipv6) in self.own.lost(cx.now) {
+            let lost = verdict::lost_address(*is_ipv6, self.own.is_dual_stack(name));
+            let problem = found.get(name).map_or(lost, |other| verdict::combine(other, lost));
+            found.insert(name, problem);
+        }
+        let found = found.into_iter().map(|(name, problem)| (name.clone(), problem.into()));
+        let problems = found.chain(self.reported_problems.clone()).collect();
         let before = core::mem::replace(&mut self.problems, problems);
         if before == self.problems {
             return;
