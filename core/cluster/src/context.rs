@@ -46,6 +46,8 @@ pub(super) enum Purpose {
     HolderCheck(String),
     DetachAddress(IpAddr),
     DestroyConnections(IpAddr),
+    /// Listing the routes of this interface after its addresses have changed.
+    ListRoutes(String),
 }
 
 /// The jobs whose results are awaited.

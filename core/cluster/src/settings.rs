@@ -64,12 +64,9 @@ impl Settings {
 
     /// Whether an address is a floating one, or that of a node.
     pub(crate) fn is_cluster_address(&self, address: IpAddr) -> bool {
-        self.indices.contains_key(&address) || self.is_node_address(address)
-    }
-
-    pub(crate) fn is_node_address(&self, address: IpAddr) -> bool {
         let additional = self.config.additional_addresses.values().flatten();
-        self.config.nodes.iter().chain(additional).any(|node| *node == address)
+        let mut of_nodes = self.config.nodes.iter().chain(additional);
+        self.indices.contains_key(&address) || of_nodes.any(|node| *node == address)
     }
 
     /// Whether an address is limited to other nodes.

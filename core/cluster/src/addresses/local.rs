@@ -25,6 +25,7 @@ use crate::api::status::InterfaceStatus;
 use crate::context::{Context, Purpose};
 use crate::reachability::own_addresses::OwnAddresses;
 use crate::reachability::verdict::Verdict;
+use crate::settings::Settings;
 
 /// An address that this node has acquired and not released.
 #[derive(Clone, Debug)]
@@ -125,13 +126,10 @@ pub(crate) struct LocalAddresses {
 }
 
 impl LocalAddresses {
-    /// These addresses may be served from now on. Returns how many were added and removed.
-    pub(crate) fn configure<'a>(
-        &mut self,
-        cx: &mut Context<'_>,
-        addresses: impl IntoIterator<Item = &'a AddressConfig>,
-    ) -> (u32, u32) {
-        let new = addresses.into_iter().map(|one| (one.address, one.clone())).collect();
+    /// Follows the configuration. Returns how many were added and removed.
+    pub(crate) fn configure(&mut self, cx: &mut Context<'_>, settings: &Settings) -> (u32, u32) {
+        let addresses = settings.config.addresses_for(settings.endpoint.ip());
+        let new = addresses.map(|one| (one.address, one.clone())).collect();
         let old = core::mem::replace(&mut self.configured, new);
         let added = self.configured.keys().filter(|address| !old.contains_key(address)).count();
         let removed: Vec<IpAddr> =
@@ -155,8 +153,7 @@ impl LocalAddresses {
         self.widen_scopes();
         self.find_dual_stack_groups();
         self.loaded = cx.now;
-        self.own = OwnAddresses::new(self.configured.values());
-        self.follow_own_addresses(cx);
+        self.expect_own_addresses(cx, settings);
         self.config_revision += 1;
         self.link_revision += 1;
         (added as u32, removed.len() as u32)

@@ -34,6 +34,7 @@ use self::routes::Routes;
 use self::serial_file::SerialFile;
 use self::serials::Serials;
 use self::services::Services;
+use crate::api::beacon_types::LinkRoutes;
 use crate::api::host::{Fact, RouteFailure};
 use crate::api::startup::Startup;
 use crate::changes::Changed;
@@ -115,7 +116,7 @@ impl Addresses {
     pub(crate) fn configure(&mut self, cx: &mut Context<'_>, settings: &Settings) -> ((u32, u32), Changed) {
         self.routes.reloaded();
         self.claims.configure(cx.now, &settings.config.addresses, settings.config.claims);
-        let counts = self.local.configure(cx, settings.config.addresses_for(settings.endpoint.ip()));
+        let counts = self.local.configure(cx, settings);
         self.services.configure(cx, &settings.config, |address| self.local.configured(address).is_some());
         self.configure_last_holders(settings);
         (counts, Changed::OFFERS)
@@ -133,6 +134,10 @@ impl Addresses {
         verdicts: BTreeMap<String, Verdict>,
     ) -> Changed {
         Changed::OFFERS.when(self.local.set_verdicts(cx, verdicts))
+    }
+
+    pub(crate) fn routes_listed(&mut self, cx: &mut Context<'_>, interface: &str, routes: &LinkRoutes) {
+        self.local.routes_listed(cx, interface, routes);
     }
 
     pub(crate) fn poll_problems(&mut self, cx: &mut Context<'_>) {

@@ -321,6 +321,11 @@ impl Node {
                 let result = if answers { GatewayProbe::OtherReached } else { GatewayProbe::Absent };
                 self.beacons.gateway_probed(cx.now, &interface, result);
             }
+            (Purpose::ListRoutes(interface), Done::LinkRoutes(routes)) => {
+                if let Some(routes) = routes {
+                    self.addresses.routes_listed(cx, &interface, &routes);
+                }
+            }
             (Purpose::ProbeGateway(interface), Done::LinkRoutes(routes)) => {
                 self.beacons.ask_gateway(cx, interface, routes.as_deref(), &beacon_parts!(self));
             }

@@ -1,5 +1,8 @@
 //! Notices that an interface has lost the host's own address. Its routes have gone with that, so replies to clients in other
 //! networks cannot leave.
+//!
+//! An address in a network of floating ones is always expected to stay. Any other may be passing, and *counts* only if it was there
+//! at the start or last reload, is a node's address, or has a next hop in its subnet. An autoconfigured one never does.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -8,10 +11,16 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use standin_base::time::{Duration, Instant};
 
+use crate::api::beacon_types::LinkRoutes;
 use crate::api::config::AddressConfig;
 
 /// A network manager that reconfigures an interface has added the address again by then.
 const GRACE: Duration = Duration::from_millis(500);
+/// When the routes are listed after an address has come or gone. A DHCP client adds its route later than its address.
+const LISTINGS_AFTER: [Duration; 3] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(10)];
+
+/// One of the host's own addresses, with its interface and prefix length.
+pub(crate) type Own = (IpAddr, String, u8);
 
 /// What an address of the host gives an interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,6 +77,15 @@ pub(crate) struct OwnAddresses {
     /// When each interface last gained or lost any of the host's addresses.
     #[cfg_attr(feature = "serde", serde(default))]
     changes: BTreeMap<String, Instant>,
+    /// The addresses that count although they may be outside the floating networks.
+    #[cfg_attr(feature = "serde", serde(default))]
+    counted: BTreeSet<IpAddr>,
+    /// The IPv6 addresses that were there at the last reload. They count unless a listing shows that they are autoconfigured.
+    #[cfg_attr(feature = "serde", serde(default))]
+    unconfirmed: BTreeSet<IpAddr>,
+    /// When to list the routes of which interface; none if the host cannot.
+    #[cfg_attr(feature = "serde", serde(default))]
+    listings: Option<BTreeSet<(Instant, String)>>,
 }
 
 impl OwnAddresses {
@@ -81,24 +99,74 @@ impl OwnAddresses {
         Self { served, ..Self::default() }
     }
 
-    /// Takes in the host's own addresses, with their interfaces and prefix lengths.
-    pub(crate) fn follow(
+    /// Counts the addresses that the host has as the configuration is loaded, and those that it has as a node.
+    pub(crate) fn count_initial(
         &mut self,
         now: Instant,
-        own: &[(IpAddr, String, u8)],
-        is_up: impl Fn(&str) -> bool,
+        own: &[Own],
+        of_node: impl Iterator<Item = IpAddr>,
+        lists_routes: bool,
     ) {
+        self.counted.extend(of_node);
+        let mut listings = BTreeSet::new();
+        for (address, name, _) in own {
+            if address.is_ipv6() && lists_routes {
+                self.unconfirmed.insert(*address);
+                listings.insert((now, name.clone()));
+            } else {
+                self.counted.insert(*address);
+            }
+        }
+        self.listings = lists_routes.then_some(listings);
+    }
+
+    /// An interface whose routes are to be listed now.
+    pub(crate) fn take_due_listing(&mut self, now: Instant) -> Option<String> {
+        let listings = self.listings.as_mut()?;
+        let (due, _) = listings.first()?;
+        if now < *due {
+            return None;
+        }
+        listings.pop_first().map(|(_, name)| name)
+    }
+
+    /// Counts the addresses that a listing shows to be more than passing. [`follow`](Self::follow) is to be called next.
+    pub(crate) fn count_listed(&mut self, interface: &str, routes: &LinkRoutes) {
+        for (&address, &bits) in &routes.addresses {
+            let family = self.served.get(&(interface.into(), Reach::Family(address.is_ipv6())));
+            let is_first = family.is_some_and(Vec::is_empty);
+            let has_next_hop = routes.next_hops.iter().any(|hop| is_in_network(*hop, address, bits));
+            let is_lasting = has_next_hop || self.unconfirmed.contains(&address);
+            if is_first && is_lasting && !routes.autoconfigured.contains(&address) {
+                self.counted.insert(address);
+            }
+        }
+    }
+
+    /// Whether an address makes the interface expect one of its family from now on.
+    fn counts(&self, (address, interface, bits): &Own) -> bool {
+        let mut reaches = self.served.keys().filter(|(name, _)| name == interface);
+        self.counted.contains(address)
+            || reaches
+                .any(|(_, reach)| matches!(reach, Reach::Network(..)) && reach.is_given_by(*address, *bits))
+    }
+
+    /// Takes in the host's own addresses.
+    pub(crate) fn follow(&mut self, now: Instant, own: &[Own], is_up: impl Fn(&str) -> bool) {
         // A DHCP client falls back on such an address, which has no gateway.
         let is_fallback = |address: &IpAddr| matches!(address, IpAddr::V4(v4) if v4.is_link_local());
         let own: Vec<_> = own.iter().filter(|(address, ..)| !is_fallback(address)).collect();
         let serves_ipv4 = |name: &String| self.served.contains_key(&(name.clone(), Reach::Family(false)));
         let numbered = own.iter().filter(|(address, name, _)| address.is_ipv4() || !serves_ipv4(name));
         self.numbered = numbered.map(|(_, name, _)| name.clone()).collect();
+        let counting: Vec<&Own> = own.iter().copied().filter(|one| self.counts(one)).collect();
         let mut lacking = Vec::new();
         for ((name, reach), known) in &mut self.served {
             let there =
                 || own.iter().filter(|(address, on, _)| on == name && address.is_ipv6() == reach.is_ipv6());
-            if there().any(|(address, _, bits)| reach.is_given_by(*address, *bits)) {
+            // Once an address is expected, any other can stand in for it.
+            let is_expected = !known.is_empty() || there().any(|one| counting.contains(one));
+            if is_expected && there().any(|(address, _, bits)| reach.is_given_by(*address, *bits)) {
                 *known = there().map(|(address, ..)| *address).collect();
             } else if there().any(|(address, ..)| known.contains(address)) {
                 known.clear();
@@ -124,6 +192,10 @@ impl OwnAddresses {
 
     pub(crate) fn record_change(&mut self, now: Instant, interface: &str) {
         self.changes.insert(interface.into(), now);
+        if let Some(listings) = &mut self.listings {
+            listings.retain(|(_, name)| name != interface);
+            listings.extend(LISTINGS_AFTER.map(|delay| (now + delay, interface.into())));
+        }
     }
 
     pub(crate) fn last_change(&self, interface: &str) -> Option<Instant> {
@@ -146,16 +218,57 @@ mod tests {
 
     use super::*;
 
-    /// Whether eth0, which serves 192.0.2.10/24, counts as lost and as numbered after its addresses have been replaced.
+    fn on_eth0(addresses: &[&str]) -> Vec<Own> {
+        addresses.iter().map(|text| (text.parse().unwrap(), "eth0".into(), 24)).collect()
+    }
+
+    /// A host whose eth0 serves 192.0.2.10/24 and fd00::53/64, and that has started with these addresses.
+    fn started_with(addresses: &[&str]) -> OwnAddresses {
+        let floating = [("192.0.2.10", 24), ("fd00::53", 64)]
+            .map(|(address, bits)| AddressConfig::new(address.parse().unwrap(), bits, vec!["eth0".into()]));
+        let mut own = OwnAddresses::new(floating.iter());
+        own.count_initial(Instant::START, &on_eth0(addresses), [[10, 0, 0, 1].into()].into_iter(), true);
+        change_to(&mut own, addresses);
+        own
+    }
+
+    /// Returns whether an address then counts as lost.
+    fn change_to(own: &mut OwnAddresses, addresses: &[&str]) -> bool {
+        own.follow(Instant::START, &on_eth0(addresses), |_| true);
+        own.lost(Instant::START + GRACE).count() > 0
+    }
+
+    /// Whether eth0 counts as lost and as numbered after its addresses have been replaced.
     fn after_change(before: &[&str], after: &[&str]) -> (bool, bool) {
-        let floating = AddressConfig::new([192, 0, 2, 10].into(), 24, vec!["eth0".into()]);
-        let mut own = OwnAddresses::new([&floating].into_iter());
-        for addresses in [before, after] {
-            let all: Vec<_> =
-                addresses.iter().map(|text| (text.parse().unwrap(), "eth0".into(), 24)).collect();
-            own.follow(Instant::START, &all, |_| true);
+        let mut own = started_with(before);
+        (change_to(&mut own, after), own.is_numbered("eth0"))
+    }
+
+    #[test]
+    fn an_address_outside_the_floating_networks_counts_only_if_it_is_more_than_passing() {
+        for (address, is_initial, next_hop, is_autoconfigured, counts) in [
+            ("192.0.2.1", false, None, false, true),
+            ("198.51.100.1", false, None, false, false),
+            ("198.51.100.1", true, None, false, true),
+            ("198.51.100.1", false, Some("198.51.100.254"), false, true),
+            ("198.51.100.1", false, Some("192.0.2.254"), false, false),
+            ("10.0.0.1", false, None, false, true),
+            ("2001:db8::1", true, None, false, true),
+            ("2001:db8::1", true, Some("2001:db8::2"), true, false),
+            ("fd00::1", false, None, true, true),
+        ] {
+            let all = [address];
+            let mut own = started_with(if is_initial { &all } else { &[] });
+            let mut routes = LinkRoutes::default();
+            routes.addresses.insert(address.parse().unwrap(), 24);
+            routes.next_hops.extend(next_hop.map(|hop| hop.parse::<IpAddr>().unwrap()));
+            if is_autoconfigured {
+                routes.autoconfigured.insert(address.parse().unwrap());
+            }
+            own.count_listed("eth0", &routes);
+            change_to(&mut own, &all);
+            assert_eq!(change_to(&mut own, &[]), counts, "{address}, {is_initial}, {next_hop:?}");
         }
-        (own.lost(Instant::START + GRACE).count() == 1, own.is_numbered("eth0"))
     }
 
     #[test]

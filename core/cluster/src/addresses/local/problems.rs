@@ -10,10 +10,14 @@ use standin_base::host::{Fact, Placed};
 use standin_base::time::{Duration, Instant};
 
 use super::LocalAddresses;
+use crate::api::beacon_types::LinkRoutes;
 use crate::api::config::AddressConfig;
+use crate::api::host::Job;
 use crate::api::notice::Notice;
-use crate::context::Context;
+use crate::context::{Context, Purpose};
+use crate::reachability::own_addresses::{Own, OwnAddresses};
 use crate::reachability::verdict::{self, Verdict};
+use crate::settings::Settings;
 
 /// Another program manages an address that it adds so many times, each within [`READDED_WITHIN`] of the last.
 const READDED_TIMES: u8 = 3;
@@ -127,9 +131,37 @@ impl LocalAddresses {
         self.follow_own_addresses(cx);
     }
 
-    pub(super) fn follow_own_addresses(&mut self, cx: &mut Context<'_>) {
-        let own: Vec<_> =
-            self.own_places().map(|(address, name, bits)| (address, name.clone(), bits)).collect();
+    /// Starts anew from the own addresses that the host has now.
+    pub(super) fn expect_own_addresses(&mut self, cx: &mut Context<'_>, settings: &Settings) {
+        let mut own = OwnAddresses::new(self.configured.values());
+        let node = settings.endpoint.ip();
+        let additional = settings.config.additional_addresses.get(&node).into_iter().flatten();
+        own.count_initial(
+            cx.now,
+            &self.own_addresses(),
+            additional.copied().chain([node]),
+            settings.lists_routes,
+        );
+        self.own = own;
+        self.follow_own_addresses(cx);
+    }
+
+    pub(in crate::addresses) fn routes_listed(
+        &mut self,
+        cx: &mut Context<'_>,
+        interface: &str,
+        routes: &LinkRoutes,
+    ) {
+        self.own.count_listed(interface, routes);
+        self.follow_own_addresses(cx);
+    }
+
+    fn own_addresses(&self) -> Vec<Own> {
+        self.own_places().map(|(address, name, bits)| (address, name.clone(), bits)).collect()
+    }
+
+    fn follow_own_addresses(&mut self, cx: &mut Context<'_>) {
+        let own = self.own_addresses();
         self.own.follow(cx.now, &own, |name| self.kernel.is_up(name));
         let known = self.has_existed.len();
         self.has_existed
@@ -154,6 +186,9 @@ impl LocalAddresses {
     pub(in crate::addresses) fn poll_problems(&mut self, cx: &mut Context<'_>) {
         if self.own.next_deadline().is_some_and(|due| cx.now >= due) {
             self.follow_own_addresses(cx);
+        }
+        while let Some(interface) = self.own.take_due_listing(cx.now) {
+            cx.start(Purpose::ListRoutes(interface.clone()), Job::ListRoutes(interface));
         }
         if !self.strays.is_empty() {
             let ended = self.strays.extract_if(.., |_, it| cx.now.since(it.last) >= READDED_WITHIN);
