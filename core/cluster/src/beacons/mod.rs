@@ -65,6 +65,7 @@ pub(crate) struct Parts<'a> {
     pub(crate) local: &'a LocalAddresses,
     pub(crate) addresses: &'a Addresses,
     pub(crate) is_paused: bool,
+    pub(crate) runs_hooks: bool,
 }
 
 /// The state of other parts when it was last followed.
@@ -251,7 +252,7 @@ impl Beacons {
         }
         self.rivals.configure(cx.now, &served);
         self.ports.configure(config, &served);
-        self.reachability.configure(&served);
+        self.reachability.configure(&config.hooks, &served);
         if let Some(partner) = &mut self.partner {
             let mut groups: BTreeMap<Result<&String, IpAddr>, Vec<IpAddr>> = BTreeMap::new();
             for address in local.guarded() {

@@ -319,7 +319,7 @@ impl Node {
             (Purpose::FlushBeacons, Done::Finished) => self.beacons.flushed(),
             (Purpose::ProbeGateway(interface), Done::Gateway(answers)) => {
                 let result = if answers { GatewayProbe::OtherReached } else { GatewayProbe::Absent };
-                self.beacons.gateway_probed(cx.now, &interface, result);
+                self.beacons.gateway_probed(cx.now, &interface, result, &beacon_parts!(self));
             }
             (Purpose::ListRoutes(interface), Done::LinkRoutes(routes)) => {
                 if let Some(routes) = routes {
@@ -330,7 +330,7 @@ impl Node {
                 self.beacons.ask_gateway(cx, interface, routes.as_deref(), &beacon_parts!(self));
             }
             (Purpose::ProbeGateway(interface), Done::GatewayProbed(result)) => {
-                self.beacons.gateway_probed(cx.now, &interface, result);
+                self.beacons.gateway_probed(cx.now, &interface, result, &beacon_parts!(self));
             }
             (purpose, done) => panic!("the driver has answered a job for {purpose:?} with {done:?}"),
         }

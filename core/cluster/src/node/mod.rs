@@ -33,6 +33,7 @@ macro_rules! beacon_parts {
             local: $node.addresses.local(),
             addresses: &$node.addresses,
             is_paused: $node.maintenance.is_paused(),
+            runs_hooks: !$node.hooks.is_idle(),
         }
     };
 }

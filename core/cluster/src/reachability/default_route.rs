@@ -15,10 +15,21 @@ pub(crate) struct DefaultRoute {
     loaded: Instant,
     /// A probe has found the route since then, or it was already lost then.
     is_expected: bool,
+    /// The host has had its own address and no default gateway, before it held anything.
+    was_absent: bool,
     /// When the last probe was sent that found nothing missing, unless the link has changed since.
     checked: Option<Instant>,
     /// Whether the host has a default route of IPv6; none until it has had one.
     has_ipv6_route: Option<bool>,
+}
+
+/// What the host had when it was probed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Found {
+    pub(crate) has_default_gateway: bool,
+    pub(crate) has_own_address: bool,
+    /// The hooks or units of a floating address may have added a route.
+    pub(crate) may_be_by_commands: bool,
 }
 
 impl DefaultRoute {
@@ -47,9 +58,16 @@ impl DefaultRoute {
         self.has_ipv6_route == Some(false)
     }
 
-    pub(crate) fn probed(&mut self, asked: Instant, result: GatewayProbe) {
-        self.is_expected |= matches!(result, GatewayProbe::Reached | GatewayProbe::Silent);
-        if !self.is_expected || result != GatewayProbe::NoDefaultRoute {
+    pub(crate) const fn probed(&mut self, asked: Instant, result: GatewayProbe, found: Found) {
+        if found.has_default_gateway {
+            // A route that has come with a floating address goes with it.
+            let is_holders = self.was_absent && found.may_be_by_commands;
+            self.is_expected |= !is_holders;
+            self.was_absent = is_holders;
+        } else if found.has_own_address {
+            self.was_absent = !self.is_expected;
+        }
+        if !self.is_expected || !matches!(result, GatewayProbe::NoDefaultRoute) {
             self.checked = Some(asked);
         }
     }

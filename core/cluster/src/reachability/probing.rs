@@ -9,6 +9,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
 use super::dead_ports::DeadPorts;
+use super::default_route::Found;
 use super::gateway::Need;
 use super::gateway_choice::{Floating, Question};
 use super::gateway_reports::{self, Finding, LinkId};
@@ -16,7 +17,7 @@ use super::probation::Probation;
 use super::verdict::Verdict;
 use crate::addresses::local::LocalAddresses;
 use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
-use crate::api::config::AddressConfig;
+use crate::api::config::{AddressConfig, HookConfig};
 use crate::api::host::Job;
 use crate::beacons::link::{Contact, Link};
 use crate::beacons::pair_slot::LinkState;
@@ -56,10 +57,17 @@ pub(crate) struct Reachability {
     /// What the running probe has asked, if the machine has chosen that.
     #[cfg_attr(feature = "serde", serde(default))]
     question: Option<Question>,
+    /// Addresses have hooks or units, and whether those could have a route installed when the last probe began.
+    #[cfg_attr(feature = "serde", serde(default))]
+    has_commands: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    had_commands_run: bool,
 }
 
 impl Reachability {
-    pub(crate) fn configure(&mut self, served: &[&AddressConfig]) {
+    pub(crate) fn configure(&mut self, hooks: &HookConfig, served: &[&AddressConfig]) {
+        let has_hooks = hooks.address_up.is_some() || !hooks.own_up.is_empty();
+        self.has_commands = has_hooks || served.iter().any(|one| !one.units.is_empty());
         self.ids.clear();
         self.told = None;
         self.floating.clear();
@@ -79,6 +87,11 @@ impl Reachability {
                 }
             }
         }
+    }
+
+    /// Whether the hooks or units of an address have run, and may not have been undone yet.
+    fn have_commands_run(&self, parts: &Parts<'_>) -> bool {
+        self.has_commands && (!parts.local.is_empty() || parts.runs_hooks)
     }
 
     pub(crate) fn next_deadline(&self) -> Instant {
@@ -237,6 +250,7 @@ impl Beacons {
             return it.due = Some(due);
         }
         (it.probed, it.is_probing) = (cx.now, true);
+        it.had_commands_run = it.have_commands_run(parts);
         link.gateway.probing(cx.now);
         let interface = link.name.clone();
         let job = if parts.settings.lists_routes {
@@ -256,7 +270,7 @@ impl Beacons {
         parts: &Parts<'_>,
     ) {
         let Some((link, routes)) = self.links.get_mut(&interface).zip(routes) else {
-            return self.gateway_probed(cx.now, &interface, GatewayProbe::Absent);
+            return self.gateway_probed(cx.now, &interface, GatewayProbe::Absent, parts);
         };
         link.default_route.listed(routes);
         let floating = self.reachability.floating.entry(interface.clone()).or_default();
@@ -268,11 +282,17 @@ impl Beacons {
                 let purpose = Purpose::ProbeGateway(interface.clone());
                 cx.start(purpose, Job::AskGateway { interface, gateway, source });
             }
-            Err(result) => self.gateway_probed(cx.now, &interface, result),
+            Err(result) => self.gateway_probed(cx.now, &interface, result, parts),
         }
     }
 
-    pub(crate) fn gateway_probed(&mut self, now: Instant, interface: &str, answer: GatewayProbe) {
+    pub(crate) fn gateway_probed(
+        &mut self,
+        now: Instant,
+        interface: &str,
+        answer: GatewayProbe,
+        parts: &Parts<'_>,
+    ) {
         let it = &mut self.reachability;
         let question = it.question.take();
         let result = question.map_or(answer, |question| question.result(answer));
@@ -286,7 +306,12 @@ impl Beacons {
             link.unanswered = link.unanswered.wrapping_add(1);
         }
         if let Some(asked) = link.gateway.probed(now, result) {
-            link.default_route.probed(asked, result);
+            let found = Found {
+                has_default_gateway: matches!(result, GatewayProbe::Reached | GatewayProbe::Silent),
+                has_own_address: parts.local.has_own_address(interface),
+                may_be_by_commands: it.had_commands_run || it.have_commands_run(parts),
+            };
+            link.default_route.probed(asked, result, found);
         }
     }
 
