@@ -131,7 +131,7 @@ struct Neighbours<'a> {
 }
 
 impl Neighbours<'_> {
-    /// Whether beacons or a heartbeat path to a peer fail on a link, even if they have never worked.
+    /// Whether beacons or a heartbeat path to a peer fail on a link.
     fn misses(&self, link: &Link, at: IpAddr, peer: &Peer) -> bool {
         let Self { now, parts, .. } = *self;
         let is_on_link = |local| parts.local.interface_of(local).is_some_and(|name| name == link.name);
@@ -147,7 +147,8 @@ impl Neighbours<'_> {
         let is_late = match contact.and_then(|it| it.replied) {
             Some(replied) if replied < peer.up_since && link.gateway.is_silent() => true,
             Some(replied) => now.since(replied.max(peer.up_since)) > NEXT_REPLY_WITHIN,
-            None => now.since(peer.up_since) > FIRST_REPLY_WITHIN,
+            // Where beacons are filtered, heartbeats on the link show as much.
+            None => now.since(peer.up_since) > FIRST_REPLY_WITHIN && path() != Some(true),
         };
         is_late || contact.is_some_and(Contact::is_lost) || path() == Some(false)
     }
