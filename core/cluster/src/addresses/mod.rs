@@ -80,6 +80,9 @@ pub(crate) struct Addresses {
     /// The addresses whose first announcement is due. It does not wait, since the gateway may merely be dead.
     #[cfg_attr(feature = "serde", serde(default))]
     just_acquired: BTreeSet<IpAddr>,
+    /// When each was taken over without the partner, and how many of the repeats of a muted node have become due since.
+    #[cfg_attr(feature = "serde", serde(default))]
+    taken_over: BTreeMap<IpAddr, (Instant, usize)>,
 }
 
 impl Addresses {
@@ -109,6 +112,7 @@ impl Addresses {
             had_stored_list,
             muted: BTreeSet::new(),
             just_acquired: BTreeSet::new(),
+            taken_over: BTreeMap::new(),
         }
     }
 

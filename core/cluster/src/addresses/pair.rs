@@ -5,7 +5,7 @@
 //! stay with the host that has their connections.
 //!
 //! A node whose gateway is silent too is probably the one that is cut off. All its addresses on that link are provisional,
-//! and it repeats no announcement there.
+//! and it repeats an announcement there only twice.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -28,6 +28,9 @@ use crate::transport::peers::Peers;
 
 /// If no other host has answered for this long, the partner is down and the clients are this node's.
 const PROVISIONAL_FOR: Duration = Duration::from_secs(30);
+
+/// When a muted node announces again what it has taken over. The gateway may be dead, and the first announcement lost.
+const MUTED_REPEATS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(10)];
 
 /// How long a node of a pair waits for a silent partner to answer for an address, before it resets that partner's clients.
 const PARTNER_ANSWERS_WITHIN: Duration = Duration::from_millis(300);
@@ -58,8 +61,10 @@ impl Addresses {
         {
             self.provisional.insert(address);
             self.contested = cx.now;
+            self.taken_over.insert(address, (cx.now, 0));
         } else if matches!(outcome, Outcome::Absent(_)) {
             self.provisional.remove(&address);
+            self.taken_over.remove(&address);
         }
     }
 
@@ -101,6 +106,31 @@ impl Addresses {
                 let waits = self.muted.contains(interface) && !first.contains(address);
                 quorum.leases().serves(*address) && !yields && !waits
             });
+        }
+    }
+
+    /// Repeats the announcements that a muted node may send. The times pass unused on one that is not muted.
+    pub(crate) fn poll_muted_repeats(
+        &mut self,
+        cx: &mut Context<'_>,
+        host: &HostFacts,
+        quorum: &Quorum,
+        partner_keeps: impl Fn(IpAddr) -> bool,
+    ) {
+        let mut due = Vec::new();
+        self.taken_over.retain(|address, (acquired, repeats)| {
+            let Some(delay) = MUTED_REPEATS.get(*repeats) else { return false };
+            if cx.now.since(*acquired) >= *delay {
+                *repeats += 1;
+                due.push(*address);
+            }
+            true
+        });
+        for address in due {
+            let yields = is_answered(&host.other_holders, address) || partner_keeps(address);
+            if self.is_muted(address) && quorum.leases().serves(address) && !yields {
+                self.local.announce_on_each_link(cx, address);
+            }
         }
     }
 

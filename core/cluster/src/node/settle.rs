@@ -102,6 +102,10 @@ impl Node {
             self.moves.record_handovers(cx, &overview!(self));
         }
         self.addresses.poll_announcements(cx, &self.host, &self.quorum);
+        if self.clock.last_housekeeping == cx.now {
+            let partner_keeps = |address| self.beacons.partner_keeps(address) == Some(true);
+            self.addresses.poll_muted_repeats(cx, &self.host, &self.quorum, partner_keeps);
+        }
         if cx.now >= self.clients.resets().next_deadline() {
             self.clients.poll_resets(
                 cx,

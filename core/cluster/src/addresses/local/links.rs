@@ -182,7 +182,7 @@ impl LocalAddresses {
         first.into_iter().chain(others)
     }
 
-    pub(super) fn announce_on_each_link(&self, cx: &mut Context<'_>, address: IpAddr) {
+    pub(in crate::addresses) fn announce_on_each_link(&self, cx: &mut Context<'_>, address: IpAddr) {
         for Placed { interface, .. } in self.held_places(address) {
             cx.run(Job::Announce { interface, address });
         }

@@ -28,6 +28,11 @@ const FURTHER_INTERFACE: Duration = Duration::from_secs(1);
 /// An isolated host stays quiet for a minute, by its own clock.
 const QUIET_FOR: Duration = Duration::from_secs(55);
 
+/// Until then it may announce what it has acquired again after these times.
+const REPEATS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(10)];
+
+const HEARTBEAT: Duration = Duration::from_millis(100);
+
 const YIELDS: fn(String) -> Violation = |what| Violation::liveness("impaired-holder-yields", what);
 const FAILS_OVER: fn(String) -> Violation = |what| Violation::liveness("dead-port-fails-over", what);
 
@@ -36,6 +41,8 @@ pub(super) struct RoutedClients {
     /// The node of a divided pair that alone has reached the gateway, and when that was last so.
     keeper: Option<(HostId, Moment)>,
     acquired: Moment,
+    /// When which host has acquired an address lately.
+    acquisitions: Vec<(HostId, Moment)>,
     looked: u64,
 }
 
@@ -122,13 +129,23 @@ impl RoutedClients {
         self.keeper = Some((other, world.now()));
         let announces = host::activity(world, host).is_some_and(|it| world.now().since(it.announced) < TICK);
         let is_recent = world.now().since(seen.client_link.gateway_since(host)) < QUIET_FOR;
-        if announces && is_recent && self.acquired < from {
+        if announces && is_recent && self.acquired < from && !self.may_repeat(world, host) {
             let what = format!(
                 "{host} repeats an announcement, although it reaches neither {other} nor the gateway"
             );
             return Err(Violation::safety("isolated-host-takes-no-clients", what));
         }
         Ok(())
+    }
+
+    /// Whether a host's last announcement is one of the two repeats. Its clock may be 5 % off, and it polls with each heartbeat.
+    fn may_repeat(&self, world: &World<impl Simulated>, host: HostId) -> bool {
+        let Some(activity) = host::activity(world, host) else { return false };
+        let mut own = self.acquisitions.iter().filter(|(by, _)| *by == host);
+        own.any(|(_, acquired)| {
+            let age = activity.announced.since(*acquired);
+            REPEATS.iter().any(|due| age.0.abs_diff(due.0) <= due.0 / 20 + HEARTBEAT.0)
+        })
     }
 
     /// Whether a host has to keep an address that its partner, which has just returned from isolation, holds too.
@@ -168,6 +185,8 @@ impl Rule for RoutedClients {
     ) -> Verdict {
         if matches!(notice, Notice::Acquired { .. }) {
             self.acquired = world.now();
+            self.acquisitions.retain(|(_, at)| world.now().since(*at) < REPEATS[1].times(2));
+            self.acquisitions.push((host, world.now()));
         } else if let Notice::Releasing { address } = notice
             && self.must_keep(seen, world, host, *address) == Some(true)
         {
