@@ -15,6 +15,7 @@ use nix::net::if_::if_indextoname;
 use standin_core::address_options::{AddressOptions, LIFETIME};
 use standin_core::host::{AddressError, Placed};
 
+use super::conntrack;
 use super::kernel_state::{Kernel, Key, is_secondary};
 use super::link_scope::is_among;
 use super::netlink::{Change, Link, Netlink, address_message, flags, is_usable, local, set_options};
@@ -139,6 +140,7 @@ pub(super) fn restore_options(
 
 /// The `held` addresses of a subnet whose primary address is one of them, although the host has its own there. The primary
 /// one is the source of outgoing connections. All have to be added anew, or the next of them would take its place.
+/// None while masqueraded connections use one of them: the kernel forgets those when their address is deleted.
 fn ahead_of_own_address<'a>(
     kernel: &Kernel,
     held: &'a [Placed],
@@ -157,8 +159,12 @@ fn ahead_of_own_address<'a>(
                 && kernel.state.at(index, at.address).next().is_some()
         };
         let beside: Vec<_> = held.iter().filter(is_beside).collect();
+        if !beside.iter().any(|at| is_primary(kernel, at)) {
+            continue;
+        }
+        let addresses = beside.iter().map(|at| at.address).collect();
         // Without promotion the host's address would go too, and its routes with it.
-        if beside.iter().any(|at| is_primary(kernel, at)) && try_to_promote_secondaries(index) {
+        if !conntrack::is_any_a_translated_source(&addresses) && try_to_promote_secondaries(index) {
             return beside;
         }
     }

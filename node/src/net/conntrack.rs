@@ -1,4 +1,4 @@
-//! The kernel's connection tracking, as far as resetting clients needs it (`linux/netfilter/nfnetlink_conntrack.h`).
+//! The kernel's connection tracking, as far as clients' connections depend on it (`linux/netfilter/nfnetlink_conntrack.h`).
 //!
 //! A request would load its modules, so none is made unless `/proc/sys` shows that it is in use.
 
@@ -36,6 +36,7 @@ const CTA_TCP_STATE: u16 = 1;
 const CTA_TCP_FLAGS: [u16; 2] = [4, 5];
 const IPS_SEEN_REPLY: u32 = 1 << 1;
 const IPS_CONFIRMED: u32 = 1 << 3;
+const IPS_SRC_NAT: u32 = 1 << 4;
 const IPS_DST_NAT: u32 = 1 << 5;
 const IPS_FIXED_TIMEOUT: u32 = 1 << 10;
 const TCP: u8 = libc::IPPROTO_TCP as u8;
@@ -82,6 +83,25 @@ pub(super) fn translations(addresses: &BTreeSet<IpAddr>) -> Translations {
     };
     let listed = open().and_then(|mut netlink| netlink.list(CT_GET, NLM_F_DUMP, &request, read));
     listed.into_iter().flatten().collect()
+}
+
+/// Whether the source of a connection of any protocol is translated to one of these IPv4 addresses. Stops at the first.
+pub(super) fn is_any_a_translated_source(addresses: &BTreeSet<IpAddr>) -> bool {
+    if count() == 0 {
+        return false;
+    }
+    let mut request = vec![libc::AF_INET as u8, 0, 0, 0];
+    attribute(&mut request, CTA_STATUS, &IPS_SRC_NAT.to_be_bytes());
+    let is_translated = |message: &Message<'_>| {
+        let address = |tuple, end| {
+            let ends = find(find(message.body.get(4..)?, tuple)?, CTA_TUPLE_IP)?;
+            Some(IpAddr::from(*find(ends, end)?.first_chunk::<4>()?))
+        };
+        let original = address(CTA_TUPLE_ORIG, CTA_IP_V4_SRC);
+        let translated = address(CTA_TUPLE_REPLY, CTA_IP_V4_SRC + 1);
+        translated != original && translated.is_some_and(|source| addresses.contains(&source))
+    };
+    open().and_then(|netlink| netlink.lists_any(CT_GET, &request, is_translated)).unwrap_or(false)
 }
 
 /// Has the kernel track these connections briefly, so that a tickle, its answer and the reset are valid. Loose tracking

@@ -98,6 +98,29 @@ impl Netlink {
         found
     }
 
+    /// Whether a dump has a message that `matches`. The rest is not read, so the socket is closed.
+    pub(super) fn lists_any(
+        mut self,
+        kind: u16,
+        body: &[u8],
+        matches: impl Fn(&Message<'_>) -> bool,
+    ) -> Result<bool, Errno> {
+        let mut request = Vec::new();
+        self.append(&mut request, kind, NLM_F_DUMP, body);
+        self.send(&request)?;
+        let mut result = None;
+        loop {
+            self.receive(|message| match message.kind {
+                NLMSG_DONE | NLMSG_ERROR => _ = result.get_or_insert(message.verdict().map(|()| false)),
+                _ if matches(&message) => result = Some(Ok(true)),
+                _ => {}
+            })?;
+            if let Some(result) = result {
+                return result;
+            }
+        }
+    }
+
     /// All links.
     pub(super) fn links(&mut self) -> Result<Vec<Link>, Errno> {
         self.list(libc::RTM_GETLINK, NLM_F_DUMP, &[0; LINK_HEADER], Link::read)

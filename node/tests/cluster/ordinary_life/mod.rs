@@ -5,7 +5,6 @@
 mod advertiser;
 mod events;
 mod flow;
-mod known_defects;
 mod layouts;
 mod site;
 
@@ -15,7 +14,6 @@ use standin_testbed::{assert_in_time, comes_true, test_has, usable};
 
 use self::events::{EVENTS, Event};
 use self::flow::Flow;
-use self::known_defects::KNOWN_DEFECTS;
 use self::layouts::Layout;
 use self::site::{ADDRESS, HOLDER, STANDBY, Site};
 use crate::common::bed::{assert_unless_stalled, wait};
@@ -89,14 +87,6 @@ fn slow_ignored_by_the_gateway() {
     live(&layouts::IGNORED_BY_THE_GATEWAY);
 }
 
-#[test]
-fn every_known_defect_is_in_a_cell_that_runs() {
-    for defect in KNOWN_DEFECTS {
-        let event = EVENTS.iter().find(|event| event.name == defect.event);
-        assert!(event.is_some_and(|event| defect.layouts.iter().all(event.suits)), "{}", defect.description);
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Harm {
     Move,
@@ -134,24 +124,8 @@ fn run_cell(site: &mut Site, event: &Event) {
     let layout = site.layout.name;
     let harms = harms_of(site, event);
     let cell = format!("{layout}, {}", event.name);
-    let mut defects = KNOWN_DEFECTS.iter().filter(|defect| defect.event == event.name);
-    let Some(defect) = defects.find(|defect| defect.layouts.iter().any(|one| one.name == layout)) else {
-        assert_unless_stalled(&site.bed, harms.is_empty(), &format!("{cell}: {harms:?}"));
-        println!("{cell}: no harm");
-        return;
-    };
-    let is_fixed =
-        format!("{cell}: {harms:?}. Remove or correct its entry in known_defects.rs: {}", defect.description);
-    assert_unless_stalled(&site.bed, harms.contains(&defect.harms[0]), &is_fixed);
-    let is_known = harms.iter().all(|harm| defect.harms.contains(harm));
-    assert_unless_stalled(&site.bed, is_known, &format!("{cell}: {harms:?}, not only {:?}", defect.harms));
-    println!("{cell}: {harms:?}, by the known defect {}", defect.description);
-
-    // An operator's repair, so that the same daemons meet the next event.
-    site.on_all(&format!("{STANDIN} reload"));
-    let move_back = || site.bed.run_standin(HOLDER, &format!("move {ADDRESS} {HOLDER}")).unwrap();
-    wait(LIMIT, || move_back().ok(), || format!("{:?}", move_back()));
-    settle(site);
+    assert_unless_stalled(&site.bed, harms.is_empty(), &format!("{cell}: {harms:?}"));
+    println!("{cell}: no harm");
 }
 
 fn harms_of(site: &mut Site, event: &Event) -> Vec<Harm> {
