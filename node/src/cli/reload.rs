@@ -40,6 +40,9 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
     let quorum_lost = errors.is_empty() && !leaves && status.quorum_lost;
     let failing = if errors.is_empty() { newly_failing(&before, &status) } else { Vec::new() };
     let stopping = if errors.is_empty() { stopping_units(&before, &file.to_config()) } else { Vec::new() };
+    let still_lost = without_own_address(&status);
+    let mut accepted = without_own_address(&before);
+    accepted.retain(|name| errors.is_empty() && !still_lost.contains(name));
     if as_json {
         let mut object =
             json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed });
@@ -53,6 +56,9 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
         if !stopping.is_empty() {
             object["units_stopped"] = json!(stopping);
         }
+        if !accepted.is_empty() {
+            object["accepted_address_losses"] = json!(accepted);
+        }
         table::print_json(object);
     } else if errors.is_empty() {
         table::say(format_args!("The daemon now uses {path}."));
@@ -62,6 +68,16 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
         for unit in &stopping {
             table::say(format_args!(
                 "Unit {unit} stops on this host: no address here has it in `units` any more."
+            ));
+        }
+        for name in &accepted {
+            table::paragraph(&format!(
+                "Note: {name} had lost the host's own address. That now counts as intended, so this host may serve there again."
+            ));
+        }
+        for name in &still_lost {
+            table::paragraph(&format!(
+                "Note: {name} still lacks the host's own address. If that is intended, reload once more without changing the file."
             ));
         }
         if leaves {
@@ -81,6 +97,12 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
         table::say("The reload failed; the daemon keeps its previous configuration.");
     }
     Ok(if errors.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
+}
+
+/// The interfaces of this host that have lost an own address.
+fn without_own_address(status: &Status) -> Vec<String> {
+    let interfaces = status.node(status.this_node).into_iter().flat_map(|node| &node.interfaces);
+    interfaces.filter(|one| one.has_lost_own_address()).map(|one| one.name.clone()).collect()
 }
 
 /// The units that run on this host, and that none of its addresses names in `config`.

@@ -136,6 +136,7 @@ impl Loaded {
 #[derive(Debug)]
 pub(super) struct Active {
     pub(super) file: Arc<ClusterFile>,
+    pub(super) sources: Arc<Sources>,
     /// The floating addresses that the kernel may have.
     pub(super) floating: Arc<BTreeSet<IpAddr>>,
     /// The addresses of this host whose interface is still to be chosen, and when that was last tried.
@@ -160,6 +161,7 @@ impl Active {
         let edits = Edits::start(kernel.facts.clone());
         let mut active = Self {
             file,
+            sources: Arc::clone(&loaded.sources),
             floating: Arc::default(),
             unchosen: BTreeSet::new(),
             searched: Instant::now(),
@@ -273,6 +275,7 @@ impl Active {
         self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
         self.metrics.name_nodes(file.names.clone());
         self.edits.activated(&file, &sources, labels);
+        self.sources = Arc::clone(&sources);
         self.last_reload.activated(&file, sources, sections);
         self.file = file;
     }

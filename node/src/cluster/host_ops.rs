@@ -120,10 +120,12 @@ impl<E: Extension> ClusterHostOps<E> {
         let (path, slot) = (self.active.path().to_owned(), Rc::clone(&self.work.loaded));
         let (redactor, recorded) = self.recorder.for_loading().unzip();
         let (own, active) = (self.address, Arc::clone(&self.active.file));
+        let sources = Arc::clone(&self.active.sources);
         let launcher = self.launcher.clone();
         let ring_size = self.recorder.ring_size();
         let load = move |path: &Path| {
-            let (loaded, config) = Loaded::read(path, own, &active, ring_size, &launcher)?;
+            let (loaded, mut config) = Loaded::read(path, own, &active, ring_size, &launcher)?;
+            config.host.is_edited = loaded.sources != sources;
             let encode = |redactor| EncodedDone::new(redactor, Done::Config(Ok(config.clone().into())));
             Ok((loaded, redactor.as_ref().map(encode), config))
         };

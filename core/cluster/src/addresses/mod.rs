@@ -140,6 +140,10 @@ impl Addresses {
         Changed::OFFERS.when(self.local.set_verdicts(cx, verdicts))
     }
 
+    pub(crate) fn accept_losses(&mut self) {
+        self.local.accept_losses();
+    }
+
     pub(crate) fn routes_listed(&mut self, cx: &mut Context<'_>, interface: &str, routes: &LinkRoutes) {
         self.local.routes_listed(cx, interface, routes);
     }

@@ -99,6 +99,9 @@ pub struct HostContext {
     pub is_named_instance: bool,
     /// The changes to this host's own options that need a restart, a line each. The host logs them itself.
     pub needs_restart: Vec<String>,
+    /// The file differs from the active one, if only in a comment. Its reload then accepts no lost own address.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub is_edited: bool,
 }
 
 #[cfg(feature = "serde")]

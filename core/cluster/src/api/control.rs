@@ -91,9 +91,23 @@ pub enum Request {
     },
     /// A [`Request::Reload`] that is not refused because of a check.
     ForceReload,
+    /// A [`Request::Reload`] that treats the file as edited. Unlike the reload of an unchanged file, it never accepts the loss of
+    /// one of the host's own addresses.
+    ReloadEdited {
+        /// It is not refused because of a check.
+        #[cfg_attr(feature = "serde", serde(default))]
+        force: bool,
+    },
 }
 
 impl Request {
+    /// Whether the request is a reload, which may have to wait for checks.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub const fn is_reload(&self) -> bool {
+        matches!(self, Self::Reload | Self::ForceReload | Self::ReloadEdited { .. })
+    }
+
     /// Whether the request changes nothing, and so is open to the members of `status-group`.
     #[must_use]
     pub const fn is_read_only(&self) -> bool {

@@ -29,6 +29,8 @@ pub(super) struct Reloads {
     next: Option<Vec<RequestId>>,
     #[cfg_attr(feature = "serde", serde(default))]
     is_next_forced: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_next_edited: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -40,6 +42,9 @@ struct Loading {
     requests: Vec<RequestId>,
     #[cfg_attr(feature = "serde", serde(default))]
     is_forced: bool,
+    /// The file counts as edited, whatever it says.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_edited: bool,
     /// Once the file has been read.
     #[cfg_attr(feature = "serde", serde(default))]
     trial: Option<Trial>,
@@ -61,8 +66,9 @@ impl Reloads {
         {
             let job = cx.start(Purpose::LoadConfig, Job::LoadConfig);
             let is_forced = core::mem::take(&mut self.is_next_forced);
-            self.loading =
-                Some(Loading { job, deadline: cx.now + DISK_TIMEOUT, requests, is_forced, trial: None });
+            let is_edited = core::mem::take(&mut self.is_next_edited);
+            let deadline = cx.now + DISK_TIMEOUT;
+            self.loading = Some(Loading { job, deadline, requests, is_forced, is_edited, trial: None });
         }
     }
 }
@@ -73,6 +79,11 @@ impl Commands {
         self.reloads.next.get_or_insert_default().extend(id);
         self.reloads.is_next_forced |= force;
         self.reloads.start_next(cx);
+    }
+
+    pub(crate) fn request_reload_of_edit(&mut self, cx: &mut Context<'_>, id: RequestId, force: bool) {
+        self.reloads.is_next_edited = true;
+        self.request_reload(cx, Some(id), force);
     }
 
     /// Starts the new and changed checks of a valid file.
@@ -139,7 +150,8 @@ impl Commands {
         {
             return Some(Outcome::Refused(reason));
         }
-        let Trial { config, first_runs, .. } = loading.trial.take()?;
+        let Trial { mut config, first_runs, .. } = loading.trial.take()?;
+        config.host.is_edited |= loading.is_edited;
         Some(Outcome::Accepted(config, first_runs))
     }
 

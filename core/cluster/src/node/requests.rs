@@ -44,6 +44,7 @@ impl Node {
             }
             Request::Reload => return self.commands.request_reload(cx, Some(id), false),
             Request::ForceReload => return self.commands.request_reload(cx, Some(id), true),
+            Request::ReloadEdited { force } => return self.commands.request_reload_of_edit(cx, id, force),
             Request::ForceQuorum { dry_run, no_probe } => {
                 return self.commands.force_requested(cx, id, dry_run, !no_probe, &overview!(self));
             }
@@ -286,7 +287,11 @@ impl Node {
                 needs_restart
                     .iter()
                     .for_each(|change| cx.notice(Notice::RestartNeeded { change: change.clone() }));
-                needs_restart.extend(core::mem::take(&mut config.host).needs_restart);
+                let host = core::mem::take(&mut config.host);
+                needs_restart.extend(host.needs_restart);
+                if !host.is_edited && *config == self.settings.config {
+                    self.addresses.accept_losses();
+                }
                 self.assignment.reloading(&config);
                 self.reconfigure(cx, *config, &first_runs);
                 Response::Reloaded { errors: Vec::new(), needs_restart }

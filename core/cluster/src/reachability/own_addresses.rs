@@ -74,6 +74,9 @@ pub(crate) struct OwnAddresses {
     #[cfg_attr(feature = "serde", serde(default, with = "standin_leases::serde_as::pairs"))]
     lacking: BTreeMap<(String, bool), Instant>,
     due: Option<Instant>,
+    /// The interfaces and families of which the host has an address now.
+    #[cfg_attr(feature = "serde", serde(default))]
+    present: BTreeSet<(String, bool)>,
     /// When each interface last gained or lost any of the host's addresses.
     #[cfg_attr(feature = "serde", serde(default))]
     changes: BTreeMap<String, Instant>,
@@ -120,6 +123,23 @@ impl OwnAddresses {
         self.listings = lists_routes.then_some(listings);
     }
 
+    /// Goes on expecting what was missing `before` a reload, unless the interface has been renumbered: it has another address of
+    /// that family, or none of its floating networks is the same.
+    pub(crate) fn keep_losses(&mut self, before: &Self) {
+        let is_kept_network =
+            |key: &&(String, Reach)| matches!(key.1, Reach::Network(..)) && before.served.contains_key(key);
+        let networks = self.served.keys().filter(is_kept_network);
+        let mut families: BTreeSet<_> =
+            networks.map(|(name, reach)| (name.clone(), reach.is_ipv6())).collect();
+        families.retain(|family| !before.present.contains(family));
+        for (key, known) in &mut self.served {
+            if families.contains(&(key.0.clone(), key.1.is_ipv6())) {
+                *known = before.served.get(key).cloned().unwrap_or_default();
+            }
+        }
+        self.lacking.clone_from(&before.lacking);
+    }
+
     /// An interface whose routes are to be listed now.
     pub(crate) fn take_due_listing(&mut self, now: Instant) -> Option<String> {
         let listings = self.listings.as_mut()?;
@@ -159,6 +179,7 @@ impl OwnAddresses {
         let serves_ipv4 = |name: &String| self.served.contains_key(&(name.clone(), Reach::Family(false)));
         let numbered = own.iter().filter(|(address, name, _)| address.is_ipv4() || !serves_ipv4(name));
         self.numbered = numbered.map(|(_, name, _)| name.clone()).collect();
+        self.present = own.iter().map(|(address, name, _)| (name.clone(), address.is_ipv6())).collect();
         let counting: Vec<&Own> = own.iter().copied().filter(|one| self.counts(one)).collect();
         let mut lacking = Vec::new();
         for ((name, reach), known) in &mut self.served {
@@ -268,6 +289,23 @@ mod tests {
             own.count_listed("eth0", &routes);
             change_to(&mut own, &all);
             assert_eq!(change_to(&mut own, &[]), counts, "{address}, {is_initial}, {next_hop:?}");
+        }
+    }
+
+    #[test]
+    fn a_reload_keeps_a_loss_unless_the_interface_is_renumbered() {
+        for (left, floating, is_lost) in [
+            (&[][..], [192, 0, 2, 20], true),
+            (&["169.254.3.3"], [192, 0, 2, 10], true),
+            (&["198.51.100.1"], [192, 0, 2, 10], false),
+            (&[], [198, 51, 100, 10], false),
+        ] {
+            let mut before = started_with(&["192.0.2.1"]);
+            assert!(change_to(&mut before, left));
+            let floating = AddressConfig::new(floating.into(), 24, vec!["eth0".into()]);
+            let mut own = OwnAddresses::new([&floating].into_iter());
+            own.keep_losses(&before);
+            assert_eq!(change_to(&mut own, left), is_lost, "{left:?}, {}", floating.address);
         }
     }
 

@@ -4,6 +4,8 @@
 
 use core::net::IpAddr;
 
+use crate::api::status::InterfaceStatus;
+
 pub(crate) const CUT_OFF: &str = "has a carrier, but is cut off from its network";
 const NO_DEFAULT_ROUTE: &str = "is cut off from other networks, because the host has no default route";
 const NO_IPV4_ROUTE: &str = "is cut off from other IPv4 networks, because the host has no IPv4 default route";
@@ -62,6 +64,15 @@ pub(crate) fn only_family(problem: &str) -> Option<bool> {
 /// Whether a problem of an interface keeps clients from an address there.
 pub(crate) fn affects(problem: &str, address: IpAddr) -> bool {
     only_family(problem).is_none_or(|is_ipv6| is_ipv6 == address.is_ipv6())
+}
+
+impl InterfaceStatus {
+    /// Whether its problem is that it has lost an own address of the host.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn has_lost_own_address(&self) -> bool {
+        matches!(self.problem.as_deref(), Some(ADDRESS_LOST | IPV4_ADDRESS_LOST | IPV6_ADDRESS_LOST))
+    }
 }
 
 /// Whether a problem is a [`Verdict`], which takes seconds to reach.

@@ -237,13 +237,18 @@ fn check(disk: &Disk, files: &Files, with_moves: bool) -> Result<Findings, Strin
 
 /// Returns why the daemon has refused, if it has. An error leaves that open.
 fn reload(how: Reload) -> Result<Option<String>, String> {
-    let request = match how {
+    let (force, earlier_request) = match how {
         Reload::No => return Ok(None),
-        Reload::Yes => machine::Request::Reload,
-        Reload::Forced => machine::Request::ForceReload,
+        Reload::Yes => (false, machine::Request::Reload),
+        Reload::Forced => (true, machine::Request::ForceReload),
     };
     let mut client = Client::open(Some(&socket())).map_err(|failure| failure.what)?;
-    match client.request(&request, "the reload was refused") {
+    let mut result = client.request(&machine::Request::ReloadEdited { force }, "the reload was refused");
+    // The daemon may be older than the installed package.
+    if result.as_ref().is_err_and(|failure| failure.what.contains("unknown variant `reload-edited`")) {
+        result = client.request(&earlier_request, "the reload was refused");
+    }
+    match result {
         Ok(Response::Reloaded { errors, .. }) if !errors.is_empty() => {
             Ok(Some(format!("the reload was refused: {}", errors.join("\n"))))
         }

@@ -61,9 +61,7 @@ impl Backend for Json {
         self.send(&Command::Request(request.clone()));
         match request.is_read_only() {
             true => self.receive(Answers::AtOnce, TIMEOUT),
-            false if matches!(request, Request::Reload | Request::ForceReload) => {
-                self.receive(Answers::Later, RELOAD_TIMEOUT)
-            }
+            false if request.is_reload() => self.receive(Answers::Later, RELOAD_TIMEOUT),
             false => self.receive(Answers::Later, COMMAND_TIMEOUT),
         }
     }

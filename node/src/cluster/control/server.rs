@@ -174,11 +174,7 @@ impl Server {
 
     async fn ask(&self, request: Request) -> Arc<[u8]> {
         let (reply, response) = oneshot::channel();
-        let limit = if matches!(request, Request::Reload | Request::ForceReload) {
-            RELOAD_TIMEOUT
-        } else {
-            RESPONSE_TIMEOUT
-        };
+        let limit = if request.is_reload() { RELOAD_TIMEOUT } else { RESPONSE_TIMEOUT };
         let _ = self.machine.requests.send((request, reply));
         match timeout(limit, response).await {
             Ok(Ok(response)) => encode(&response).into(),

@@ -49,6 +49,7 @@ fn commands() -> impl Strategy<Value = Command> {
     let request = prop_oneof![
         Just(Request::Status),
         Just(Request::Reload),
+        any::<bool>().prop_map(|force| Request::ReloadEdited { force }),
         Just(Request::ForceReload),
         any::<Option<u32>>().prop_map(|seconds| Request::Pause { seconds }),
         any::<(bool, bool)>().prop_map(|(dry_run, no_probe)| Request::ForceQuorum { dry_run, no_probe }),

@@ -131,7 +131,7 @@ impl LocalAddresses {
         self.follow_own_addresses(cx);
     }
 
-    /// Starts anew from the own addresses that the host has now.
+    /// Starts anew from the own addresses that the host has now, and from those that it has lost.
     pub(super) fn expect_own_addresses(&mut self, cx: &mut Context<'_>, settings: &Settings) {
         let mut own = OwnAddresses::new(self.configured.values());
         let node = settings.endpoint.ip();
@@ -142,8 +142,14 @@ impl LocalAddresses {
             additional.copied().chain([node]),
             settings.lists_routes,
         );
+        own.keep_losses(&self.own);
         self.own = own;
         self.follow_own_addresses(cx);
+    }
+
+    /// The operator says that the lost own addresses are meant to be gone. The configuration is to be followed next.
+    pub(in crate::addresses) fn accept_losses(&mut self) {
+        self.own = OwnAddresses::default();
     }
 
     pub(in crate::addresses) fn routes_listed(

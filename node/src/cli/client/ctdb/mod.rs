@@ -37,7 +37,7 @@ impl Backend for Ctdb {
     fn request(&mut self, request: &Request) -> Outcome<Response> {
         let refusal = match *request {
             Request::Status => return Ok(Response::Status { status: Box::new(self.status()?) }),
-            Request::Reload | Request::ForceReload => return previous_release::reload(),
+            _ if request.is_reload() => return previous_release::reload(),
             Request::Drain { node, state: Maintenance::Drained, seconds: None, .. } => {
                 self.change_flags(node, &RequestData::DisableNode)?
             }
