@@ -45,6 +45,11 @@ impl Floating {
         self.has_ipv6 |= address.is_ipv6();
     }
 
+    fn of_own_families(&self, hops: &[IpAddr]) -> Vec<IpAddr> {
+        let floats = |hop: &IpAddr| if hop.is_ipv4() { self.has_ipv4 } else { self.has_ipv6 };
+        hops.iter().copied().filter(floats).collect()
+    }
+
     /// The question after so many have gone `unanswered` on the link, or the result if there is nobody to ask. No address that
     /// `is_ours` counts as a gateway.
     pub(crate) fn choose(
@@ -67,7 +72,13 @@ impl Floating {
         let defaults: Vec<IpAddr> = routes.default_gateways.iter().copied().filter(is_gateway).collect();
         let others: Vec<IpAddr> = routes.next_hops.iter().copied().filter(is_of_use).collect();
 
-        let candidates = [(Role::Default, defaults), (Role::Other, others)];
+        // The gateway of one family may answer although the other is blocked.
+        let candidates = [
+            (Role::Default, self.of_own_families(&defaults)),
+            (Role::Default, defaults),
+            (Role::Other, self.of_own_families(&others)),
+            (Role::Other, others),
+        ];
         let Some((role, hops)) = candidates.into_iter().find(|(_, hops)| !hops.is_empty()) else {
             let has_route = routes.has_ipv4_default_route || routes.has_ipv6_default_route && !self.has_ipv4;
             return Err(if has_route { GatewayProbe::Absent } else { GatewayProbe::NoDefaultRoute });
@@ -96,4 +107,43 @@ fn nearest_address(routes: &LinkRoutes, gateway: IpAddr) -> Option<IpAddr> {
     let of_family = routes.addresses.iter().filter(|(own, _)| own.is_ipv4() == gateway.is_ipv4());
     let nearest = of_family.max_by_key(|(own, bits)| is_in_network(gateway, **own, **bits));
     nearest.map(|(own, _)| *own)
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::{String, ToString as _};
+
+    use super::*;
+
+    /// The routes of a link with these own addresses and default gateways.
+    fn link(own: &[&str], gateways: &[&str]) -> LinkRoutes {
+        let mut routes = LinkRoutes::default();
+        routes.addresses.extend(own.iter().map(|text| (text.parse::<IpAddr>().unwrap(), 24)));
+        routes.default_gateways.extend(gateways.iter().map(|text| text.parse::<IpAddr>().unwrap()));
+        routes.next_hops = routes.default_gateways.clone();
+        routes.has_ipv4_default_route = routes.next_hops.iter().any(IpAddr::is_ipv4);
+        routes.has_ipv6_default_route = routes.next_hops.iter().any(IpAddr::is_ipv6);
+        routes
+    }
+
+    fn serving(addresses: &[&str]) -> Floating {
+        let mut floating = Floating::default();
+        addresses.iter().for_each(|text| floating.add(text.parse().unwrap()));
+        floating
+    }
+
+    /// Whom the first two probes ask if both fail.
+    fn asked(floating: &Floating, routes: &LinkRoutes) -> [String; 2] {
+        [0, 1].map(|turn| floating.choose(routes, turn, |_| false).unwrap().gateway.to_string())
+    }
+
+    #[test]
+    fn only_gateways_of_floating_families_are_asked_if_there_are_any() {
+        let own = ["192.0.2.1", "fd00::1"];
+        let both = link(&own, &["192.0.2.254", "fd00::fe"]);
+        assert_eq!(asked(&serving(&["192.0.2.10"]), &both), ["192.0.2.254"; 2]);
+        assert_eq!(asked(&serving(&["fd00::10"]), &both), ["fd00::fe"; 2]);
+        assert_eq!(asked(&serving(&["192.0.2.10", "fd00::10"]), &both), ["192.0.2.254", "fd00::fe"]);
+        assert_eq!(asked(&serving(&["fd00::10"]), &link(&own, &["192.0.2.254"])), ["192.0.2.254"; 2]);
+    }
 }
