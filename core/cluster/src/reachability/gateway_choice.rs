@@ -2,6 +2,8 @@
 //!
 //! A probe is one packet. If a link has several gateways, it goes to the one that answered last, and to the next after a failure.
 
+use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -17,6 +19,8 @@ const GATEWAYS_MAX: usize = 3;
 pub(crate) struct Floating {
     has_ipv4: bool,
     has_ipv6: bool,
+    /// The default gateways in the addresses' `routes`.
+    gateways: BTreeSet<IpAddr>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +28,8 @@ pub(crate) struct Floating {
 pub(crate) enum Role {
     /// The next hop of one of the host's default routes.
     Default,
+    /// A default gateway in `routes`. Every node's file names it, but only the holder has that route.
+    Configured,
     /// Any other next hop. It decides nothing between two nodes.
     Other,
 }
@@ -40,7 +46,8 @@ pub(crate) struct Question {
 }
 
 impl Floating {
-    pub(crate) const fn add(&mut self, address: IpAddr) {
+    pub(crate) fn add(&mut self, address: IpAddr, routes: &[String]) {
+        self.gateways.extend(routes.iter().flat_map(|route| default_gateways(route)));
         self.has_ipv4 |= address.is_ipv4();
         self.has_ipv6 |= address.is_ipv6();
     }
@@ -70,11 +77,16 @@ impl Floating {
         let is_of_use = |hop: &IpAddr| hop.is_ipv4() || !lacks_ipv4_route;
         let is_gateway = |hop: &IpAddr| is_of_use(hop) && !is_ours(*hop);
         let defaults: Vec<IpAddr> = routes.default_gateways.iter().copied().filter(is_gateway).collect();
+        let is_near =
+            |hop: &IpAddr| routes.addresses.iter().any(|(own, bits)| is_in_network(*hop, *own, *bits));
+        let configured: Vec<IpAddr> =
+            self.gateways.iter().copied().filter(is_gateway).filter(is_near).collect();
         let others: Vec<IpAddr> = routes.next_hops.iter().copied().filter(is_of_use).collect();
 
         // The gateway of one family may answer although the other is blocked.
         let candidates = [
             (Role::Default, self.of_own_families(&defaults)),
+            (Role::Configured, configured),
             (Role::Default, defaults),
             (Role::Other, self.of_own_families(&others)),
             (Role::Other, others),
@@ -102,6 +114,21 @@ impl Question {
     }
 }
 
+/// The next hops of a default route, written as for `ip route`; none for any other route.
+fn default_gateways(route: &str) -> Vec<IpAddr> {
+    let words: Vec<&str> =
+        route.split_whitespace().filter(|word| !matches!(*word, "inet" | "inet6")).collect();
+    let is_default = |(at, word): (usize, &&str)| {
+        let is_destination = at == 0 || matches!(words[at - 1], "to" | "unicast");
+        is_destination && (*word == "default" || word.ends_with("/0"))
+    };
+    if !words.iter().enumerate().any(is_default) {
+        return Vec::new();
+    }
+    let hops = words.windows(2).filter(|pair| pair[0] == "via");
+    hops.filter_map(|pair| pair[1].parse().ok()).collect()
+}
+
 /// An own address in the gateway's subnet, or else any of its family.
 fn nearest_address(routes: &LinkRoutes, gateway: IpAddr) -> Option<IpAddr> {
     let of_family = routes.addresses.iter().filter(|(own, _)| own.is_ipv4() == gateway.is_ipv4());
@@ -111,7 +138,7 @@ fn nearest_address(routes: &LinkRoutes, gateway: IpAddr) -> Option<IpAddr> {
 
 #[cfg(test)]
 mod tests {
-    use alloc::string::{String, ToString as _};
+    use alloc::string::ToString as _;
 
     use super::*;
 
@@ -128,13 +155,38 @@ mod tests {
 
     fn serving(addresses: &[&str]) -> Floating {
         let mut floating = Floating::default();
-        addresses.iter().for_each(|text| floating.add(text.parse().unwrap()));
+        addresses.iter().for_each(|text| floating.add(text.parse().unwrap(), &[]));
         floating
     }
 
     /// Whom the first two probes ask if both fail.
     fn asked(floating: &Floating, routes: &LinkRoutes) -> [String; 2] {
         [0, 1].map(|turn| floating.choose(routes, turn, |_| false).unwrap().gateway.to_string())
+    }
+
+    #[test]
+    fn a_gateway_in_routes_is_asked_only_without_another_and_from_its_subnet() {
+        let mut floating = Floating::default();
+        floating.add([192, 0, 2, 10].into(), &["default via 192.0.2.253 table 100".into()]);
+        assert_eq!(asked(&floating, &link(&["192.0.2.1"], &[])), ["192.0.2.253"; 2]);
+        assert_eq!(asked(&floating, &link(&["192.0.2.1"], &["192.0.2.254"])), ["192.0.2.254"; 2]);
+        let elsewhere = floating.choose(&link(&["198.51.100.1"], &[]), 0, |_| false);
+        assert_eq!(elsewhere, Err(GatewayProbe::NoDefaultRoute));
+    }
+
+    #[test]
+    fn only_default_routes_name_gateways() {
+        for (route, count) in [
+            ("default via 192.0.2.254", 1),
+            ("to 0.0.0.0/0 via inet6 fe80::1 table 7", 1),
+            ("::/0 nexthop via fd00::1 nexthop via fd00::2", 2),
+            ("default dev eth0", 0),
+            ("10.0.0.0/8 via 192.0.2.254 table default", 0),
+            ("via", 0),
+            ("", 0),
+        ] {
+            assert_eq!(default_gateways(route).len(), count, "{route}");
+        }
     }
 
     #[test]

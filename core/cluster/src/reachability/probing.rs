@@ -11,7 +11,7 @@ use standin_leases::Plant;
 use super::dead_ports::DeadPorts;
 use super::default_route::Found;
 use super::gateway::Need;
-use super::gateway_choice::{Floating, Question};
+use super::gateway_choice::{Floating, Question, Role};
 use super::gateway_reports::{self, Finding, LinkId};
 use super::probation::Probation;
 use super::verdict::Verdict;
@@ -73,7 +73,9 @@ impl Reachability {
         self.floating.clear();
         for one in served {
             for name in &one.interfaces {
-                self.floating.entry(name.clone()).or_default().add(one.address);
+                let link = one.links.iter().find(|link| link.interfaces.contains(name));
+                let routes = link.map_or(&one.routes, |link| &link.routes);
+                self.floating.entry(name.clone()).or_default().add(one.address, routes);
             }
         }
         // A peer knows its interface only for the addresses that it may serve.
@@ -307,8 +309,10 @@ impl Beacons {
             link.unanswered = link.unanswered.wrapping_add(1);
         }
         if let Some(asked) = link.gateway.probed(now, result) {
+            let is_configured = question.is_some_and(|question| question.role == Role::Configured);
             let found = Found {
-                has_default_gateway: matches!(result, GatewayProbe::Reached | GatewayProbe::Silent),
+                has_default_gateway: matches!(result, GatewayProbe::Reached | GatewayProbe::Silent)
+                    && !is_configured,
                 has_own_address: parts.local.has_own_address(interface),
                 may_be_by_commands: it.had_commands_run || it.have_commands_run(parts),
             };
