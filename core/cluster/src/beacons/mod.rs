@@ -334,9 +334,7 @@ impl Beacons {
         quorum: &mut Quorum,
     ) {
         self.ports.heartbeat(from, said.2, quorum.me());
-        if let Some(reports) = datagram::field(said.2, gateway_reports::TAG) {
-            self.gateway_reports_received(now, from, reports, parts.local);
-        }
+        self.gateway_fields_received(now, from, said.2, parts);
         self.holders_outdated |= self.former.caught_up(from);
         let times = self.times(parts);
         if let Some((partner, peer)) =
@@ -346,8 +344,8 @@ impl Beacons {
         }
     }
 
-    /// Appends the tagged fields of a heartbeat.
-    pub(crate) fn put_fields(&self, now: Instant, fields: &mut Vec<u8>) {
+    /// Appends the last tagged fields of a heartbeat, whose fields begin at `start`.
+    pub(crate) fn put_fields(&self, now: Instant, start: usize, fields: &mut Vec<u8>) {
         let reports = self.gateway_reports(now);
         if !reports.is_empty() {
             datagram::put_field(fields, gateway_reports::TAG, &reports);
@@ -356,6 +354,11 @@ impl Beacons {
             self.ports.put_field(fields);
         }
         self.partner.iter().for_each(|partner| partner.put_fields(self.daemon, fields));
+        // A pair has no third node to tell.
+        if self.partner.is_none() {
+            let room = datagram::FIELDS_MAX.saturating_sub(fields.len() - start);
+            self.reachability.relay.put_field(now, room, fields);
+        }
     }
 
     /// A peer's addresses have changed, or this node has got the lease that it needs to trust them.

@@ -97,8 +97,12 @@ impl DeadPorts {
 
     /// Whether a peer should reply to beacons on an interface's link.
     pub(crate) fn expects(&self, peer: IpAddr, interface: &str) -> bool {
-        self.verdicts.contains_key(&peer)
-            && self.absent.get(interface).is_none_or(|nodes| !nodes.contains(&peer))
+        self.verdicts.contains_key(&peer) && !self.is_absent(peer, interface)
+    }
+
+    /// Whether a peer need not be on an interface's link.
+    pub(crate) fn is_absent(&self, peer: IpAddr, interface: &str) -> bool {
+        self.absent.get(interface).is_some_and(|nodes| nodes.contains(&peer))
     }
 
     pub(crate) fn next_deadline(&self) -> Instant {

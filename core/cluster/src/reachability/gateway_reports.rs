@@ -65,21 +65,46 @@ impl Finding {
     }
 }
 
-/// The newest reports, as many as fit.
-pub(crate) fn encode(mut reports: Vec<Report>) -> Vec<u8> {
-    reports.sort_by_key(|report| report.age);
-    let mut bytes = Vec::new();
-    for Report { link, latest, age, while_apart } in reports {
+impl Report {
+    pub(crate) fn to_bytes(self) -> Vec<u8> {
+        let Self { link, latest, age, while_apart } = self;
         let (family, octets) = match link.address {
             IpAddr::V4(address) => (0, address.octets().to_vec()),
             IpAddr::V6(address) => (IPV6, address.octets().to_vec()),
         };
-        if bytes.len() + 4 + octets.len() <= BYTES_MAX {
-            let mut out = Writer::new(&mut bytes);
-            out.u8(family | latest.flag(SILENT, VOUCHES) | while_apart.flag(WAS_SILENT, VOUCHED));
-            out.u8(link.position);
-            out.u16_le(age.0.div_ceil(1_000).try_into().unwrap_or(u16::MAX));
-            out.bytes(&octets);
+        let mut bytes = Vec::new();
+        let mut out = Writer::new(&mut bytes);
+        out.u8(family | latest.flag(SILENT, VOUCHES) | while_apart.flag(WAS_SILENT, VOUCHED));
+        out.u8(link.position);
+        out.u16_le(age.0.div_ceil(1_000).try_into().unwrap_or(u16::MAX));
+        out.bytes(&octets);
+        bytes
+    }
+
+    /// None if it is cut short.
+    pub(crate) fn read(from: &mut Reader<'_>) -> Option<Self> {
+        let [flags, position] = *from.array().ok()?;
+        let age = Duration::from_millis(from.u16_le().ok()?.into());
+        let address = match flags & IPV6 {
+            0 => IpAddr::from(*from.array::<4>().ok()?),
+            _ => IpAddr::from(*from.array::<16>().ok()?),
+        };
+        Some(Self {
+            link: LinkId { address, position },
+            latest: Finding::of(flags, SILENT, VOUCHES),
+            age,
+            while_apart: Finding::of(flags, WAS_SILENT, VOUCHED),
+        })
+    }
+}
+
+/// The newest reports, as many as fit.
+pub(crate) fn encode(mut reports: Vec<Report>) -> Vec<u8> {
+    reports.sort_by_key(|report| report.age);
+    let mut bytes = Vec::new();
+    for entry in reports.into_iter().map(Report::to_bytes) {
+        if bytes.len() + entry.len() <= BYTES_MAX {
+            bytes.extend(entry);
         }
     }
     bytes
@@ -88,20 +113,7 @@ pub(crate) fn encode(mut reports: Vec<Report>) -> Vec<u8> {
 /// The reports up to the first that is cut short.
 pub(crate) fn decode(bytes: &[u8]) -> impl Iterator<Item = Report> {
     let mut from = Reader::new(bytes);
-    core::iter::from_fn(move || {
-        let [flags, position] = *from.array().ok()?;
-        let age = Duration::from_millis(from.u16_le().ok()?.into());
-        let address = match flags & IPV6 {
-            0 => IpAddr::from(*from.array::<4>().ok()?),
-            _ => IpAddr::from(*from.array::<16>().ok()?),
-        };
-        Some(Report {
-            link: LinkId { address, position },
-            latest: Finding::of(flags, SILENT, VOUCHES),
-            age,
-            while_apart: Finding::of(flags, WAS_SILENT, VOUCHED),
-        })
-    })
+    core::iter::from_fn(move || Report::read(&mut from))
 }
 
 #[cfg(test)]

@@ -12,8 +12,8 @@
 //! | The gateway is silent while a pair is apart | isolated | announces again only after 3 and 10 s, and resets nobody; the partner keeps what both hold | their reunion, an answer, or a minute |
 //! | The daemon has started, or a link has returned ([`probation`]) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
 //!
-//! [`probing`] applies the rules of the gateway to all links, [`gateway_choice`] says whom a probe asks, and [`withholding`]
-//! applies the verdicts to this node's offers.
+//! [`probing`] applies the rules of the gateway to all links, [`gateway_choice`] says whom a probe asks, [`relay`] passes
+//! reports on, and [`withholding`] applies the verdicts to this node's offers.
 //! The state of the rules is kept with what it describes: in each link of the beacons, and with the host's addresses.
 
 pub(crate) mod dead_ports;
@@ -24,5 +24,6 @@ pub(crate) mod gateway_reports;
 pub(crate) mod own_addresses;
 pub(crate) mod probation;
 pub(crate) mod probing;
+pub(crate) mod relay;
 pub(crate) mod verdict;
 pub(crate) mod withholding;

@@ -12,8 +12,9 @@ use super::dead_ports::DeadPorts;
 use super::default_route::Found;
 use super::gateway::Need;
 use super::gateway_choice::{Floating, Question, Role};
-use super::gateway_reports::{self, Finding, LinkId};
+use super::gateway_reports::{self, Finding, LinkId, Report};
 use super::probation::Probation;
+use super::relay::{self, Relay};
 use super::verdict::Verdict;
 use crate::addresses::local::LocalAddresses;
 use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
@@ -37,6 +38,8 @@ const PINGS_BEFORE_PROBES: u8 = 8;
 const FIRST_REPLY_WITHIN: Duration = Duration::from_millis(500);
 /// The same after its last reply. It gets no burst of pings while a heartbeat path on the link works.
 const NEXT_REPLY_WITHIN: Duration = Duration::from_secs(10);
+/// The same for a peer without heartbeats, which gets only the regular ping of each second.
+const REPLY_EVERY: Duration = Duration::from_millis(1_300);
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -62,6 +65,8 @@ pub(crate) struct Reachability {
     has_commands: bool,
     #[cfg_attr(feature = "serde", serde(default))]
     had_commands_run: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) relay: Relay,
 }
 
 impl Reachability {
@@ -142,10 +147,14 @@ impl Neighbours<'_> {
             return path().is_some()
                 || !link.is_mutual(now + Duration(parts.pace.timing().grant().0 / 2), at);
         }
-        if !peer.up || peer.state.witness || !self.ports.expects(at, &link.name) {
+        let contact = link.contacts.get(&at);
+        if !peer.up {
+            let has_replied = contact.and_then(|it| it.replied).is_some_and(|at| now.since(at) < REPLY_EVERY);
+            return !has_replied && self.is_unheard_server(link, at, peer);
+        }
+        if peer.state.witness || !self.ports.expects(at, &link.name) {
             return false;
         }
-        let contact = link.contacts.get(&at);
         let is_late = match contact.and_then(|it| it.replied) {
             Some(replied) if replied < peer.up_since && link.gateway.is_silent() => true,
             Some(replied) => now.since(replied.max(peer.up_since)) > NEXT_REPLY_WITHIN,
@@ -153,6 +162,13 @@ impl Neighbours<'_> {
             None => now.since(peer.up_since) > FIRST_REPLY_WITHIN && path() != Some(true),
         };
         is_late || contact.is_some_and(Contact::is_lost) || path() == Some(false)
+    }
+
+    /// Whether a peer without heartbeats may serve on a link, and still runs. Only then could its reports be relayed.
+    fn is_unheard_server(&self, link: &Link, at: IpAddr, peer: &Peer) -> bool {
+        let is_witness = self.parts.settings.config.witnesses.contains(&at);
+        let is_heard = self.parts.peers.iter().any(|(_, other)| other.up && other.still_hears(peer));
+        is_heard && !is_witness && !self.ports.is_absent(at, &link.name)
     }
 
     fn follow(&self, link: &mut Link) {
@@ -353,13 +369,40 @@ impl Beacons {
         local: &LocalAddresses,
     ) {
         for report in gateway_reports::decode(bytes) {
-            for name in interfaces_on(report.link, local) {
-                if let Some(link) = self.links.get_mut(name).filter(|link| link.is_up) {
-                    link.gateway.hear(now, from, &report);
-                }
-            }
+            self.hear_report(now, from, &report, local);
         }
         self.inform_pair_rule(local);
+    }
+
+    /// Takes in a peer's own reports and those that it passes on, given the tagged fields of its newest heartbeat.
+    pub(crate) fn gateway_fields_received(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        fields: &[u8],
+        parts: &Parts<'_>,
+    ) {
+        let reports = datagram::field(fields, gateway_reports::TAG);
+        if let Some(reports) = reports {
+            self.gateway_reports_received(now, from, reports, parts.local);
+        }
+        if let Some(peer) = parts.peers.get(from) {
+            self.reachability.relay.hear(now, peer.member, reports);
+        }
+        for (origin, report) in relay::relayed(fields) {
+            // What comes first-hand is newer.
+            if let Some((at, _)) = parts.peers.by_member(origin).filter(|(_, peer)| !peer.up) {
+                self.hear_report(now, at, &report, parts.local);
+            }
+        }
+    }
+
+    fn hear_report(&mut self, now: Instant, from: IpAddr, report: &Report, local: &LocalAddresses) {
+        for name in interfaces_on(report.link, local) {
+            if let Some(link) = self.links.get_mut(name).filter(|link| link.is_up) {
+                link.gateway.hear(now, from, report);
+            }
+        }
     }
 
     /// Whether a heartbeat with these tagged fields is that of a partner that was cut off from a link where this node was not.

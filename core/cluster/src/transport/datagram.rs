@@ -15,6 +15,8 @@ const MAGIC: [u8; 4] = *b"STDN";
 const COUNTER_MAGIC: [u8; 4] = *b"SERL";
 
 const COUNTER_BYTES: usize = 13;
+/// One byte says how long the fields are.
+pub(crate) const FIELDS_MAX: usize = 255;
 
 /// Precedes the addresses that a grant refuses, between the message and the counter.
 const REFUSED_MAGIC: [u8; 4] = *b"RFSD";
