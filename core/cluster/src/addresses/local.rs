@@ -103,6 +103,9 @@ pub(crate) struct LocalAddresses {
     verdicts: BTreeMap<String, Verdict>,
     #[cfg_attr(feature = "serde", serde(default))]
     own: OwnAddresses,
+    /// When the host last stopped reporting a problem of each interface.
+    #[cfg_attr(feature = "serde", serde(default))]
+    repairs: BTreeMap<String, Instant>,
     /// For each interface, the groups that have members of both families there.
     #[cfg_attr(feature = "serde", serde(default))]
     dual_stack_groups: BTreeMap<String, BTreeSet<String>>,
@@ -162,6 +165,8 @@ impl LocalAddresses {
     /// Takes in a fact about interfaces or addresses. Returns any other.
     pub(crate) fn take_fact(&mut self, cx: &mut Context<'_>, fact: Fact) -> Option<Fact> {
         if let Fact::InterfaceProblems(all) = fact {
+            let repaired = self.reported_problems.keys().filter(|name| !all.contains_key(*name));
+            self.repairs.extend(repaired.map(|name| (name.clone(), cx.now)));
             self.reported_problems = all;
             self.update_problems(cx);
         } else if let Fact::OtherVrfs(all) = fact {

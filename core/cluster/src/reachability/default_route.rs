@@ -54,6 +54,11 @@ impl DefaultRoute {
         }
     }
 
+    /// Whether a listing has a default gateway that the last probe has not found.
+    pub(crate) fn is_news(&self, routes: &LinkRoutes) -> bool {
+        !self.is_expected && !self.needs_probe() && !routes.default_gateways.is_empty()
+    }
+
     pub(crate) fn has_lost_ipv6_route(&self) -> bool {
         self.has_ipv6_route == Some(false)
     }

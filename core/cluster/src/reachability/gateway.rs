@@ -64,6 +64,10 @@ pub(crate) struct Gateway {
     /// The last result, and when its probe was sent.
     last: Option<GatewayProbe>,
     asked: Instant,
+    /// When something on the host last changed that outdates earlier results.
+    changed: Instant,
+    /// When that was a repair. A probe that was running then does not count.
+    repaired: Instant,
     /// The running probe: when it was sent, and who had vouched by then.
     running: Option<(Instant, Option<IpAddr>)>,
     /// How many probes in a row have failed, and when the first of them had.
@@ -110,6 +114,7 @@ impl Gateway {
         let interval = match (self.need, self.last) {
             (Need::None, _) => return Instant::NEVER,
             (_, None) => return Instant::START,
+            _ if self.asked < self.changed => return Instant::START,
             _ if self.demotion.is_none() && self.voucher().is_some() => URGENT_EVERY,
             _ if self.demotion.is_some() || awaits_route => SILENT_EVERY,
             (Need::Routes, _) | (_, Some(GatewayProbe::Absent | GatewayProbe::NoDefaultRoute)) => {
@@ -122,6 +127,23 @@ impl Gateway {
         self.asked + interval
     }
 
+    /// The host has changed at that time, so the next probe is due at once.
+    pub(crate) fn outdate(&mut self, changed: Instant) {
+        self.changed = self.changed.max(changed);
+    }
+
+    pub(crate) fn follow_repair(&mut self, repaired: Instant) {
+        self.repaired = self.repaired.max(repaired);
+        self.outdate(repaired);
+    }
+
+    /// The link has got its first address of a family at that time, and earlier failures may only have been for lack of it.
+    pub(crate) fn forget_failures_before(&mut self, numbered: Instant) {
+        if self.failing_since <= numbered && self.demotion.is_none() {
+            self.failures = 0;
+        }
+    }
+
     pub(crate) fn probing(&mut self, now: Instant) {
         self.running = Some((now, self.voucher()));
     }
@@ -129,6 +151,9 @@ impl Gateway {
     /// Returns when the probe was sent, unless it is no longer awaited.
     pub(crate) fn probed(&mut self, now: Instant, result: GatewayProbe) -> Option<Instant> {
         let (asked, voucher) = self.running.take()?;
+        if asked < self.repaired {
+            return None;
+        }
         self.asked = asked;
         self.last = Some(result);
         if matches!(result, GatewayProbe::Reached | GatewayProbe::OtherReached | GatewayProbe::Absent) {

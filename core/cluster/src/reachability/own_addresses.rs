@@ -56,6 +56,11 @@ impl Reach {
     }
 }
 
+/// The interfaces of these addresses, each with whether the address is of IPv6.
+fn families<'a>(own: impl Iterator<Item = &'a Own>) -> BTreeSet<(String, bool)> {
+    own.map(|(address, name, _)| (name.clone(), address.is_ipv6())).collect()
+}
+
 /// Whether an address is in the network that another one has with this prefix length.
 pub(crate) fn is_in_network(address: IpAddr, other: IpAddr, bits: u8) -> bool {
     Reach::network(address, bits) == Reach::network(other, bits)
@@ -77,6 +82,9 @@ pub(crate) struct OwnAddresses {
     /// The interfaces and families of which the host has an address now.
     #[cfg_attr(feature = "serde", serde(default))]
     present: BTreeSet<(String, bool)>,
+    /// When each interface last got its first address of a family.
+    #[cfg_attr(feature = "serde", serde(default))]
+    first_addresses: BTreeMap<String, Instant>,
     /// When each interface last gained or lost any of the host's addresses.
     #[cfg_attr(feature = "serde", serde(default))]
     changes: BTreeMap<String, Instant>,
@@ -110,6 +118,7 @@ impl OwnAddresses {
         of_node: impl Iterator<Item = IpAddr>,
         lists_routes: bool,
     ) {
+        self.present = families(own.iter());
         self.counted.extend(of_node);
         let mut listings = BTreeSet::new();
         for (address, name, _) in own {
@@ -179,7 +188,11 @@ impl OwnAddresses {
         let serves_ipv4 = |name: &String| self.served.contains_key(&(name.clone(), Reach::Family(false)));
         let numbered = own.iter().filter(|(address, name, _)| address.is_ipv4() || !serves_ipv4(name));
         self.numbered = numbered.map(|(_, name, _)| name.clone()).collect();
-        self.present = own.iter().map(|(address, name, _)| (name.clone(), address.is_ipv6())).collect();
+        let present = families(own.iter().copied());
+        for (name, _) in present.difference(&self.present) {
+            self.first_addresses.insert(name.clone(), now);
+        }
+        self.present = present;
         let counting: Vec<&Own> = own.iter().copied().filter(|one| self.counts(one)).collect();
         let mut lacking = Vec::new();
         for ((name, reach), known) in &mut self.served {
@@ -221,6 +234,10 @@ impl OwnAddresses {
 
     pub(crate) fn last_change(&self, interface: &str) -> Option<Instant> {
         self.changes.get(interface).copied()
+    }
+
+    pub(crate) fn last_first_address(&self, interface: &str) -> Option<Instant> {
+        self.first_addresses.get(interface).copied()
     }
 
     pub(crate) fn is_numbered(&self, interface: &str) -> bool {

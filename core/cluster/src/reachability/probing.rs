@@ -107,6 +107,23 @@ impl Reachability {
 }
 
 impl Link {
+    /// Follows the changes of this host's addresses and uplinks.
+    fn follow_host(&mut self, local: &LocalAddresses) {
+        self.default_route.follow(local, &self.name);
+        if let Some(changed) = local.last_own_change(&self.name) {
+            self.gateway.outdate(changed);
+        }
+        if let Some(repaired) = local.last_repair(&self.name) {
+            self.gateway.follow_repair(repaired);
+        }
+        if let Some(numbered) = local.last_first_address(&self.name) {
+            self.gateway.follow_repair(numbered);
+            if !self.is_cut_off {
+                self.gateway.forget_failures_before(numbered);
+            }
+        }
+    }
+
     fn verdict(&self) -> Option<Verdict> {
         if self.is_cut_off {
             Some(Verdict::CutOff)
@@ -173,7 +190,7 @@ impl Neighbours<'_> {
 
     fn follow(&self, link: &mut Link) {
         let peers = self.parts.peers;
-        link.default_route.follow(self.parts.local, &link.name);
+        link.follow_host(self.parts.local);
         let is_unnumbered = !self.parts.local.has_own_address(&link.name);
         let needs_route = is_unnumbered || link.default_route.may_be_lost();
         let has_peers = peers.iter().next().is_some();
@@ -280,6 +297,16 @@ impl Beacons {
         cx.start(Purpose::ProbeGateway(link.name.clone()), job);
     }
 
+    /// Takes in a listing that follows a change of the link's addresses. A default route may have come later than its address.
+    pub(crate) fn routes_listed(&mut self, now: Instant, interface: &str, routes: &LinkRoutes) {
+        if let Some(link) = self.links.get_mut(interface)
+            && link.default_route.is_news(routes)
+        {
+            link.default_route.doubt();
+            link.gateway.outdate(now);
+        }
+    }
+
     /// Goes on with a probe once the routes of its link are known.
     pub(crate) fn ask_gateway(
         &mut self,
@@ -321,6 +348,7 @@ impl Beacons {
             it.probed = Instant::START;
         }
         let Some(link) = self.links.get_mut(interface) else { return };
+        link.follow_host(parts.local);
         if matches!(result, GatewayProbe::Silent | GatewayProbe::OtherSilent) {
             link.unanswered = link.unanswered.wrapping_add(1);
         }

@@ -232,6 +232,16 @@ impl LocalAddresses {
         self.loaded
     }
 
+    /// When an interface last got its first own address of a family.
+    pub(crate) fn last_first_address(&self, interface: &str) -> Option<Instant> {
+        self.own.last_first_address(interface)
+    }
+
+    /// When the host last stopped reporting a problem of an interface.
+    pub(crate) fn last_repair(&self, interface: &str) -> Option<Instant> {
+        self.repairs.get(interface).copied()
+    }
+
     /// When one of the host's own addresses last came to an interface, or left it.
     pub(crate) fn last_own_change(&self, interface: &str) -> Option<Instant> {
         self.own.last_change(interface)
