@@ -13,6 +13,7 @@ use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::libc;
 use standin_core::cluster::LinkRoutes;
 
+use super::link_layers::find;
 use super::netlink::{Message, Netlink, bytes};
 use super::routes::OWN;
 
@@ -20,6 +21,17 @@ use super::routes::OWN;
 const ROUTES_MAX: usize = 10_000;
 /// A longer listing is used for so many times as long as it has taken.
 const REUSE: u32 = 50;
+
+/// The lengths of `struct rtmsg`, `struct nhmsg` and `struct nexthop_grp`.
+const ROUTE_HEADER: usize = 12;
+const OBJECT_HEADER: usize = 8;
+const GROUP_ENTRY: usize = 8;
+const RTA_NH_ID: u16 = 30;
+const RTM_GETNEXTHOP: u16 = 106;
+const NHA_ID: u16 = 1;
+const NHA_GROUP: u16 = 2;
+const NHA_OIF: u16 = 5;
+const NHA_GATEWAY: u16 = 6;
 
 #[derive(Debug, Default)]
 pub(super) struct NextHops {
@@ -41,18 +53,24 @@ impl NextHops {
         let read = |message: &Message<'_>| {
             let is_early = count.replace(count.get() + 1) < ROUTES_MAX;
             message.body.get(1).filter(|bits| is_early || **bits == 0)?;
-            RouteMessage::parse(message.body).ok().filter(|route| route.header.kind == RouteType::Unicast)
+            let route = RouteMessage::parse(message.body).ok()?;
+            let object = number(message.body.get(ROUTE_HEADER..)?, RTA_NH_ID);
+            (route.header.kind == RouteType::Unicast).then_some((route, object))
         };
         let request = bytes(&RouteMessage::default());
-        let routes = Netlink::open(NETLINK_ROUTE)?.list(libc::RTM_GETROUTE, NLM_F_DUMP, &request, read)?;
+        let mut netlink = Netlink::open(NETLINK_ROUTE)?;
+        let routes = netlink.list(libc::RTM_GETROUTE, NLM_F_DUMP, &request, read)?;
+        let uses_objects = routes.iter().any(|(_, object)| object.is_some());
+        let objects = if uses_objects { Objects::list(&mut netlink) } else { Objects::default() };
         let valid_until = (count.get() > ROUTES_MAX).then(|| began + began.elapsed() * REUSE);
         *self = Self { valid_until, ..Self::default() };
-        for route in routes {
+        for (route, object) in routes {
             // Only its holder has the routes of a floating address, so they cannot decide between nodes.
             let is_default = route.header.destination_prefix_length == 0 && route.header.protocol != OWN;
             self.has_ipv4_default_route |= is_default && route.header.address_family == AddressFamily::Inet;
             self.has_ipv6_default_route |= is_default && route.header.address_family == AddressFamily::Inet6;
-            for hop in next_hops(0, &route.attributes) {
+            let of_object = object.into_iter().flat_map(|id| objects.next_hops(id));
+            for hop in next_hops(0, &route.attributes).into_iter().chain(of_object) {
                 *self.all.entry(hop).or_default() |= is_default;
             }
         }
@@ -70,6 +88,59 @@ impl NextHops {
         routes.has_ipv4_default_route = self.has_ipv4_default_route;
         routes.has_ipv6_default_route = self.has_ipv6_default_route;
     }
+}
+
+/// The kernel's next-hop objects, by their identifiers. With `nexthop_compat_mode = 0`, a route names nothing else.
+#[derive(Debug, Default)]
+struct Objects(BTreeMap<u32, Object>);
+
+#[derive(Debug)]
+enum Object {
+    /// With the index of its interface.
+    Gateway(u32, IpAddr),
+    /// Its members are no groups.
+    Group(Vec<u32>),
+}
+
+impl Objects {
+    fn list(netlink: &mut Netlink) -> Self {
+        let read = |message: &Message<'_>| {
+            let attributes = message.body.get(OBJECT_HEADER..)?;
+            Some((number(attributes, NHA_ID)?, Object::read(attributes)?))
+        };
+        let listed = netlink.list(RTM_GETNEXTHOP, NLM_F_DUMP, &[0; OBJECT_HEADER], read);
+        Self(listed.into_iter().flatten().collect())
+    }
+
+    fn next_hops(&self, id: u32) -> Vec<(u32, IpAddr)> {
+        let gateway = |id: &u32| match self.0.get(id)? {
+            Object::Gateway(index, address) => Some((*index, *address)),
+            Object::Group(_) => None,
+        };
+        if let Some(Object::Group(members)) = self.0.get(&id) {
+            return members.iter().filter_map(gateway).collect();
+        }
+        gateway(&id).into_iter().collect()
+    }
+}
+
+impl Object {
+    fn read(attributes: &[u8]) -> Option<Self> {
+        if let Some(group) = find(attributes, NHA_GROUP) {
+            let ids = group.chunks(GROUP_ENTRY).filter_map(|entry| entry.first_chunk().copied());
+            return Some(Self::Group(ids.map(u32::from_ne_bytes).collect()));
+        }
+        let octets = find(attributes, NHA_GATEWAY)?;
+        let address = match <[u8; 16]>::try_from(octets) {
+            Ok(octets) => IpAddr::from(octets),
+            Err(_) => IpAddr::from(*octets.first_chunk::<4>()?),
+        };
+        Some(Self::Gateway(number(attributes, NHA_OIF)?, address))
+    }
+}
+
+fn number(attributes: &[u8], kind: u16) -> Option<u32> {
+    Some(u32::from_ne_bytes(*find(attributes, kind)?.first_chunk()?))
 }
 
 fn next_hops(mut index: u32, attributes: &[RouteAttribute]) -> Vec<(u32, IpAddr)> {
