@@ -22,7 +22,9 @@ use crate::os::blocking::on_file;
 use crate::os::mutex::lock;
 use crate::runtime::cluster_key::Label;
 
-/// How often the files are read, for the metrics and for the other nodes.
+/// The coarsest times that a file system keeps.
+const TIME_GRANULARITY: Duration = Duration::from_secs(2);
+/// How often the files are compared, for the metrics and for the other nodes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How often the users and certificates that checks need are looked up.
 const HOST_INTERVAL: Duration = Duration::from_secs(60);
@@ -69,6 +71,7 @@ impl Edits {
             sources: Arc::clone(sources),
             keys,
             last: Mutex::default(),
+            compared: Mutex::default(),
             on_host: Mutex::default(),
         };
         self.0.active.replace(Some(Arc::new(baseline)));
@@ -112,7 +115,7 @@ impl Edits {
 }
 
 /// A difference between the files and the active configuration.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Edit {
     warning: Warning,
     /// When the files last changed.
@@ -136,6 +139,8 @@ struct Baseline {
     keys: Vec<Label>,
     /// None while the files are the active ones. Only the comparing thread locks it.
     last: Mutex<Option<Edited>>,
+    /// The files as they were before the last comparison, and its result.
+    compared: Mutex<Option<(Vec<Stamp>, Option<Edit>)>>,
     /// When the files were last checked against this host, and the result.
     on_host: Mutex<Option<(Instant, Option<String>)>>,
 }
@@ -151,8 +156,26 @@ struct Edited {
 }
 
 impl Baseline {
-    /// Blocks.
+    /// Reads the files only if one may have changed. Blocks.
     fn compare(&self) -> Option<Edit> {
+        let stamps = settled_stamps(&self.sources.main.path);
+        let mut compared = lock(&self.compared);
+        if let Some((known, edit)) = &*compared
+            && stamps.as_ref() == Some(known)
+        {
+            return edit.clone();
+        }
+        let edit = self.read_and_compare();
+        // A file that could not be read may be readable next time.
+        let was_read = lock(&self.last).as_ref().is_none_or(|last| last.sources.is_some());
+        *compared = match stamps {
+            Some(stamps) if was_read => Some((stamps, edit.clone())),
+            _ => None,
+        };
+        edit
+    }
+
+    fn read_and_compare(&self) -> Option<Edit> {
         let main = &self.sources.main.path;
         let warning = |file: &Path, valid| Warning::NotReloaded { file: file.display().to_string(), valid };
         // A pipe cannot be read twice.
@@ -209,6 +232,28 @@ impl Baseline {
     }
 }
 
+/// What changes whenever a file is written or replaced: its device, inode, size and change time.
+type Stamp = (u64, u64, u64, SystemTime);
+
+/// The stamps of a main file, its directory of fragments and those. None if one is so new that a second change could have the
+/// same time.
+fn settled_stamps(main: &Path) -> Option<Vec<Stamp>> {
+    let directory = sources::directory(main);
+    let mut paths = sources::fragments(&directory).ok()?;
+    paths.push(main.into());
+    if directory.exists() {
+        paths.push(directory);
+    }
+    let stamp = |path: &PathBuf| {
+        let inode = fs::metadata(path).ok()?;
+        let since_1970 = Duration::new(inode.ctime().try_into().ok()?, inode.ctime_nsec().try_into().ok()?);
+        let changed = UNIX_EPOCH.checked_add(since_1970)?;
+        let is_settled = changed.elapsed().is_ok_and(|age| age > TIME_GRANULARITY);
+        is_settled.then(|| (inode.dev(), inode.ino(), inode.len(), changed))
+    };
+    paths.iter().map(stamp).collect()
+}
+
 /// The files that were changed or added, then those that were changed or removed.
 fn changes<'a>(before: &'a Sources, now: &'a Sources) -> impl Iterator<Item = &'a Path> {
     let not_in = |other: &Sources, one: &Source| !other.all().any(|same| same == one);
@@ -256,6 +301,7 @@ mod tests {
             sources: sources.into(),
             keys: Vec::new(),
             last: Mutex::default(),
+            compared: Mutex::default(),
             on_host: Mutex::default(),
         };
         let changed =
