@@ -15,8 +15,8 @@ use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
 use crate::settings::Layout;
 
-const GATEWAY: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 18, 255, 254));
-const IPV6_GATEWAY: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfd01, 0, 0, 0, 0, 0, 0, 1));
+pub(crate) const GATEWAY: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 18, 255, 254));
+pub(crate) const IPV6_GATEWAY: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfd01, 0, 0, 0, 0, 0, 0, 1));
 
 /// The own IPv6 address of a dual-stack host. It is in the network of the usual floating ones.
 pub(crate) fn own_ipv6_address(host: u32) -> IpAddr {
@@ -43,6 +43,12 @@ pub(crate) fn has_own_address(world: &World<impl Simulated>, host: HostId, inter
     there.any(|it| {
         is_own(it.address, host) || world.original_of(host).is_some_and(|of| is_own(it.address, of))
     })
+}
+
+/// Whether a dual-stack host has lost its own IPv6 address.
+pub(crate) fn lacks_own_ipv6_address(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
+    let HostId(of) = world.original_of(host).unwrap_or(host);
+    layout.dual_stack && !world.host(host).kernel.holds(own_ipv6_address(of))
 }
 
 /// Whether a host has a default route of IPv4. That of IPv6 comes from the router, and is never lost.

@@ -24,7 +24,7 @@ pub(super) fn cluster(number: u64) -> Setup {
     let nodes = pick(rng, &[2, 3]);
     let mut settings = vec![("vips", pick(rng, &["1", "1", "2", "2", "1+1"]))];
     let failback = [("return-home", "true"), ("return-home-after", pick(rng, &["0s", "0s", "1s"]))];
-    let options: [(u32, &[_]); 7] = [
+    let options: [(u32, &[_]); 8] = [
         (if nodes == 3 { 50 } else { 0 }, &[("witnesses", "n2")]),
         (55, &[("networks", "1")]),
         (10, &[("fence", "guard")]),
@@ -32,6 +32,7 @@ pub(super) fn cluster(number: u64) -> Setup {
         (35, &failback),
         (40, &[CHECK]),
         (25, &[UNIT]),
+        (30, &[("dual-stack", "true")]),
     ];
     for (percent, option) in options {
         if chance(rng, percent) {

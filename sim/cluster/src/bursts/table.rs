@@ -23,7 +23,7 @@ pub(super) const CLIENTS: &str = "clients";
 const ROUTES: &str = "routes";
 const ELIGIBILITY: &str = "eligibility";
 
-pub(super) static KINDS: [Kind; 28] = [
+pub(super) static KINDS: [Kind; 29] = [
     lasting("power", "power-off HOST", "power-on HOST", &[DAEMON]),
     lasting("crash", "crash HOST", "start HOST", &[DAEMON]),
     lasting("stop", "stop HOST", "start HOST", &[DAEMON]),
@@ -68,6 +68,13 @@ pub(super) static KINDS: [Kind; 28] = [
     lasting("gateway", "gateway-ignore HOST", "gateway-answer HOST", &[]),
     lasting("beacons", "beacons-drop HOST", "beacons-pass HOST", &[]),
     lasting("disk", "disk-full HOST", "disk-free HOST", &[]),
+    // The second address is an autoconfigured one.
+    lasting(
+        "alias",
+        "address-add HOST public 203.0.113.7/24 and address-add HOST public 2001:db8::7/64",
+        "address-del HOST 203.0.113.7 and address-del HOST 2001:db8::7",
+        &[],
+    ),
 ];
 
 const fn lasting(
@@ -90,6 +97,7 @@ pub(super) fn named(name: &str) -> Option<&'static Kind> {
 impl Kind {
     /// Whether it commonly strikes all hosts at once.
     pub(super) fn can_strike_all(&self) -> bool {
-        ["power", "pause", "restart", "cable", "service", "reload", "gateway", "beacons"].contains(&self.name)
+        ["power", "pause", "restart", "cable", "service", "reload", "gateway", "beacons", "alias"]
+            .contains(&self.name)
     }
 }

@@ -5,6 +5,7 @@ use standin_sim_engine::kit_helpers::usual_address;
 use standin_sim_engine::world::ids::{HostId, Net};
 
 use super::script::{Script, without};
+use crate::reach;
 
 pub(super) const NAME: &str = "lasting-fault";
 const STREAM: u64 = 1_151;
@@ -32,6 +33,9 @@ pub(super) fn lasting_faults(it: &mut Script<'_>) {
         match (it.rng.below(8), it.config().checks.iter().find(|check| check.serve_last)) {
             (0 | 1, Some(check)) => {
                 it.during(&apart, |it| it.during(&format!("check-fail {host} {}", check.name), Script::rest));
+            }
+            (1, None) if it.layout.dual_stack => {
+                it.during(&format!("address-del {host} {}", reach::own_ipv6_address(host.0)), meanwhile);
             }
             (2, _) => it.during(
                 &format!("address-del {host} {}", usual_address(Net::Public, false, host.0)),

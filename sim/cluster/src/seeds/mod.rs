@@ -14,6 +14,7 @@ mod families;
 mod first;
 mod force;
 mod green_light;
+mod harmless_addresses;
 mod lasting;
 mod leaders;
 mod lost_lists;
@@ -72,7 +73,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 75] = [
+const SEQUENCES: [Sequence; 76] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -196,6 +197,7 @@ const SEQUENCES: [Sequence; 75] = [
     sequence(pair_changes::NAME, |_| 0, pair_changes::change_pair),
     sequence(lasting::NAME, |_| 0, lasting::lasting_faults),
     sequence(dense_changes::NAME, |_| 0, dense_changes::dense_change),
+    sequence(harmless_addresses::NAME, |_| 0, harmless_addresses::harmless_addresses),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -243,6 +245,7 @@ pub(super) fn draw_sequences(
     leaders::draw(&mut script, rng.clone().bits(), &allowed);
     lasting::draw(&mut script, rng.clone().bits(), &allowed);
     dense_changes::draw(&mut script, rng.clone().bits(), &allowed);
+    harmless_addresses::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

@@ -12,6 +12,7 @@ use super::super::options::{HOOKS, OPTIONS};
 use super::super::settings::{HOST_SETTINGS, Layout};
 use super::script::{first_nodes, joined, sample, without};
 use super::{Restraint, address_checks, address_nodes, claims};
+use crate::reach;
 
 /// The numbers of hosts. Those that are no nodes are spares; they cost nothing until they are added.
 pub(crate) const HOSTS: [u32; 8] = [2, 3, 3, 4, 4, 5, 5, 7];
@@ -62,7 +63,7 @@ const STAGES: [&[Row]; 5] = [
             let address = it.address(rng)?;
             Some(format!(
                 "{address} default via {} table 100{}",
-                if address.is_ipv4() { "10.1.0.1" } else { "fd01::1" },
+                if address.is_ipv4() { reach::GATEWAY } else { reach::IPV6_GATEWAY },
                 // By the address, so that it takes no draw.
                 if address.to_string().ends_with(['0', '2', '5']) { " metric $STANDIN_METRIC" } else { "" }
             ))
@@ -119,6 +120,9 @@ const STAGES: [&[Row]; 5] = [
                 it.layout.interfaces.len() > 1 || !it.layout.files[0].additional_addresses.is_empty();
             if needs_two { None } else { word("1") }
         }),
+        ("dual-stack", 30, |_, _| word("true")),
+        ("routed-elsewhere", 6, |rng, it| Some(pick(rng, it.nodes).to_string())),
+        ("holder-route", 20, |_, it| it.layout.files[0].hooks.address_up.as_ref().and_then(|_| word("true"))),
     ],
 ];
 

@@ -40,6 +40,7 @@ struct Port {
     reaches_gateway: bool,
     /// An interface with a carrier lacks the host's own address.
     lacks_own_address: bool,
+    lacks_own_ipv6_address: bool,
     lacks_default_route: bool,
     dropped: Dropped,
 }
@@ -108,6 +109,7 @@ impl ClientLink {
                 lacks_default_route: faults.lacks_default_route
                     || layout.holder_route
                     || layout.routed_elsewhere.contains(&host),
+                lacks_own_ipv6_address: reach::lacks_own_ipv6_address(layout, world, host),
                 lacks_own_address: layout
                     .interfaces
                     .iter()
@@ -203,7 +205,8 @@ impl ClientLink {
     }
 
     pub(crate) fn lacks_own_address(&self, host: HostId) -> bool {
-        self.ports[host.index()].value.lacks_own_address
+        let port = self.ports[host.index()].value;
+        port.lacks_own_address || port.lacks_own_ipv6_address
     }
 
     /// Whether a host's gateway is silent, while another that it misses reaches that. Once it `has_been`, that lasts until
