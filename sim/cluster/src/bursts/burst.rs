@@ -69,7 +69,10 @@ impl Burst {
         let mut findings = Vec::new();
         guarded(|| {
             let mut player = settled(&self.setup).expect("its settings have been checked");
-            player.play(&steps(self.setup.nodes, &self.lines()));
+            // A scenario needs a step, but shrinking may have left none.
+            if !self.faults.is_empty() {
+                player.play(&steps(self.setup.nodes, &self.lines()));
+            }
             player.run_until(self.end);
             findings = player.findings();
         })?;

@@ -176,7 +176,9 @@ fn a_hook_that_starts_too_early_or_fails_unseen_is_found() {
 
 #[test]
 fn a_split_group_is_found() {
-    let mut cluster = CalmCluster::new(&[("groups", "10.1.0.10+10.1.0.11"), ("return-home", "true")]);
+    // After a secret move, destroyed sockets would be found first.
+    let settings = [("groups", "10.1.0.10+10.1.0.11"), ("return-home", "true"), ("keep-connections", "0s")];
+    let mut cluster = CalmCluster::new(&settings);
     cluster.act("edit all groups none and sighup all");
     cluster.pass_secretly();
     cluster.act("status n0");
