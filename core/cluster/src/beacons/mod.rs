@@ -403,6 +403,8 @@ impl Beacons {
     /// Sends the beacons that are due. To be called last with each input.
     pub(crate) fn send(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>, quorum: &Quorum) {
         let (now, leases, times) = (cx.now, quorum.leases(), self.times(parts));
+        // The last heartbeat of this input may have reported other lists than those that were followed.
+        self.frames_outdated |= self.followed.lists != Some(leases.lists_revision());
         let has_changed = core::mem::take(&mut self.frames_outdated) && self.pack_frames(now, parts, quorum);
         let rule = self.partner.as_ref().map(|partner| &partner.rule);
         let gives_notice = rule.is_some_and(PairRule::gives_notice);
