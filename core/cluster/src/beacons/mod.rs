@@ -283,6 +283,7 @@ impl Beacons {
                 local.configured(address).is_some_and(|it| it.interfaces.iter().any(is_back))
             });
             self.rivals.ask(now);
+            self.links.values_mut().filter(|link| is_back(&link.name)).for_each(Link::problem_ended);
         }
         if let Some(partner) = &mut self.partner {
             let has_carrier = |name| working.contains_key(name);

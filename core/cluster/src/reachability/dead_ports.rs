@@ -256,7 +256,11 @@ impl Beacons {
             let is_suspect = is_outnumbered || is_isolated;
             let (link, plants) = (&mut *links[at], parts.settings.plants);
             link.is_suspect = is_suspect;
-            let lacks_gateway = link.gateway.is_missing() || plants.has(Plant::GatewayIsIgnored);
+            link.follow_host(parts.local);
+            // Failures from before a repair begin no demotion.
+            let is_current = link.is_cut_off || !link.gateway.awaits_first_result();
+            let lacks_gateway =
+                link.gateway.is_missing() && is_current || plants.has(Plant::GatewayIsIgnored);
             link.recheck_old_losses(cx.now, is_outnumbered);
             let is_confirmed = link.is_cut_off
                 || link.contacts.iter().any(|(at, it)| {

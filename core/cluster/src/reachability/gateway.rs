@@ -243,6 +243,11 @@ impl Gateway {
             || self.failures >= FAILURES_IF_OUTNUMBERED
     }
 
+    /// Whether the host has been repaired since the last result.
+    pub(crate) fn awaits_first_result(&self) -> bool {
+        self.asked < self.repaired
+    }
+
     /// Whether more than a single probe of the default gateway was lost.
     pub(crate) fn is_silent(&self) -> bool {
         self.last == Some(GatewayProbe::Silent) && self.failures > 1

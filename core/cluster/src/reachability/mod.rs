@@ -10,7 +10,7 @@
 //! | Five probes of the [`gateway`] fail, and between two of them a peer that is missed on the link gets an answer | cut off | last resort for that interface's groups | an answer of the gateway, or of that peer |
 //! | Pings show that this node is on the smaller side of its link, and no next hop answers ([`dead_ports`]) | cut off | the same | a reply, or an answer of a next hop |
 //! | The gateway is silent while a pair is apart | isolated | announces again only after 3 and 10 s, and resets nobody; the partner keeps what both hold | their reunion, an answer, or a minute |
-//! | The daemon has started, or a link has returned ([`probation`]) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
+//! | The daemon has started, or a link works again ([`probation`]) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
 //!
 //! [`probing`] applies the rules of the gateway to all links, [`gateway_choice`] says whom a probe asks, [`relay`] passes
 //! reports on, and [`withholding`] applies the verdicts to this node's offers.

@@ -1,4 +1,4 @@
-//! After a start, an isolation or a carrier's return, a node takes no address from a peer until the link has shown that it works.
+//! After a start, an isolation, or the return of a carrier or an own address, a node takes no address from a peer until the link has shown that it works.
 //!
 //! Mostly the first reply shows that, if the host still has its default route. Otherwise failback could be quicker than the rule of the [gateway](super::gateway).
 
@@ -9,8 +9,9 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
 
-use crate::beacons::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
+use crate::beacons::link::Link;
+use crate::beacons::{Beacons, Parts};
 use crate::changes::Changed;
 use crate::transport::peers::Peers;
 
@@ -30,6 +31,15 @@ pub(crate) enum Probation {
 impl Probation {
     pub(crate) const fn is_running(self) -> bool {
         matches!(self, Self::Until(_))
+    }
+}
+
+impl Link {
+    /// A problem of the interface has ended. If that was a lost address, the verdict on its route may be still to come.
+    pub(crate) fn problem_ended(&mut self) {
+        if self.probation == Probation::Over && self.default_route.may_be_lost() {
+            self.probation = Probation::Pending;
+        }
     }
 }
 

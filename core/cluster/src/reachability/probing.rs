@@ -108,7 +108,7 @@ impl Reachability {
 
 impl Link {
     /// Follows the changes of this host's addresses and uplinks.
-    fn follow_host(&mut self, local: &LocalAddresses) {
+    pub(super) fn follow_host(&mut self, local: &LocalAddresses) {
         self.default_route.follow(local, &self.name);
         if let Some(changed) = local.last_own_change(&self.name) {
             self.gateway.outdate(changed);
