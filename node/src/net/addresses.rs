@@ -7,6 +7,7 @@ use std::io;
 use std::net::IpAddr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressHeaderFlags, AddressMessage};
 use netlink_sys::protocols::NETLINK_ROUTE;
@@ -20,6 +21,9 @@ use super::kernel_state::{Kernel, Key, is_secondary};
 use super::link_scope::is_among;
 use super::netlink::{Change, Link, Netlink, address_message, flags, is_usable, local, set_options};
 use super::packet_fence::FencedInterfaces;
+
+/// How often connection tracking is searched while translated connections use an address. A large table takes long.
+const TRANSLATIONS_EVERY: Duration = Duration::from_secs(30);
 
 /// Puts addresses on interfaces; how each went. An address that is there and does not answer, because it is being checked
 /// for duplicates or failed that, is put on anew.
@@ -142,10 +146,13 @@ pub(super) fn restore_options(
 /// one is the source of outgoing connections. All have to be added anew, or the next of them would take its place.
 /// None while masqueraded connections use one of them: the kernel forgets those when their address is deleted.
 fn ahead_of_own_address<'a>(
-    kernel: &Kernel,
+    kernel: &mut Kernel,
     held: &'a [Placed],
     floating: &BTreeSet<IpAddr>,
 ) -> Vec<&'a Placed> {
+    if kernel.translation_seen.is_some_and(|at| at.elapsed() < TRANSLATIONS_EVERY) {
+        return Vec::new();
+    }
     let secondaries = kernel
         .state
         .addresses
@@ -164,8 +171,14 @@ fn ahead_of_own_address<'a>(
         }
         let addresses = beside.iter().map(|at| at.address).collect();
         // Without promotion the host's address would go too, and its routes with it.
-        if !conntrack::is_any_a_translated_source(&addresses) && try_to_promote_secondaries(index) {
+        if !try_to_promote_secondaries(index) {
+            continue;
+        }
+        if !conntrack::is_any_a_translated_source(&addresses) {
             return beside;
+        }
+        if kernel.translation_seen.replace(Instant::now()).is_none() {
+            tracing::info!(%own, "this address stays secondary to a floating one while translated connections use that");
         }
     }
     Vec::new()

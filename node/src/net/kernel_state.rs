@@ -76,6 +76,8 @@ pub(crate) struct Kernel {
     pub(super) fence: Option<Arc<FencedInterfaces>>,
     /// What tools are to call addresses.
     pub(super) labels: BTreeMap<IpAddr, String>,
+    /// When translated connections last kept addresses from being reordered.
+    pub(super) translation_seen: Option<std::time::Instant>,
 }
 
 impl Kernel {
@@ -93,6 +95,7 @@ impl Kernel {
             expiring: false,
             fence: None,
             labels: BTreeMap::new(),
+            translation_seen: None,
         })
     }
 

@@ -69,12 +69,16 @@ impl DefaultRoute {
             let is_holders = self.was_absent && found.may_be_by_commands;
             self.is_expected |= !is_holders;
             self.was_absent = is_holders;
-        } else if found.has_own_address {
+        } else if found.has_own_address && !found.may_be_by_commands {
             self.was_absent = !self.is_expected;
         }
         if !self.is_expected || !matches!(result, GatewayProbe::NoDefaultRoute) {
             self.checked = Some(asked);
         }
+    }
+
+    pub(crate) const fn is_expected(&self) -> bool {
+        self.is_expected
     }
 
     pub(crate) const fn needs_probe(&self) -> bool {

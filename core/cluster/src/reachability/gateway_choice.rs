@@ -58,11 +58,12 @@ impl Floating {
     }
 
     /// The question after so many have gone `unanswered` on the link, or the result if there is nobody to ask. No address that
-    /// `is_ours` counts as a gateway.
+    /// `is_ours` counts as a gateway. If the host `expects_route` there, no gateway in `routes` hides the loss of that.
     pub(crate) fn choose(
         &self,
         routes: &LinkRoutes,
         unanswered: usize,
+        expects_route: bool,
         is_ours: impl Fn(IpAddr) -> bool,
     ) -> Result<Question, GatewayProbe> {
         let is_numbered = routes.addresses.keys().any(|own| match own {
@@ -70,8 +71,12 @@ impl Floating {
             IpAddr::V6(own) => !own.is_unicast_link_local() && !self.has_ipv4,
         });
         let lacks_ipv4_route = self.has_ipv4 && !routes.has_ipv4_default_route;
+        let relies_on_routes = !self.gateways.is_empty() && !expects_route;
+        // The default route then comes with the address, and its absence is no fault.
+        let without_route =
+            if relies_on_routes { GatewayProbe::Absent } else { GatewayProbe::NoDefaultRoute };
         if lacks_ipv4_route && !is_numbered {
-            return Err(GatewayProbe::NoDefaultRoute);
+            return Err(without_route);
         }
         // An IPv6 gateway is of no use to the clients of an IPv4 address.
         let is_of_use = |hop: &IpAddr| hop.is_ipv4() || !lacks_ipv4_route;
@@ -79,8 +84,8 @@ impl Floating {
         let defaults: Vec<IpAddr> = routes.default_gateways.iter().copied().filter(is_gateway).collect();
         let is_near =
             |hop: &IpAddr| routes.addresses.iter().any(|(own, bits)| is_in_network(*hop, *own, *bits));
-        let configured: Vec<IpAddr> =
-            self.gateways.iter().copied().filter(is_gateway).filter(is_near).collect();
+        let is_asked = |hop: &IpAddr| relies_on_routes && is_gateway(hop) && is_near(hop);
+        let configured: Vec<IpAddr> = self.gateways.iter().copied().filter(is_asked).collect();
         let others: Vec<IpAddr> = routes.next_hops.iter().copied().filter(is_of_use).collect();
 
         // The gateway of one family may answer although the other is blocked.
@@ -93,7 +98,7 @@ impl Floating {
         ];
         let Some((role, hops)) = candidates.into_iter().find(|(_, hops)| !hops.is_empty()) else {
             let has_route = routes.has_ipv4_default_route || routes.has_ipv6_default_route && !self.has_ipv4;
-            return Err(if has_route { GatewayProbe::Absent } else { GatewayProbe::NoDefaultRoute });
+            return Err(if has_route { GatewayProbe::Absent } else { without_route });
         };
         let gateway = hops[unanswered % hops.len().min(GATEWAYS_MAX)];
         let source = nearest_address(routes, gateway);
@@ -161,7 +166,7 @@ mod tests {
 
     /// Whom the first two probes ask if both fail.
     fn asked(floating: &Floating, routes: &LinkRoutes) -> [String; 2] {
-        [0, 1].map(|turn| floating.choose(routes, turn, |_| false).unwrap().gateway.to_string())
+        [0, 1].map(|turn| floating.choose(routes, turn, false, |_| false).unwrap().gateway.to_string())
     }
 
     #[test]
@@ -170,8 +175,10 @@ mod tests {
         floating.add([192, 0, 2, 10].into(), &["default via 192.0.2.253 table 100".into()]);
         assert_eq!(asked(&floating, &link(&["192.0.2.1"], &[])), ["192.0.2.253"; 2]);
         assert_eq!(asked(&floating, &link(&["192.0.2.1"], &["192.0.2.254"])), ["192.0.2.254"; 2]);
-        let elsewhere = floating.choose(&link(&["198.51.100.1"], &[]), 0, |_| false);
-        assert_eq!(elsewhere, Err(GatewayProbe::NoDefaultRoute));
+        let elsewhere = floating.choose(&link(&["198.51.100.1"], &[]), 0, false, |_| false);
+        assert_eq!(elsewhere, Err(GatewayProbe::Absent));
+        let after_a_loss = floating.choose(&link(&["192.0.2.1"], &[]), 0, true, |_| false);
+        assert_eq!(after_a_loss, Err(GatewayProbe::NoDefaultRoute));
     }
 
     #[test]

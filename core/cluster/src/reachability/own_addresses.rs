@@ -193,17 +193,19 @@ impl OwnAddresses {
             self.first_addresses.insert(name.clone(), now);
         }
         self.present = present;
-        let counting: Vec<&Own> = own.iter().copied().filter(|one| self.counts(one)).collect();
+        let counting: BTreeSet<IpAddr> = own.iter().filter(|one| self.counts(one)).map(|one| one.0).collect();
         let mut lacking = Vec::new();
         for ((name, reach), known) in &mut self.served {
             let there =
                 || own.iter().filter(|(address, on, _)| on == name && address.is_ipv6() == reach.is_ipv6());
-            // Once an address is expected, any other can stand in for it.
-            let is_expected = !known.is_empty() || there().any(|one| counting.contains(one));
-            if is_expected && there().any(|(address, _, bits)| reach.is_given_by(*address, *bits)) {
+            if there()
+                .any(|(address, _, bits)| reach.is_given_by(*address, *bits) && counting.contains(address))
+            {
                 *known = there().map(|(address, ..)| *address).collect();
             } else if there().any(|(address, ..)| known.contains(address)) {
                 known.clear();
+            } else if matches!(reach, Reach::Family(_)) && there().next().is_some() {
+                // A new address has replaced the expected one, and may not have its route yet.
             } else if !known.is_empty() && is_up(name) {
                 lacking.push((name.clone(), reach.is_ipv6()));
             }

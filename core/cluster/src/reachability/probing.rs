@@ -320,7 +320,8 @@ impl Beacons {
         };
         link.default_route.listed(routes);
         let floating = self.reachability.floating.entry(interface.clone()).or_default();
-        match floating.choose(routes, link.unanswered, |hop| parts.settings.is_cluster_address(hop)) {
+        let is_ours = |hop| parts.settings.is_cluster_address(hop);
+        match floating.choose(routes, link.unanswered, link.default_route.is_expected(), is_ours) {
             Ok(question) => {
                 self.reachability.question = Some(question);
                 self.reachability.probed = cx.now;
