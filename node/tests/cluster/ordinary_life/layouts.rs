@@ -19,13 +19,15 @@ pub(super) struct Layout {
     /// Further commands of `address-up` and `address-down`.
     pub(super) hooks: [&'static str; 2],
     pub(super) fails_back: bool,
+    /// The options of a `[[check]]`, if there is one.
+    pub(super) check: &'static str,
     /// The router advertises itself and a prefix, and the client also connects to `fd00::53`.
     pub(super) is_dual_stack: bool,
     /// A further host, on `eth0`, connects to the client through the floating gateway 10.77.0.100.
     pub(super) masquerades: bool,
 }
 
-const PAIR: Layout = Layout {
+pub(super) const PAIR: Layout = Layout {
     name: "",
     nodes: &["10.77.0.1", "10.77.0.2"],
     has_witness: false,
@@ -35,6 +37,7 @@ const PAIR: Layout = Layout {
     group_member: None,
     hooks: ["", ""],
     fails_back: false,
+    check: "",
     is_dual_stack: false,
     masquerades: false,
 };

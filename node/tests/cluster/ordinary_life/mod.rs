@@ -4,9 +4,11 @@
 
 mod advertiser;
 mod events;
+mod faults;
 mod flow;
 mod layouts;
 mod site;
+mod upgrades;
 
 use std::time::Duration;
 

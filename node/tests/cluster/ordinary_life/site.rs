@@ -6,7 +6,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Observer, Options, Testbed};
+use standin_testbed::{Network, Observer, Options, Program, Testbed};
 
 use super::advertiser::{Advertiser, PREFIX};
 use super::flow::{Flow, listen};
@@ -47,9 +47,14 @@ pub(super) struct Site {
 impl Site {
     /// Creates the hosts, and starts their daemons.
     pub(super) fn start(layout: &'static Layout) -> Self {
+        Self::start_with(layout, layout.name, &standind())
+    }
+
+    /// The same with another daemon, and in namespaces of this name.
+    pub(super) fn start_with(layout: &'static Layout, name: &str, daemon: &Program) -> Self {
         let hosts = layout.nodes.len() + usize::from(layout.masquerades);
-        let options = Options { public: 1, ..Options::new(hosts, &standind()) };
-        let bed = Testbed::without_ctdb(&unique(layout.name), &options).unwrap();
+        let options = Options { public: 1, ..Options::new(hosts, daemon) };
+        let bed = Testbed::without_ctdb(&unique(name), &options).unwrap();
         bed.add_router().unwrap();
         bed.write_files(&file(layout)).unwrap();
         let _observer = Observer::start(&bed).unwrap();
@@ -94,6 +99,11 @@ impl Site {
 
     pub(super) fn on_router(&self, script: &str) {
         self.bed.inside_router(|| run(script)).unwrap();
+    }
+
+    /// A node's switch port on the clients' network stops forwarding, and keeps its carrier.
+    pub(super) fn kill_port(&self, node: usize) {
+        self.bed.partition(Network::Public, &[&[], &[node]]).unwrap();
     }
 
     pub(super) fn advertise_prefix(&mut self) {
@@ -170,6 +180,9 @@ fn file(layout: &Layout) -> String {
     }
     if layout.fails_back {
         text += "[placement]\nreturn-home = true\nreturn-home-after = '1s'\n";
+    }
+    if !layout.check.is_empty() {
+        text += &format!("[[check]]\n{}\n", layout.check);
     }
     text += "[commands]\n";
     // Not `node-lost`: it is meant to run when a standby fails.

@@ -15,7 +15,7 @@ use crate::transcript;
 const OLDEST: &str = "908dc854";
 
 /// The daemon of an earlier release.
-fn release(commit: &str) -> Program {
+pub(crate) fn release(commit: &str) -> Program {
     let built = || Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("releases");
     let path =
         std::env::var_os("STANDIN_RELEASES").map_or_else(built, PathBuf::from).join(commit).join("standind");
