@@ -115,7 +115,7 @@ fn second_heartbeat_path() {
     reader.wait_until_healthy();
     reader.follow_text(&section("guides/network.md", "A second heartbeat path"));
     reader.wait_until_healthy();
-    reader.follow_text(&section("guides/network.md", "Check the gateway"));
+    reader.follow_text(&section("guides/reachability.md", "Ping the gateway"));
 }
 
 #[test]

@@ -110,11 +110,14 @@ impl Question {
     /// What the probe has found, given the host's `answer`.
     pub(crate) fn result(&self, answer: GatewayProbe) -> GatewayProbe {
         let is_other = self.role == Role::Other;
-        match answer {
-            GatewayProbe::Reached if is_other || !self.is_numbered => GatewayProbe::OtherReached,
-            // A router among this host's guests answers behind a dead port too.
-            GatewayProbe::OtherReached | GatewayProbe::Silent if is_other => GatewayProbe::OtherSilent,
-            same => same,
+        // A router among this host's guests answers behind a dead port too.
+        let is_unanswered = matches!(answer, GatewayProbe::OtherReached | GatewayProbe::Silent);
+        if answer == GatewayProbe::Reached && (is_other || !self.is_numbered) {
+            GatewayProbe::OtherReached
+        } else if is_unanswered && is_other {
+            GatewayProbe::OtherSilent
+        } else {
+            answer
         }
     }
 }
