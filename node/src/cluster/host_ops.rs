@@ -348,6 +348,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::SendBeacon(beacon) => self.beacons.send(&beacon),
             Job::FlushBeacons => self.spawn(job, self.beacons.flush().map(|()| Done::Finished)),
+            Job::ProbeGateway { .. } => {
+                unreachable!("the daemon leaves the choice of a gateway to its machine")
+            }
             Job::ListRoutes(interface) => {
                 let floating = Arc::clone(&self.active.floating);
                 let listing = self.work.route_lister.clone().list(kernel.net, interface, floating);
@@ -438,7 +441,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 self.extension.activated(&self.active.file.own_part(Some(self.address)), false);
             } else if let Fact::Host(host::Fact::Appeared(place)) = fact
                 && place.address.is_ipv4()
-                && !self.active.addresses.floating.contains(&place.address)
+                && !self.active.floating.contains(&place.address)
             {
                 self.work.upkeep.hasten();
             }

@@ -112,7 +112,7 @@ impl Netlink {
         loop {
             self.receive(|message| match message.kind {
                 NLMSG_DONE | NLMSG_ERROR => _ = result.get_or_insert(message.verdict().map(|()| false)),
-                _ if matches(&message) => result = Some(Ok(true)),
+                _ if matches(message) => result = Some(Ok(true)),
                 _ => {}
             })?;
             if let Some(result) = result {

@@ -17,8 +17,8 @@ use standin_testbed::{assert_in_time, comes_true, test_has, usable};
 use self::events::{EVENTS, Event};
 use self::flow::Flow;
 use self::layouts::Layout;
-use self::site::{ADDRESS, HOLDER, STANDBY, Site};
-use crate::common::bed::{assert_unless_stalled, wait};
+use self::site::{HOLDER, STANDBY, Site};
+use crate::common::bed::assert_unless_stalled;
 use crate::{LIMIT, STANDIN, wait_out_start_up, wait_until_healthy};
 
 /// How long a cluster is watched after an event. Its slowest reaction, to a silent gateway, takes 3.5 s.
