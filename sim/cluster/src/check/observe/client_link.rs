@@ -42,12 +42,18 @@ struct Port {
     lacks_own_address: bool,
     lacks_own_ipv6_address: bool,
     lacks_default_route: bool,
+    /// It may have no gateway on the link. That is no fault.
+    is_routed_differently: bool,
     dropped: Dropped,
 }
 
 impl Port {
+    const fn has_lost_route(self) -> bool {
+        self.lacks_own_address || self.lacks_default_route
+    }
+
     const fn can_probe(self) -> bool {
-        !self.lacks_own_address && !self.lacks_default_route
+        !self.has_lost_route() && !self.is_routed_differently
     }
 }
 
@@ -106,9 +112,8 @@ impl ClientLink {
                 has_beacons: is_on && layout.interfaces.iter().any(passes),
                 is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
                 reaches_gateway: reach::reaches_gateway(layout, world, host),
-                lacks_default_route: faults.lacks_default_route
-                    || layout.holder_route
-                    || layout.routed_elsewhere.contains(&host),
+                lacks_default_route: faults.lacks_default_route,
+                is_routed_differently: layout.holder_route || layout.routed_elsewhere.contains(&host),
                 lacks_own_ipv6_address: reach::lacks_own_ipv6_address(layout, world, host),
                 lacks_own_address: layout
                     .interfaces
@@ -216,7 +221,7 @@ impl ClientLink {
         let mut others = (0..).map(HostId).zip(&self.ports).filter(|(other, _)| *other != host);
         (!own.reaches_gateway || !own.can_probe())
             && others.any(|(other, Since { value: port, .. })| {
-                let is_missed = !own.can_probe()
+                let is_missed = own.has_lost_route()
                     || !port.is_present
                     || self.passage(host, other).value > Passage::Lossy
                     || has_paths && self.paths[host.index()][other.index()] != Link::Clear;
