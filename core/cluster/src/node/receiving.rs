@@ -35,6 +35,7 @@ impl Node {
                     self.execute(cx, requester, command);
                 }
             }
+            Event::Redialled(_) if self.settings.plants.has(Plant::HalfOpenStreamIsKept) => {}
             // Writing finds out whether the link still works.
             Event::Redialled(peer) => _ = self.transport.send(cx, peer, &self.details_message(cx.now)),
             Event::Received(remote, message) => self.message_received(cx, remote, message),
