@@ -66,7 +66,10 @@ impl Beacons {
             };
             has_changed |= core::mem::replace(&mut link.probation, next).is_running() != next.is_running();
         }
-        Changed::OFFERS.when(has_changed)
+        // What this node has acquired meanwhile is no longer withheld, or a peer would take it back.
+        let held = parts.local.held_revision();
+        let has_acquired = core::mem::replace(&mut self.reachability.held_revision, held) != held;
+        Changed::OFFERS.when(has_changed || has_acquired && self.is_on_probation())
     }
 
     pub(crate) fn is_on_probation(&self) -> bool {

@@ -67,6 +67,9 @@ pub(crate) struct Reachability {
     had_commands_run: bool,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) relay: Relay,
+    /// That of the held addresses, when the probations last followed it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) held_revision: u64,
 }
 
 impl Reachability {
