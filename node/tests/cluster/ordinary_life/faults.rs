@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use standin_testbed::{test_has, usable};
+use standin_testbed::{CLUSTER_FILE, test_has, usable};
 
 use super::layouts::{DISTANT_WITNESS, Layout, PAIR, POLICY_ROUTING};
 use super::site::{HOLDER, STANDBY, Site};
@@ -71,7 +71,7 @@ fn only_the_reload_of_an_unchanged_file_accepts_a_lost_address() {
     site.connect_to(STANDBY);
     let reload = || shell(&site.bed, HOLDER, &format!("{STANDIN} reload")).replace('\n', " ");
 
-    site.on(HOLDER, "echo '# edited' >>/etc/standin/standin.toml");
+    site.on(HOLDER, &format!("echo '# edited' >>{CLUSTER_FILE}"));
     let said = reload();
     assert!(said.contains("eth1 still lacks the host's own address"), "{said}");
     let said = reload();
@@ -103,7 +103,7 @@ fn slow_a_ping_finds_a_vlan_in_which_only_arp_is_answered() {
     let Some(mut site) = settled(&Layout { name: "ping-vlan", check: PING_CHECK, ..PAIR }) else { return };
     site.on(
         HOLDER,
-        "nft 'table netdev vlan { chain in { type filter hook ingress device eth1 priority 0; ether type != arp drop; }; }'",
+        "nft 'table netdev port { chain in { type filter hook ingress device eth1 priority 0; ether type != arp drop; }; }'",
     );
     assert_standby_serves(&mut site);
 }
