@@ -28,8 +28,9 @@
 //! | `redaction` | removes the text and output of commands from inputs, for the flight recorder | |
 //! | `wire_text` | messages in a few words, for traces and pages | |
 //!
-//! A module uses only those above it in this table, but `addresses/` and `beacons/` hold the state of `reachability/`. A part owns its state, takes the other parts that it needs as
-//! arguments, and never receives `Node`. If it changes something that is reported, it returns `Changed`, which `Node` records.
+//! A module uses only those above it in this table, but `addresses/` and `beacons/` hold the state of `reachability/`.
+//! A part owns its state, takes the other parts that it needs as arguments,
+//! and never receives `Node`. If it changes something that is reported, it returns `Changed`, which `Node` records.
 //! The exceptions are `LocalAddresses`, which counts its revisions, and the pins of `OwnReport`, which outdate its offers.
 //!
 //! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.

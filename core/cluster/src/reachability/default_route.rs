@@ -5,7 +5,6 @@
 
 use standin_base::time::Instant;
 
-use crate::addresses::local::LocalAddresses;
 use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
 
 #[derive(Clone, Debug, Default)]
@@ -33,13 +32,14 @@ pub(crate) struct Found {
 }
 
 impl DefaultRoute {
+    /// Follows when the configuration was `loaded`, and when an own address of the link last `changed`.
     /// A reload does not forget a loss: failback would then bring addresses to a host that cannot serve them.
-    pub(crate) fn follow(&mut self, local: &LocalAddresses, interface: &str) {
-        if self.loaded != local.loaded() {
-            self.loaded = local.loaded();
+    pub(crate) fn follow(&mut self, loaded: Instant, changed: Option<Instant>) {
+        if self.loaded != loaded {
+            self.loaded = loaded;
             self.is_expected = self.may_be_lost();
             self.doubt();
-        } else if local.last_own_change(interface) > self.checked {
+        } else if changed > self.checked {
             self.doubt();
         }
     }

@@ -112,8 +112,9 @@ impl Reachability {
 impl Link {
     /// Follows the changes of this host's addresses and uplinks.
     pub(super) fn follow_host(&mut self, local: &LocalAddresses) {
-        self.default_route.follow(local, &self.name);
-        if let Some(changed) = local.last_own_change(&self.name) {
+        let changed = local.last_own_change(&self.name);
+        self.default_route.follow(local.loaded(), changed);
+        if let Some(changed) = changed {
             self.gateway.outdate(changed);
         }
         if let Some(repaired) = local.last_repair(&self.name) {

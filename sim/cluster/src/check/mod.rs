@@ -101,7 +101,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("own-hook-has-cleanup", "hooks", "docs/guides/addresses.md, Hooks"),
     ("failed-hook-is-shown", "hooks", "docs/guides/addresses.md, Hooks"),
     ("holder-can-announce", "announcements", "docs/development/fencing.md, Dropped announcements"),
-    ("holder-is-reachable", "reachability", "docs/guides/addresses.md, When clients cannot reach a host"),
+    ("holder-is-reachable", "reachability", "docs/guides/reachability.md, When clients cannot reach a host"),
     ("holder-stays-while-apart", "beacons", "docs/development/beacons.md, A pair"),
     ("heard-holder-is-respected", "beacons", "docs/development/beacons.md, A pair"),
     ("protected-is-true", "beacons", "docs/development/beacons.md, A pair"),

@@ -47,6 +47,18 @@ const WORDS: &[&str] = &[
     "gossip::password",
 ];
 
+/// What the modules of `reachability` may use that apply its rules to the links of the beacons. Each link keeps their state.
+const ON_LINKS: &[&[&str]] = &[
+    CLUSTER_SHARED,
+    &[
+        "cluster::transport",
+        "cluster::quorum",
+        "cluster::reachability",
+        "cluster::addresses",
+        "cluster::beacons",
+    ],
+];
+
 /// What all parts of the cluster machine may use.
 const CLUSTER_SHARED: &[&str] = &[
     "cluster::api",
@@ -94,16 +106,31 @@ const TABLE: &[Row] = &[
     Row { module: "cluster::quorum", may: &[CLUSTER_SHARED, &["cluster::transport"]] },
     Row { module: "cluster::health", may: &[CLUSTER_SHARED, &["cluster::transport"]] },
     Row { module: "cluster::shutdown", may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum"]] },
+    Row { module: "cluster::reachability", may: &[CLUSTER_SHARED, &["cluster::transport"]] },
+    Row { module: "cluster::reachability::dead_ports", may: ON_LINKS },
+    Row { module: "cluster::reachability::probation", may: ON_LINKS },
+    Row { module: "cluster::reachability::probing", may: ON_LINKS },
+    Row {
+        module: "cluster::reachability::withholding",
+        may: &[
+            CLUSTER_SHARED,
+            &["cluster::transport", "cluster::reachability::verdict", "cluster::addresses"],
+        ],
+    },
     Row {
         module: "cluster::addresses",
         may: &[
             CLUSTER_SHARED,
+            &["cluster::reachability::own_addresses", "cluster::reachability::verdict"],
             &["cluster::transport", "cluster::quorum", "cluster::health", "cluster::shutdown"],
         ],
     },
     Row {
         module: "cluster::beacons",
-        may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum", "cluster::addresses"]],
+        may: &[
+            CLUSTER_SHARED,
+            &["cluster::transport", "cluster::quorum", "cluster::reachability", "cluster::addresses"],
+        ],
     },
     Row { module: "cluster::hooks", may: &[CLUSTER_SHARED, &["cluster::addresses"]] },
     Row {
@@ -121,6 +148,7 @@ const TABLE: &[Row] = &[
         module: "cluster::placement",
         may: &[
             CLUSTER_SHARED,
+            &["cluster::reachability::withholding"],
             &[
                 "cluster::transport",
                 "cluster::quorum",
@@ -136,6 +164,7 @@ const TABLE: &[Row] = &[
         module: "cluster::report",
         may: &[
             CLUSTER_SHARED,
+            &["cluster::reachability::withholding"],
             &[
                 "cluster::transport",
                 "cluster::quorum",
@@ -151,6 +180,7 @@ const TABLE: &[Row] = &[
         module: "cluster::history",
         may: &[
             CLUSTER_SHARED,
+            &["cluster::reachability::verdict"],
             &["cluster::transport", "cluster::quorum", "cluster::addresses", "cluster::report"],
         ],
     },
@@ -158,6 +188,7 @@ const TABLE: &[Row] = &[
         module: "cluster::commands",
         may: &[
             CLUSTER_SHARED,
+            &["cluster::reachability::withholding"],
             &[
                 "cluster::transport",
                 "cluster::quorum",

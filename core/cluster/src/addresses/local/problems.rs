@@ -11,7 +11,6 @@ use standin_base::time::{Duration, Instant};
 
 use super::LocalAddresses;
 use crate::api::beacon_types::LinkRoutes;
-use crate::api::config::AddressConfig;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
@@ -66,16 +65,6 @@ impl LocalAddresses {
         for ((name, group), _) in families.into_iter().filter(|(_, all)| all.len() == 2) {
             self.dual_stack_groups.entry(name.clone()).or_default().insert(group.clone());
         }
-    }
-
-    /// Whether clients could reach an address on this interface. It follows its group there, which would otherwise be split
-    /// between two hosts that have lost different families.
-    pub(super) fn works(&self, name: &str, config: &AddressConfig) -> bool {
-        let is_affected = |problem: &String| {
-            let groups = self.dual_stack_groups.get(name).zip(config.group.as_ref());
-            verdict::affects(problem, config.address) || groups.is_some_and(|(all, own)| all.contains(own))
-        };
-        self.kernel.is_up(name) && !self.problems.get(name).is_some_and(is_affected)
     }
 
     pub(super) fn update_problems(&mut self, cx: &mut Context<'_>) {
