@@ -111,7 +111,8 @@ fn a_restart_of_all_daemons_causes_no_failback_but_a_reboot_does() {
     write(&bed, &(nodes_line(&[0, 1]) + &address));
     bed.start_all().unwrap();
     let mark = "/var/lib/standin/started";
-    let is_marked = |node| bed.shell(node, &format!("cmp {mark} /proc/sys/kernel/random/boot_id")).unwrap().ok();
+    let is_marked =
+        |node| bed.shell(node, &format!("cmp {mark} /proc/sys/kernel/random/boot_id")).unwrap().ok();
     wait(LIMIT, || is_marked(0) && is_marked(1), || format!("{mark} does not have the boot ID"));
 
     for (has_rebooted, holder) in [(false, 1), (true, 0)] {
