@@ -12,9 +12,9 @@
 //! | `quorum/` | this node's lease and node list; its timing and its fence | `Quorum` `Pace` |
 //! | `health/` | health checks, and the scores of single addresses | `HealthChecks` |
 //! | `shutdown` | the stages of a graceful stop | `Shutdown` |
+//! | `reachability/` | whether clients reach this host: the rules for own addresses, routes and gateways | in the next two |
 //! | `addresses/` | addresses on this host: their life cycle, announcements, routes, claims, systemd units, serial numbers | `Addresses` |
-//! | `beacons/` | evidence from the clients' link: a pair's rule, and other clusters | `Beacons` |
-//! | `reachability/` | whether clients reach this host: own addresses, routes, gateways, dead ports | in those two |
+//! | `beacons/` | evidence from the clients' link: a pair's rule, other clusters, dead ports | `Beacons` |
 //! | `hooks` | the order in which hooks run | `Hooks` |
 //! | `clients/` | the connections of clients, which the next holder resets | `Clients` |
 //! | `maintenance/` | `drain` and `pause` | `MaintenanceState` |
@@ -28,7 +28,7 @@
 //! | `redaction` | removes the text and output of commands from inputs, for the flight recorder | |
 //! | `wire_text` | messages in a few words, for traces and pages | |
 //!
-//! A module uses only those above it in this table, but `addresses/` and `beacons/` hold the state of `reachability/`.
+//! A module uses only those above it in this table; only `reachability/withholding.rs` reads the addresses.
 //! A part owns its state, takes the other parts that it needs as arguments,
 //! and never receives `Node`. If it changes something that is reported, it returns `Changed`, which `Node` records.
 //! The exceptions are `LocalAddresses`, which counts its revisions, and the pins of `OwnReport`, which outdate its offers.

@@ -11,12 +11,12 @@ use standin_leases::{Plant, Plants};
 
 use super::conflicts::Conflicts;
 use super::frame::{Flags, Header, Mark, Sections, encode};
+use super::probation::Probation;
 use crate::api::beacon_types::Beacon;
 use crate::api::host::Job;
 use crate::context::Context;
 use crate::reachability::default_route::DefaultRoute;
 use crate::reachability::gateway::Gateway;
-use crate::reachability::probation::Probation;
 
 /// The interval between regular broadcasts.
 const BROADCAST_EVERY: Duration = Duration::from_secs(1);
@@ -37,14 +37,14 @@ const BACKLOG_TIME: Duration = Duration::from_millis(100);
 /// Another node, as seen on one link.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Contact {
-    pub(crate) mac: Option<[u8; 6]>,
+pub(super) struct Contact {
+    pub(super) mac: Option<[u8; 6]>,
     /// The hardware address before that, and when it was last heard: a host may have two interfaces on the link.
     #[cfg_attr(feature = "serde", serde(default))]
     other_mac: Option<([u8; 6], Instant)>,
     /// When its last beacon arrived, and its last reply.
     pub(super) heard: Option<Instant>,
-    pub(crate) replied: Option<Instant>,
+    pub(super) replied: Option<Instant>,
     /// When the last reply arrived that no stall of either node had delayed.
     #[cfg_attr(feature = "serde", serde(default))]
     confirmed: Option<Instant>,
@@ -55,17 +55,17 @@ pub(crate) struct Contact {
     mutual_until: Instant,
     replies: u8,
     /// How often a heartbeat path to it was found working on this link.
-    pub(crate) path_checks: u8,
+    pub(super) path_checks: u8,
     /// Unanswered pings in a row.
-    pub(crate) misses: u8,
+    pub(super) misses: u8,
     /// When the last burst of pings began.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) burst_began: Instant,
+    pub(super) burst_began: Instant,
     /// The pings that are still to confirm an old loss.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) rechecks: u8,
+    pub(super) rechecks: u8,
     /// Since the last check, its first reply has arrived, a reply has ended a burst, the loss has ended, or the carrier has returned.
-    pub(crate) has_returned: bool,
+    pub(super) has_returned: bool,
 }
 
 impl Contact {
@@ -94,10 +94,10 @@ impl Contact {
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Link {
-    pub(crate) name: String,
-    pub(crate) is_up: bool,
-    pub(crate) contacts: SortedMap<IpAddr, Contact>,
+pub(super) struct Link {
+    pub(super) name: String,
+    pub(super) is_up: bool,
+    pub(super) contacts: SortedMap<IpAddr, Contact>,
     /// The frames of one round.
     frames: Vec<Sections<Instant>>,
     sent: Instant,
@@ -106,23 +106,23 @@ pub(crate) struct Link {
     #[cfg_attr(feature = "serde", serde(default))]
     backlog_ends: Instant,
     /// When the last regular broadcast was sent, which is also a ping.
-    pub(crate) pinged: Option<Instant>,
+    pub(super) pinged: Option<Instant>,
     /// A round is to be broadcast as soon as the spacing allows.
     pub(super) is_urgent: bool,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) is_outnumbered: bool,
+    pub(super) is_outnumbered: bool,
     /// It is outnumbered or isolated, and is cut off if no next hop answers either.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) is_suspect: bool,
-    pub(crate) is_cut_off: bool,
-    pub(crate) gateway: Gateway,
+    pub(super) is_suspect: bool,
+    pub(super) is_cut_off: bool,
+    pub(super) gateway: Gateway,
     /// How many probes have gone unanswered, which decides whose turn it is.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) unanswered: usize,
+    pub(super) unanswered: usize,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) default_route: DefaultRoute,
+    pub(super) default_route: DefaultRoute,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) probation: Probation,
+    pub(super) probation: Probation,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) conflicts: Conflicts,
     /// The hardware addresses of other clusters' nodes that list this node's addresses, and when each was last heard.
@@ -163,7 +163,7 @@ impl Link {
     }
 
     /// Whether this node and its partner count as hearing each other's beacons at that time.
-    pub(crate) fn is_mutual(&self, at: Instant, partner: IpAddr) -> bool {
+    pub(super) fn is_mutual(&self, at: Instant, partner: IpAddr) -> bool {
         self.contacts.get(&partner).is_some_and(|it| at < it.mutual_until)
     }
 
@@ -298,7 +298,7 @@ impl Link {
         }
     }
 
-    pub(crate) fn send(
+    pub(super) fn send(
         &self,
         cx: &mut Context<'_>,
         to: Option<[u8; 6]>,

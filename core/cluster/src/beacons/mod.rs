@@ -1,7 +1,8 @@
 //! Beacons: Ethernet frames on the clients' link, in which nodes say what they hold or want.
 //!
 //! They keep a pair from split brain (`pair_rule`, `partner`) and a second cluster from served addresses (`rivals`), and end
-//! `conflicts` between two holders. They are also evidence for [`reachability`](crate::reachability).
+//! `conflicts` between two holders. They are also evidence for [`reachability`](crate::reachability): see `dead_ports`,
+//! `probing` and `probation`.
 //! They are unauthenticated, and missing ones block nothing.
 //!
 //! 5,000 adjacent addresses take 5 frames; if each is in another /24 they take 30, or 74 if their ages differ too. With
@@ -9,13 +10,16 @@
 //! second on each link.
 
 mod conflicts;
+mod dead_ports;
 mod former_partners;
 pub(crate) mod frame;
-pub(crate) mod link;
+mod link;
 mod link_reports;
 pub(crate) mod pair_rule;
-pub(crate) mod pair_slot;
+mod pair_slot;
 mod partner;
+mod probation;
+mod probing;
 mod receiving;
 mod rivals;
 mod senders;
@@ -33,12 +37,14 @@ use standin_leases::lists::{Lists, digest};
 use standin_leases::message::Report;
 use standin_leases::{Mode, Plant};
 
+use self::dead_ports::DeadPorts;
 use self::former_partners::FormerPartners;
 use self::frame::{Echoes, Flags, Header, Mark, Sender, Stamp};
 use self::link::{Link, Occasion};
 use self::link_reports::LinkReports;
 use self::pair_rule::{PairRule, Steps, Times};
 use self::partner::Partner;
+use self::probing::Reachability;
 use self::rivals::Rivals;
 use self::senders::{Senders, is_same_cluster};
 use crate::addresses::Addresses;
@@ -49,9 +55,7 @@ use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
-use crate::reachability::dead_ports::DeadPorts;
 use crate::reachability::gateway_reports;
-use crate::reachability::probing::Reachability;
 use crate::settings::Settings;
 use crate::transport::peers::Peers;
 use crate::transport::{Transport, datagram};
@@ -75,7 +79,7 @@ struct Followed {
     config: Option<u64>,
     /// A digest of the addresses and their interfaces.
     places: Option<u64>,
-    pub(crate) links: Option<u64>,
+    links: Option<u64>,
     /// The interfaces that had a carrier, each with whether it also had no problem.
     working: BTreeMap<String, bool>,
     sender: Option<Sender>,
@@ -95,13 +99,13 @@ pub(crate) struct Beacons {
     /// The interfaces that the host was asked to open.
     requested: Vec<String>,
     /// Those that it has opened, and why it could not open the others.
-    pub(crate) links: SortedMap<String, Link>,
+    links: SortedMap<String, Link>,
     failures: BTreeMap<String, String>,
-    pub(crate) partner: Option<Partner>,
+    partner: Option<Partner>,
     rivals: Rivals,
-    pub(crate) ports: DeadPorts,
+    ports: DeadPorts,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) reachability: Reachability,
+    reachability: Reachability,
     #[cfg_attr(feature = "serde", serde(default))]
     reports: LinkReports,
     followed: Followed,

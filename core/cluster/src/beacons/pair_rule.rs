@@ -202,7 +202,7 @@ impl PairRule {
     }
 
     /// Follows what the gateways have decided. If those of a group disagree about its keeper, none counts.
-    pub(crate) fn follow_links(&mut self, state_of: impl Fn(IpAddr) -> LinkState) {
+    pub(super) fn follow_links(&mut self, state_of: impl Fn(IpAddr) -> LinkState) {
         for group in &mut self.groups {
             group.iter_mut().for_each(|(address, slot)| slot.link = state_of(*address));
             let verdicts = || group.iter().filter_map(|(_, slot)| slot.link.partner_keeps);
@@ -212,7 +212,7 @@ impl PairRule {
         self.due = Instant::START;
     }
 
-    pub(crate) fn partner_keeps(&self, address: IpAddr) -> Option<bool> {
+    pub(super) fn partner_keeps(&self, address: IpAddr) -> Option<bool> {
         self.slot(address)?.link.partner_keeps
     }
 
@@ -521,7 +521,7 @@ impl PairRule {
     }
 
     /// The addresses that both nodes hold.
-    pub(crate) fn conflicts(&self) -> impl Iterator<Item = IpAddr> {
+    pub(super) fn conflicts(&self) -> impl Iterator<Item = IpAddr> {
         self.groups.iter().flatten().filter(|(_, slot)| slot.conflict.is_some()).map(|(address, _)| *address)
     }
 

@@ -10,10 +10,10 @@ use super::pair_rule::Steps;
 /// What the [gateway](super::gateway) of an address's link has decided.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct LinkState {
-    pub(crate) is_demoted: bool,
+pub(super) struct LinkState {
+    pub(super) is_demoted: bool,
     /// Whether the partner keeps what both hold.
-    pub(crate) partner_keeps: Option<bool>,
+    pub(super) partner_keeps: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

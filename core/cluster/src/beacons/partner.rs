@@ -36,9 +36,9 @@ pub(super) const GRANT_MAX: Duration = Duration::from_secs(10);
 /// The other node of a pair.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Partner {
-    pub(crate) address: IpAddr,
-    pub(crate) rule: PairRule,
+pub(super) struct Partner {
+    pub(super) address: IpAddr,
+    pub(super) rule: PairRule,
     /// The grant in its last heartbeat.
     grant: Option<Duration>,
     /// The incarnation, number and digest of that heartbeat.

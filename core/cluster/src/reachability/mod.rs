@@ -8,22 +8,19 @@
 //! | An own address that counts has been gone for 0.5 s ([`own_addresses`]) | lost address | last resort for its family on that interface, and for their groups there | an address that reaches as far; a reload of an unchanged file, or after renumbering |
 //! | The default route is gone after a change of its link ([`default_route`]), and a peer reaches the gateway | lost route | last resort for that interface's groups; IPv6 only if its route has gone too | the route's return; a restart |
 //! | Five probes of the [`gateway`] fail, and between two of them a peer that is missed on the link gets an answer | cut off | last resort for that interface's groups | an answer of the gateway, or of that peer |
-//! | Pings show that this node is on the smaller side of its link, and no next hop answers ([`dead_ports`]) | cut off | the same | a reply, or an answer of a next hop |
+//! | Pings show that this node is on the smaller side of its link, and no next hop answers (`beacons/dead_ports.rs`) | cut off | the same | a reply, or an answer of a next hop |
 //! | The gateway is silent while a pair is apart | isolated | announces again only after 3 and 10 s, and resets nobody; the partner keeps what both hold | their reunion, an answer, or a minute |
-//! | The daemon has started, or a link works again ([`probation`]) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
+//! | The daemon has started, or a link works again (`beacons/probation.rs`) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
 //!
-//! [`probing`] applies the rules of the gateway to all links, [`gateway_choice`] says whom a probe asks, [`relay`] passes
-//! reports on, and [`withholding`] applies the verdicts to this node's offers.
-//! The state of the rules is kept with what it describes: in each link of the beacons, and with the host's addresses.
+//! [`gateway_choice`] says whom a probe asks, [`relay`] passes reports on, and [`withholding`] applies the verdicts to this node's
+//! offers. The beacons' links and the host's addresses hold the state of these rules. `beacons/probing.rs` feeds them with the
+//! replies to beacons, and starts the probes.
 
-pub(crate) mod dead_ports;
 pub(crate) mod default_route;
 pub(crate) mod gateway;
 pub(crate) mod gateway_choice;
 pub(crate) mod gateway_reports;
 pub(crate) mod own_addresses;
-pub(crate) mod probation;
-pub(crate) mod probing;
 pub(crate) mod relay;
 pub(crate) mod verdict;
 pub(crate) mod withholding;

@@ -47,18 +47,6 @@ const WORDS: &[&str] = &[
     "gossip::password",
 ];
 
-/// What the modules of `reachability` may use that apply its rules to the links of the beacons. Each link keeps their state.
-const ON_LINKS: &[&[&str]] = &[
-    CLUSTER_SHARED,
-    &[
-        "cluster::transport",
-        "cluster::quorum",
-        "cluster::reachability",
-        "cluster::addresses",
-        "cluster::beacons",
-    ],
-];
-
 /// What all parts of the cluster machine may use.
 const CLUSTER_SHARED: &[&str] = &[
     "cluster::api",
@@ -107,22 +95,19 @@ const TABLE: &[Row] = &[
     Row { module: "cluster::health", may: &[CLUSTER_SHARED, &["cluster::transport"]] },
     Row { module: "cluster::shutdown", may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum"]] },
     Row { module: "cluster::reachability", may: &[CLUSTER_SHARED, &["cluster::transport"]] },
-    Row { module: "cluster::reachability::dead_ports", may: ON_LINKS },
-    Row { module: "cluster::reachability::probation", may: ON_LINKS },
-    Row { module: "cluster::reachability::probing", may: ON_LINKS },
-    Row {
-        module: "cluster::reachability::withholding",
-        may: &[
-            CLUSTER_SHARED,
-            &["cluster::transport", "cluster::reachability::verdict", "cluster::addresses"],
-        ],
-    },
     Row {
         module: "cluster::addresses",
         may: &[
             CLUSTER_SHARED,
             &["cluster::reachability::own_addresses", "cluster::reachability::verdict"],
             &["cluster::transport", "cluster::quorum", "cluster::health", "cluster::shutdown"],
+        ],
+    },
+    Row {
+        module: "cluster::reachability::withholding",
+        may: &[
+            CLUSTER_SHARED,
+            &["cluster::transport", "cluster::reachability::verdict", "cluster::addresses"],
         ],
     },
     Row {

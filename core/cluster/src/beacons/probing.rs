@@ -1,4 +1,4 @@
-//! Applies the rule of the [gateway](super::gateway) to all links: whom this node misses, and when it probes.
+//! Applies the rule of the [gateway](crate::reachability::gateway) to all links: whom this node misses, and when it probes.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -9,22 +9,22 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
 use super::dead_ports::DeadPorts;
-use super::default_route::Found;
-use super::gateway::Need;
-use super::gateway_choice::{Floating, Question, Role};
-use super::gateway_reports::{self, Finding, LinkId, Report};
+use super::link::{Contact, Link};
+use super::pair_slot::LinkState;
 use super::probation::Probation;
-use super::relay::{self, Relay};
-use super::verdict::Verdict;
+use super::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
 use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
 use crate::api::config::{AddressConfig, HookConfig};
 use crate::api::host::Job;
-use crate::beacons::link::{Contact, Link};
-use crate::beacons::pair_slot::LinkState;
-use crate::beacons::{Beacons, Parts};
 use crate::context::{Context, Purpose};
 use crate::quorum::Quorum;
+use crate::reachability::default_route::Found;
+use crate::reachability::gateway::Need;
+use crate::reachability::gateway_choice::{Floating, Question, Role};
+use crate::reachability::gateway_reports::{self, Finding, LinkId, Report};
+use crate::reachability::relay::{self, Relay};
+use crate::reachability::verdict::Verdict;
 use crate::transport::datagram;
 use crate::transport::peers::Peer;
 

@@ -1,6 +1,6 @@
 //! After a start, an isolation, or the return of a carrier or an own address, a node takes no address from a peer until the link has shown that it works.
 //!
-//! Mostly the first reply shows that, if the host still has its default route. Otherwise failback could be quicker than the rule of the [gateway](super::gateway).
+//! Mostly the first reply shows that, if the host still has its default route. Otherwise failback could be quicker than the rule of the [gateway](crate::reachability::gateway).
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -9,9 +9,9 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
 
+use super::link::Link;
+use super::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
-use crate::beacons::link::Link;
-use crate::beacons::{Beacons, Parts};
 use crate::changes::Changed;
 use crate::transport::peers::Peers;
 

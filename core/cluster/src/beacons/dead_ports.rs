@@ -12,10 +12,10 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::{Member, Plant};
 
+use super::frame::Header;
+use super::link::{Contact, Link};
+use super::{Beacons, Parts};
 use crate::api::config::{AddressConfig, Config};
-use crate::beacons::frame::Header;
-use crate::beacons::link::{Contact, Link};
-use crate::beacons::{Beacons, Parts};
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::transport::datagram;
