@@ -346,7 +346,13 @@ impl Beacons {
     ) {
         let it = &mut self.reachability;
         let question = it.question.take();
-        let result = question.map_or(answer, |question| question.result(answer));
+        let mut result = question.map_or(answer, |question| question.result(answer));
+        let is_configured = question.is_some_and(|question| question.role == Role::Configured);
+        let misses_a_peer = self.links.get(interface).is_some_and(|link| link.gateway.misses_any());
+        if is_configured && result == GatewayProbe::Reached && !misses_a_peer {
+            // This host may have no default route itself, so it vouches against a dead port, and not against a lost route.
+            result = GatewayProbe::OtherReached;
+        }
         (it.is_probing, it.due) = (false, Some(now));
         if matches!(result, GatewayProbe::Absent | GatewayProbe::NoDefaultRoute) {
             // No packet was sent.
@@ -358,7 +364,6 @@ impl Beacons {
             link.unanswered = link.unanswered.wrapping_add(1);
         }
         if let Some(asked) = link.gateway.probed(now, result) {
-            let is_configured = question.is_some_and(|question| question.role == Role::Configured);
             let found = Found {
                 has_default_gateway: matches!(result, GatewayProbe::Reached | GatewayProbe::Silent)
                     && !is_configured,

@@ -271,6 +271,10 @@ impl Gateway {
         self.demotion.is_some()
     }
 
+    pub(crate) const fn misses_any(&self) -> bool {
+        !self.missed.is_empty()
+    }
+
     /// Whether the peer that has caused the demotion is missed on the link, so that the port may be dead.
     pub(crate) fn misses_its_voucher(&self) -> bool {
         self.demotion.is_some_and(|(peer, _)| self.missed.contains(&peer))
