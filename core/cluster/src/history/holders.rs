@@ -287,8 +287,8 @@ impl Moves {
     }
 
     /// Whether a peer is known only from a few heartbeats, which may have arrived after its exit. It runs if it accepts a
-    /// stream, or its heartbeats keep arriving for longer than a late one can take. A stream does not confirm a contested claim:
-    /// the next daemon may have accepted it. Nor are lists believed that the peer has replaced.
+    /// stream, or its heartbeats keep arriving for longer than a late one can take. A stream does not confirm a contested claim,
+    /// or one of two daemons at one address: the next daemon may have accepted it. Nor are lists believed that the peer has replaced.
     fn may_be_gone(
         &self,
         member: Member,
@@ -300,8 +300,8 @@ impl Moves {
         peers.by_member(member).is_some_and(|(at, peer)| {
             let heard_for = peer.heard.map_or(Duration::ZERO, |last| last.since(peer.up_since));
             let is_new = heard_for < quorum.leases().peer_timeout().times(2).max(HEARTBEAT_DELAY_MAX);
-            let is_confirmed =
-                transport.streams().is_open(at) && !self.contested.contains(&(address, member));
+            let is_contested = self.contested.contains(&(address, member)) || peer.has_clone();
+            let is_confirmed = transport.streams().is_open(at) && !is_contested;
             is_new && !is_confirmed || peer.lists_outdated
         })
     }

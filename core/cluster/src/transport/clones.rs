@@ -80,7 +80,15 @@ impl Peer {
             self.clone_answers = false;
             return false;
         }
+        if is_other {
+            self.clone_heard = Some(now);
+        }
         is_other
+    }
+
+    /// Whether another daemon with this peer's address has been heard since the peer came up.
+    pub(crate) fn has_clone(&self) -> bool {
+        self.clone_heard.is_some_and(|heard| heard >= self.up_since)
     }
 
     /// A daemon whose time of day was set back skips ahead before it gets a lease. Its own clock runs on without a gap,

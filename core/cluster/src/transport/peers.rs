@@ -92,6 +92,9 @@ pub(crate) struct Peer {
     pub(crate) grant_limit: Advertised,
     /// Whether this node's messages reach [another daemon](super::clones) with its address.
     pub(super) clone_answers: bool,
+    /// When a message of such a daemon was last ignored.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) clone_heard: Option<Instant>,
     pub(crate) round_trip: RoundTrip,
     /// The last incarnation whose death notice has arrived.
     dead: Option<u64>,
