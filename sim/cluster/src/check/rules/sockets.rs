@@ -333,6 +333,10 @@ impl Rule for Sockets {
         } else if let Notice::Acquiring { address, .. } = notice {
             self.unclaimed.remove(&(*address, host));
             self.added.insert((*address, host));
+            // The heartbeats of the same input precede its notices, and may have given the address up already.
+            if !self.last_lists(host).holds.contains(address) {
+                self.taken(*address, host);
+            }
         } else if let Notice::AcquireFailed { address } = notice {
             self.added.remove(&(*address, host));
         } else if let Notice::Released { address } | Notice::AddressFenced { address } = notice
