@@ -42,6 +42,9 @@ pub(super) struct Admission {
     /// The assigned addresses without a permit, and since when there have been any.
     waiting: Vec<IpAddr>,
     waiting_since: Instant,
+    /// What this node's own vote has refused of its last heartbeat.
+    #[cfg_attr(feature = "serde", serde(default))]
+    own_refusal: Addresses,
     /// The addresses that have lost their permits, and have not left the host yet.
     withdrawn: Addresses,
     /// Those that have lost them lately, and when the last one did.
@@ -56,6 +59,13 @@ pub(super) struct Admission {
 }
 
 impl Admission {
+    /// Whether the last heartbeat was refused because its assignment had overtaken a release, which has arrived since.
+    fn was_refused_too_early(&self) -> bool {
+        !self.own_refusal.is_empty()
+            && self.own_refusal.iter().all(|address| self.reservations.is_free(address))
+            && self.permits.are_refused(&self.waiting)
+    }
+
     /// Opens and returns the waiting addresses whose whole group has permits. Mostly that is none of them, or all.
     fn open_waiting<G: Ord>(&mut self, needed: Instant, group_of: impl Fn(IpAddr) -> G) -> Vec<IpAddr> {
         if self.waiting.iter().all(|address| self.permits.permit_end(*address) <= needed) {
@@ -79,7 +89,8 @@ impl Quorum {
     pub(crate) fn receive(&mut self, now: Instant, node: IpAddr, envelope: &Envelope, tagged: &[u8]) {
         let known = self.effects.len();
         self.leases.handle_message(now, envelope.from, &envelope.message, &mut self.effects);
-        let Admission { reservations, refusals, .. } = &mut self.admission;
+        let Admission { reservations, refusals, own_refusal, has_news, .. } = &mut self.admission;
+        *has_news |= !own_refusal.is_empty();
         if let Message::Heartbeat { number, asks, ref report, .. } = envelope.message {
             // The leases deny a heartbeat whose lists they do not know.
             let Some(lists) = self.leases.lists_of(envelope.from, report) else { return };
@@ -150,8 +161,10 @@ impl Quorum {
         };
         it.permits.send(now, &heartbeat, timing.fence);
         if self.leases.may_grant(now) {
-            it.permits.granted(node, number, it.reservations.reserve(now, &heartbeat));
+            it.own_refusal = it.reservations.reserve(now, &heartbeat);
+            it.permits.granted(node, number, it.own_refusal.clone());
         } else {
+            it.own_refusal.clear();
             it.reservations.release(now, &heartbeat);
         }
         (it.sent_at, it.has_news) = (now, true);
@@ -232,7 +245,8 @@ impl Quorum {
         let limits =
             (deadline < lease_end).then_some([Instant(deadline.0.saturating_sub(release_time.0)), deadline]);
         it.due = limits.into_iter().flatten().chain(retry_at).filter(|at| now < *at).min();
-        if retry_at.is_some_and(|at| now >= at) {
+        let is_first_attempt = now.since(it.waiting_since) < timing.retry;
+        if retry_at.is_some_and(|at| now >= at || is_first_attempt && it.was_refused_too_early()) {
             self.leases.hasten_heartbeat(now);
         }
         self.admit(now, &admitted, &withdrawn);

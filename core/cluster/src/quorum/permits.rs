@@ -113,10 +113,7 @@ impl Reservations {
         let named = heartbeat.named();
         if id == own.newest {
             let wanted = if heartbeat.leaving_is_open { &named } else { &heartbeat.lists.holds };
-            let is_free = |address: &IpAddr| {
-                self.by_node.values().flatten().all(|other| !other.addresses.contains(address))
-            };
-            let new = difference(wanted, &own.addresses).copied().filter(is_free).collect();
+            let new = difference(wanted, &own.addresses).filter(|one| self.is_free(one)).copied().collect();
             own.addresses.merge(&new);
         }
         own.renew(heartbeat.length);
@@ -124,6 +121,11 @@ impl Reservations {
         let refused = difference(&named, &own.addresses).copied().collect();
         self.by_node.entry(heartbeat.node).or_default().push(own);
         refused
+    }
+
+    /// Whether an address is reserved for no daemon.
+    pub(super) fn is_free(&self, address: &IpAddr) -> bool {
+        self.by_node.values().flatten().all(|one| !one.addresses.contains(address))
     }
 
     /// A daemon has died, and its addresses are silent.
@@ -186,6 +188,11 @@ pub(super) struct Permits {
 }
 
 impl Permits {
+    /// Whether so many voters have refused some of these addresses that the others are no majority.
+    pub(super) fn are_refused(&self, addresses: &[IpAddr]) -> bool {
+        self.refusers(addresses).len() * 2 >= self.voters.len()
+    }
+
     /// From now on only the grants of these nodes count.
     pub(super) fn set_voters(&mut self, voters: Vec<IpAddr>) {
         self.voters = voters;
