@@ -46,12 +46,12 @@ pub mod cluster {
         HostName, HttpProbe, InterfaceStatus, Job, KeyStatus, LastMove, LinkConfig, LinkRoutes, Maintenance,
         MoveRecord, MoveStage, NodeFlags, NodeName, NodeStatus, Notice, Order, OtherHolder, PATHS_MAX,
         PEER_PORT, PORT, PRIORITY_DEFAULT, PathStatus, PeerKey, Probe, Problem, ProgramProbe, Redactor,
-        Request, RequestId, RequestOrigin, Response, Risk, RouteFailure, RouteSet, SCORES, Score,
-        ServiceOutage, ServiceState, ServiceStatus, Startup, Status, TimingProfile, TimingStatus, UnitState,
-        Warning, is_peer_port, plan, problem_kinds, rounded_up, summarise,
+        Remark, RemarkKind, Request, RequestId, RequestOrigin, Response, Risk, RouteFailure, RouteSet,
+        SCORES, Score, ServiceOutage, ServiceState, ServiceStatus, Startup, Status, TimingProfile,
+        TimingStatus, UnitState, Warning, is_peer_port, plan, problem_kinds, rounded_up, summarise,
     };
     #[doc(hidden, alias = "internal")]
-    pub use standin_cluster::{FenceInstructor, Renumbering, ScenarioSettings};
+    pub use standin_cluster::{FenceInstructor, Renumbering, START_PROVEN_AFTER, ScenarioSettings};
     pub use standin_ctdb_tools::WithCtdbTools;
 }
 

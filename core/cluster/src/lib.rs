@@ -106,7 +106,8 @@ pub use self::api::problem_counts::problem_kinds;
 pub use self::api::risks::Risk;
 pub use self::api::scenario_settings::ScenarioSettings;
 pub use self::api::service_types::{
-    HolderCheckConfig, ServiceOutage, ServiceState, ServiceStatus, UnitState,
+    HolderCheckConfig, Remark, RemarkKind, START_PROVEN_AFTER, ServiceOutage, ServiceState, ServiceStatus,
+    UnitState,
 };
 pub use self::api::startup::Startup;
 pub use self::api::status::{

@@ -155,6 +155,7 @@ impl Redactor {
         if let Message::Details { details } = &mut message {
             details.checks.iter_mut().for_each(|check| self.text(&mut check.failure));
             details.services.iter_mut().flat_map(|one| &mut one.problem).for_each(|text| self.text(text));
+            details.remarks.iter_mut().for_each(|remark| self.text(&mut remark.detail));
             details.claims.iter_mut().for_each(|claim| self.text(&mut claim.problem));
             details.failed_hook.iter_mut().for_each(|hook| self.text(&mut hook.problem));
             details.sections.values_mut().for_each(|digest| self.text(digest));

@@ -91,16 +91,17 @@ const PROBLEMS: [Named<NodeProblem>; 11] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const RISKS: [Named<Risk>; 6] = [
+const RISKS: [Named<Risk>; 7] = [
     (|it| matches!(it, Risk::NoSpareVote { .. }), "no-spare-vote"),
     (|it| matches!(it, Risk::QuorumDependsOn { .. }), "quorum-depends-on-node"),
     (|it| matches!(it, Risk::NoStandby { .. }), "no-standby"),
     (|it| matches!(it, Risk::Flapping { .. }), "flapping"),
+    (|it| matches!(it, Risk::FailedStart { .. }), "failed-start"),
     (|it| matches!(it, Risk::SlowLink { .. }), "slow-link"),
     (|it| matches!(it, Risk::CannotRestart { .. }), "cannot-restart"),
 ];
 
-const WARNINGS: [Named<Warning>; 33] = [
+const WARNINGS: [Named<Warning>; 35] = [
     (|it| matches!(it, Warning::AwaitsContact), "awaits-contact"),
     (|it| matches!(it, Warning::Unavailable { .. }), "unavailable"),
     (|it| matches!(it, Warning::PermitRefused { .. }), "permit-refused"),
@@ -128,6 +129,8 @@ const WARNINGS: [Named<Warning>; 33] = [
     (|it| matches!(it, Warning::InterfaceUnreachable { .. }), "interface-unreachable"),
     (|it| matches!(it, Warning::CheckDownEverywhere { .. }), "check-down-everywhere"),
     (|it| matches!(it, Warning::CheckDown { .. }), "check-down"),
+    (|it| matches!(it, Warning::CheckCannotRun { .. }), "check-cannot-run"),
+    (|it| matches!(it, Warning::RoleConflict { .. }), "role-conflict"),
     (|it| matches!(it, Warning::AnnouncementsDropped { .. }), "announcements-dropped"),
     (|it| matches!(it, Warning::PathDown { .. }), "path-down"),
     (|it| matches!(it, Warning::UdpBlocked { .. }), "udp-blocked"),

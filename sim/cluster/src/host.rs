@@ -19,7 +19,7 @@ use standin_cluster::{
     Startup, Status,
 };
 use standin_leases::node_list::NodeList;
-use standin_leases::{Plant, node_list_file};
+use standin_leases::{Plant, Plants, node_list_file};
 use standin_sim_engine::world::disk::{Disk, DiskJob};
 use standin_sim_engine::world::host_model::HostModel;
 use standin_sim_engine::world::ids::HostId;
@@ -90,6 +90,7 @@ pub(super) struct Files {
     /// The sockets that the last daemon has left, until the next one has read that.
     kept_connections: BTreeMap<IpAddr, i64>,
     shared_checks: Vec<CheckConfig>,
+    failed_starts: Vec<String>,
     /// The host and the boot in which a daemon has seen the end of the cluster's start-up.
     started_in: Option<(HostId, u32)>,
 }
@@ -300,6 +301,10 @@ impl Translator<Cluster> for Layout {
         startup.last_servers.clone_from(&files.last_servers);
         startup.kept_connections = Some(files.kept_connections.clone());
         startup.shared_checks = Some(commands::unchanged_checks(&files.shared_checks, &startup.config));
+        startup.failed_starts = Some(files.failed_starts.clone());
+        if self.forget_failed_starts.contains(&host) {
+            startup.plants = Plants::with(Plant::FailedStartIsForgotten);
+        }
         startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));
         startup.lists_routes = true;
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
@@ -446,6 +451,10 @@ impl<M: Simulated> HostModel<M> for Layout {
             Job::StoreSharedChecks(names) => {
                 let checks = active_config(world, host).checks.iter().filter(|it| names.contains(&it.name));
                 files_mut(world, host).shared_checks = checks.cloned().collect();
+                None
+            }
+            Job::StoreFailedStarts(lines) => {
+                files_mut(world, host).failed_starts = lines;
                 None
             }
             Job::StoreClusterStarted => {

@@ -205,6 +205,7 @@ impl Kit for ClusterKit {
         Plant::LastHolderIsNotPreferred.name(),
         Plant::StartCountsAsAvailable.name(),
         Plant::StallCountsAsSilence.name(),
+        Plant::FailedStartIsForgotten.name(),
     ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),

@@ -473,6 +473,7 @@ fn check(text: &str) -> Option<CheckConfig> {
             None if word == "file" => check.probe = Probe::File(FileProbe::default()),
             None if word == MISTYPED => check.probe = Probe::Command(MISTYPED.to_owned()),
             None if word == "invert" => check.invert = true,
+            None if word == "role" => check.role = true,
             Some(("alarm", value)) => {
                 check.alarm_is_explicit = true;
                 check.alarm = Alarm::NAMES.into_iter().find(|(name, _)| *name == value)?.1;

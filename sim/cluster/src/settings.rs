@@ -39,6 +39,7 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ("provider-latency", "how long a call of a claim takes: from `10ms` to `60s`"),
     ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
+    ("forget-failed-starts", "hosts that treat failed services as 0.5.0 does, as `n1` or `n1,n3`, or `none`"),
     ("first-leader", "a host: `n1`"),
     ("accept_dad", "true or false: the hosts' kernels look for duplicates of new IPv6 addresses"),
     ("ip_nonlocal_bind", "true or false: the hosts' kernels let every address be bound"),
@@ -74,6 +75,8 @@ pub struct Layout {
     pub provider_latency: Option<Duration>,
     /// The hosts whose kernel cannot drop packets.
     pub(super) no_packet_fence: Vec<HostId>,
+    /// The hosts that treat failed services as 0.5.0 does.
+    pub(super) forget_failed_starts: Vec<HostId>,
     /// They also share its interface.
     pub(super) one_network: bool,
     /// The harms for which the oracle fails the run.
@@ -198,6 +201,7 @@ impl Layout {
                 self.interfaces.extend(choice(value, "1", "2")?.then(|| SECOND_INTERFACE.to_owned()));
             }
             "no-packet-fence" => self.no_packet_fence = options::host_list(value, count)?,
+            "forget-failed-starts" => self.forget_failed_starts = options::host_list(value, count)?,
             "first-leader" => self.first_leader = Some(options::host(value, count)?),
             "accept_dad" => self.duplicate_detection = switch(value)?,
             "ip_nonlocal_bind" => self.nonlocal_bind = switch(value)?,

@@ -449,6 +449,9 @@ pub(super) fn hook_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
 
 fn command_fault(verb: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Option<ScriptFault>, Problem> {
     Ok(match verb.text.split_once('-') {
+        Some((_, "fail")) if words.take_if("with") => Some(ScriptFault::Fails(
+            words.one_of("a status of a missing program", &[(126, "126"), (127, "127")])?,
+        )),
         Some((_, "fail")) => Some(ScriptFault::Fails(1)),
         Some((_, "hang")) => Some(ScriptFault::Hangs),
         Some((_, "slow")) => Some(ScriptFault::Slow(words.span()?)),

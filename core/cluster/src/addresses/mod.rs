@@ -97,7 +97,7 @@ impl Addresses {
         Self {
             local,
             routes: Routes::default(),
-            services: Services::default(),
+            services: Services::new(startup),
             claims: Claims::new(startup.plants),
             serials: Serials::new(cx.now, serial_file.stored(), had_stored_list, voters, startup.plants),
             serial_file,

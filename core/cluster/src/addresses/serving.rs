@@ -4,17 +4,19 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::time::Instant;
 use standin_leases::Mode;
 use standin_leases::lists::Lists;
 
 use super::Addresses;
 use super::life_cycle::AddressState;
+use super::services::Standing;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
 use crate::shutdown::Shutdown;
-use crate::transport::peers::Peers;
+use crate::transport::peers::{Peer, Peers};
 
 impl Addresses {
     /// Whether an address is marked, or a release waits for units.
@@ -90,18 +92,65 @@ impl Addresses {
         changed
     }
 
-    /// Makes this node the last resort for the addresses whose service has failed here. A pause keeps those that it holds.
-    pub(crate) fn withhold_failed_services(&self, lists: &mut Lists, is_paused: bool) {
-        let withheld: BTreeSet<IpAddr> = self.services.withheld().collect();
-        if !withheld.is_empty() {
-            let Lists { offers, failed, refused, .. } = lists;
-            let offered = offers.iter().chain(failed.iter()).copied().filter(|one| withheld.contains(one));
-            let (kept, others): (BTreeSet<_>, BTreeSet<_>) =
-                offered.partition(|one| is_paused && self.local.holds(*one));
-            offers.retain(|address| !withheld.contains(address));
-            failed.retain(|address| !others.contains(address));
-            failed.extend(kept);
-            refused.extend(others);
+    /// Makes this node a last resort for the addresses whose service has failed here. A pause keeps those that it holds.
+    /// `moved` are those that operators have asked for. Returns the others for which they may still ask.
+    pub(crate) fn withhold_failed_services(
+        &self,
+        now: Instant,
+        lists: &mut Lists,
+        (moved, is_paused): (&BTreeSet<IpAddr>, bool),
+        peers: &Peers,
+    ) -> BTreeSet<IpAddr> {
+        let (mut next, mut last, mut movable) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        for (group, standing) in self.services.withheld(now, moved) {
+            let is_next = match standing {
+                Standing::Waiting => false,
+                Standing::Retrying => true,
+                Standing::Due(since) => !peers.iter().any(|(_, peer)| self.precedes(peer, group, since)),
+            };
+            let can_be_tried = group.first().is_some_and(|first| self.services.can_be_tried(*first));
+            for &address in group {
+                let is_offered = lists.offers.contains(&address);
+                if is_offered && can_be_tried {
+                    movable.insert(address);
+                }
+                if !is_offered && !lists.failed.contains(&address) {
+                    continue;
+                }
+                let is_kept = is_paused && self.local.holds(address);
+                if is_next || is_kept { &mut next } else { &mut last }.insert(address);
+            }
         }
+        if !next.is_empty() || !last.is_empty() {
+            lists.offers.retain(|address| !next.contains(address) && !last.contains(address));
+            lists.failed.retain(|address| !last.contains(address));
+            lists.failed.extend(next);
+            lists.refused.extend(last);
+        }
+        movable
+    }
+
+    /// Whether a peer that is a last resort too goes before this node, whose retry has been due `since` then.
+    fn precedes(&self, peer: &Peer, group: &[IpAddr], since: Instant) -> bool {
+        let Some(&address) = group.iter().find(|one| peer.leased && peer.lists.failed.contains(*one)) else {
+            return false;
+        };
+        let retries = peer.details.as_ref().map(|(details, _)| &details.retries[..]).unwrap_or_default();
+        let due = self.services.retry_among(address, retries).and_then(|due| peer.local_time(due));
+        peer.lists.holds.contains(&address) || due.is_some_and(|due| due < since)
+    }
+
+    /// To be called once, after the first configuration.
+    pub(crate) fn resume_failed_starts(&mut self) {
+        self.services.resume_failed_starts();
+    }
+
+    pub(crate) fn forget_failed_starts(&mut self) {
+        self.services.forget_failed_starts();
+    }
+
+    /// An operator moves an address here.
+    pub(crate) fn try_service_now(&mut self, now: Instant, address: IpAddr) {
+        self.services.try_now(now, address);
     }
 }

@@ -418,6 +418,9 @@ pub struct CheckConfig {
     /// The file sets `alarm`. Otherwise, with [`Alarm::AllDown`], the nodes find out whether the check marks a role.
     #[cfg_attr(feature = "serde", serde(default))]
     pub alarm_is_explicit: bool,
+    /// It should pass on one node only, as for a database's primary.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
+    pub role: bool,
 }
 
 impl CheckConfig {
@@ -437,6 +440,7 @@ impl CheckConfig {
             invert,
             alarm,
             alarm_is_explicit: false,
+            role: false,
         }
     }
 }

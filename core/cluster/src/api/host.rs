@@ -189,6 +189,9 @@ pub enum Job {
     /// Store the names of these checks for [`Startup::shared_checks`](crate::Startup::shared_checks). Only a host that sets
     /// that gets this job. No result.
     StoreSharedChecks(Vec<String>),
+    /// Store these lines for [`Startup::failed_starts`](crate::Startup::failed_starts). Only a host that sets that gets this
+    /// job. No result.
+    StoreFailedStarts(Vec<String>),
     /// Remember until the host's next boot that the cluster's start-up is over, for
     /// [`Startup::cluster_started`](crate::Startup::cluster_started). Only a host that sets that gets this job. No result.
     StoreClusterStarted,
@@ -262,6 +265,16 @@ pub enum CommandEnd {
 }
 
 impl CommandEnd {
+    /// Why the command could not run at all, if that is so. A shell reports that with the statuses 126 and 127.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn inability(&self, output: &str) -> Option<String> {
+        if let Self::NotStarted(why) = self {
+            return Some(why.clone());
+        }
+        self.failure(output).filter(|_| matches!(self, Self::Exited(126 | 127)))
+    }
+
     /// Why the command counts as failed, followed by its `output`; none for a success.
     pub(crate) fn failure(&self, output: &str) -> Option<String> {
         match self {

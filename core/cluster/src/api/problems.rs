@@ -272,6 +272,22 @@ problems! {
             /// Why its last run has failed, if that is known.
             failure: Option<String>,
         } => "check {check} is down on node {node}{}", failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        /// The program of a check is missing on a node, or cannot be executed.
+        "check_cannot_run" CheckCannotRun {
+            /// The check.
+            check: String,
+            /// That node.
+            node: NodeName,
+            /// How its last run has ended.
+            failure: String,
+        } => "check {check} cannot run on node {node} ({failure}): install its program there, and make that executable";
+        /// A check with `role = true` has passed on several nodes for longer than a switchover takes.
+        "role_conflict" RoleConflict {
+            /// The check.
+            check: String,
+            /// Those nodes.
+            nodes: Vec<NodeName>,
+        } => "check {check} marks a role, but passes on {}: demote all but one", name_nodes(nodes);
         /// A node's heartbeats arrive, and say that it receives none from this node.
         "unheard" Unheard {
             /// This node.

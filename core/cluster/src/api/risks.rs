@@ -9,6 +9,7 @@ use core::net::IpAddr;
 use standin_base::kinds::problems;
 
 use super::problems::name_nodes;
+use super::service_types::{Remark, RemarkKind};
 use super::status::{AddressStatus, FailingCheck, NodeName, NodeStatus, Problem, Status, Warning, summarise};
 use super::timing_status::Misfit;
 
@@ -73,6 +74,26 @@ problems! {
             /// The cause and its remedy.
             why: String,
         } => "{} would not come back after a reboot: {why}", name_nodes(nodes);
+        /// The last start of a service has failed on a node, so a failover to it may fail too.
+        "failed_start" FailedStart {
+            /// That node.
+            node: NodeName,
+            /// The name of the unit or holder's check.
+            name: String,
+            /// Whether it is a check.
+            is_check: bool,
+            /// How it has failed.
+            problem: String,
+        } => "{} {name} failed at its last start on node {node} ({problem}), so that node gets no failback: repair it, \
+            then move the address there, or run `standin reload` there", if *is_check { "check" } else { "unit" };
+        /// The processes of a unit have ended, but systemd still calls it active, so nothing moves.
+        "unit_exited" UnitExited {
+            /// The node on which it should run.
+            node: NodeName,
+            /// The unit.
+            unit: String,
+        } => "unit {unit} has no processes left on node {node}, although systemd calls it active: restart it there, and \
+            see `standin check`";
     }
 }
 
@@ -105,7 +126,23 @@ impl Status {
         }
         risks.extend(self.flapping());
         risks.extend(self.restart_risks());
+        risks.extend(self.nodes.iter().flat_map(|node| self.service_risks(node)));
         risks
+    }
+
+    fn service_risks(&self, of: &NodeStatus) -> impl Iterator<Item = Risk> {
+        // During the back-off a warning says the same.
+        let is_problem = |name: &String| {
+            let mut services = self.addresses.iter().flat_map(|one| &one.services);
+            services.any(|it| it.node == of.number && it.name == *name && it.problem.is_some())
+        };
+        let node = of.name();
+        of.remarks.iter().cloned().filter_map(move |Remark { name, is_check, kind, detail }| match kind {
+            RemarkKind::FailedStart if is_problem(&name) => None,
+            RemarkKind::FailedStart => Some(Risk::FailedStart { node, name, is_check, problem: detail }),
+            RemarkKind::Exited => Some(Risk::UnitExited { node, unit: detail }),
+            RemarkKind::CannotRun | RemarkKind::PartFailed => None,
+        })
     }
 
     /// One risk for each cause.

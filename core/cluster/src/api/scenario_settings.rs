@@ -259,6 +259,7 @@ impl CheckConfig {
             invert,
             alarm,
             alarm_is_explicit,
+            role,
         } = self;
         let kind = match probe {
             Probe::Process(_) | Probe::ProcessAnywhere(_) => " process",
@@ -270,8 +271,9 @@ impl CheckConfig {
         let invert = if *invert { " invert" } else { "" };
         let alarm = Alarm::NAMES.iter().find(|(_, known)| *alarm_is_explicit && known == alarm);
         let alarm = alarm.map(|(name, _)| format!(" alarm={name}")).unwrap_or_default();
+        let role = if *role { " role" } else { "" };
         format!(
-            "{name}{kind}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}{invert}{alarm}"
+            "{name}{kind}{last} every={every} timeout={timeout} down-after={down_after} up-after={up_after}{invert}{alarm}{role}"
         )
     }
 }

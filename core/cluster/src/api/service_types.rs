@@ -7,6 +7,10 @@ use standin_base::time::Duration;
 
 use super::config::{CheckConfig, Config};
 
+/// A start has succeeded once its address has been available for this long.
+#[doc(hidden, alias = "internal")]
+pub const START_PROVEN_AFTER: Duration = Duration::from_secs(10);
+
 /// A check that runs only on the node that holds one of its addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -74,6 +78,52 @@ pub enum UnitState {
     Inactive(String),
     /// It cannot be started, for this reason.
     Unavailable(String),
+    /// It counts as active, but the status is to say something about it.
+    ActiveWith {
+        /// As for [`Active`](Self::Active).
+        restarts: u32,
+        /// What the status says.
+        remark: RemarkKind,
+        /// Its [`Remark::detail`].
+        detail: String,
+    },
+    /// Its last start has failed, whoever has asked for that.
+    StartFailed {
+        /// How.
+        why: String,
+        /// Whether it is [`Inactive`](Self::Inactive) now, or else [`Failing`](Self::Failing).
+        is_down: bool,
+    },
+}
+
+/// What a node reports of a unit or a check, apart from its state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct Remark {
+    /// The name of the unit or check.
+    pub name: String,
+    /// Whether it is a check.
+    pub is_check: bool,
+    /// What is the matter.
+    pub kind: RemarkKind,
+    /// The cause in words, or the name of the unit that is meant.
+    pub detail: String,
+}
+
+/// The kinds of [`Remark`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+#[non_exhaustive]
+pub enum RemarkKind {
+    /// Its last start there has failed.
+    FailedStart,
+    /// The check's program is missing, or cannot be executed.
+    CannotRun,
+    /// systemd calls a unit active although its processes have ended.
+    Exited,
+    /// An optional part of the unit has failed, which moves nothing.
+    PartFailed,
 }
 
 /// A unit or a holder's check on one node.

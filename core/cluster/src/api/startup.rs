@@ -50,6 +50,9 @@ pub struct Startup {
     /// since. They have passed on several nodes at once, so they mark no role.
     #[cfg_attr(feature = "serde", serde(default))]
     pub shared_checks: Option<Vec<String>>,
+    /// What [`Job::StoreFailedStarts`](crate::Job::StoreFailedStarts) has stored. With none, a restart forgets failed starts.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub failed_starts: Option<Vec<String>>,
     /// Whether a daemon has run [`Job::StoreClusterStarted`](crate::Job::StoreClusterStarted) since the host has booted. With none,
     /// each start of the daemon counts as a boot.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -87,6 +90,7 @@ impl Startup {
             last_servers: BTreeMap::new(),
             kept_connections: None,
             shared_checks: None,
+            failed_starts: None,
             cluster_started: None,
             lists_routes: false,
             stored_serial: Err(FileError::Missing),

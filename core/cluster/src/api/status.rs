@@ -12,7 +12,7 @@ use super::beacon_types::BeaconStatus;
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
 use super::host_name::HostName;
-use super::service_types::{ServiceOutage, ServiceStatus};
+use super::service_types::{Remark, ServiceOutage, ServiceStatus};
 use super::timing_status::TimingStatus;
 
 pub use super::problems::{Problem, Warning};
@@ -131,6 +131,9 @@ pub struct NodeStatus {
     /// Why its daemon would not return to the cluster after a restart or a reboot.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub cannot_restart: Option<String>,
+    /// What it reports of its units and checks, apart from their states.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub remarks: Vec<Remark>,
 }
 
 impl NodeStatus {
@@ -154,6 +157,7 @@ impl NodeStatus {
             drain_persists: false,
             shut_down_unix_micros: None,
             cannot_restart: None,
+            remarks: Vec::new(),
         }
     }
 
@@ -238,7 +242,10 @@ pub struct AddressStatus {
     /// One of its checks marks a role, such as a primary: another node can take over only once it has that role.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
     pub follows_role: bool,
-    /// Its required and weighted checks that are down, except those that mark a role.
+    /// Its checks that are down on a node, and of which the nodes have guessed whether they mark a role.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub guessed_checks: Vec<String>,
+    /// Its required and weighted checks that are down, except those that mark a role and can run.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub failing_checks: Vec<FailingCheck>,
     /// Its unplanned moves and outages of the last ten minutes.
@@ -318,6 +325,7 @@ impl AddressStatus {
             scores: Vec::new(),
             claim: None,
             follows_role: false,
+            guessed_checks: Vec::new(),
             failing_checks: Vec::new(),
             recent_failovers: 0,
             recent_failure: None,

@@ -52,7 +52,7 @@ pub(super) fn is_withheld_on_probation(address: IpAddr, overview: &Overview<'_>)
 /// Why this node does not offer an address, although it is healthy.
 fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
     let (view, (details, _)) = (overview.own_view(), overview.own.details());
-    if view.lists.offers.contains(&address) {
+    if view.lists.offers.contains(&address) || overview.own.is_movable(address) {
         return None;
     }
     let config = overview.addresses.local().configured(address)?;

@@ -86,6 +86,11 @@ impl Commands {
         self.request_reload(cx, Some(id), force);
     }
 
+    /// Whether the reload in flight is not one of `standin apply`, which reloads all hosts for any change.
+    pub(crate) fn is_reload_by_hand(&self) -> bool {
+        self.reloads.loading.as_ref().is_some_and(|loading| !loading.is_edited)
+    }
+
     /// Starts the new and changed checks of a valid file.
     pub(crate) fn try_config(&mut self, cx: &mut Context<'_>, config: Box<Config>, overview: &Overview<'_>) {
         if let Some(loading) = &mut self.reloads.loading {
@@ -102,6 +107,7 @@ impl Commands {
     /// The addresses that another node's reload may leave to this one.
     pub(crate) fn standby_addresses(&self, overview: &Overview<'_>) -> Vec<IpAddr> {
         let mut addresses = servable(overview);
+        addresses.retain(|address| !overview.own.is_movable(*address));
         if let Some(Loading { trial: Some(trial), .. }) = &self.reloads.loading {
             let losses = trial.losses(overview);
             addresses.retain(|address| !losses.contains_key(address));

@@ -11,6 +11,7 @@ use standin_base::time::Instant;
 use crate::api::config::{Alarm, CheckConfig};
 use crate::api::host::{CommandEnd, Job};
 use crate::api::notice::Notice;
+use crate::api::service_types::{Remark, RemarkKind};
 use crate::api::status::CheckStatus;
 use crate::context::{Context, Purpose};
 use crate::transport::wire::FailedCheck;
@@ -35,6 +36,9 @@ struct Check {
     running: Option<JobId>,
     next_start: Instant,
     times: Times,
+    /// Why its last run could not even begin.
+    #[cfg_attr(feature = "serde", serde(default))]
+    cannot_run: Option<String>,
 }
 
 /// What tells how long a failure went undetected.
@@ -54,6 +58,8 @@ struct Times {
 pub(crate) struct FirstRun {
     pub(crate) started: Instant,
     pub(crate) failure: Option<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) cannot_run: Option<String>,
 }
 
 /// By the name of the check.
@@ -92,7 +98,14 @@ impl Checks {
                     let status =
                         CheckStatus { name: config.name.clone(), serves_last: config.serve_last, ..status };
                     let times = known.map(|at| before[at].times.clone()).unwrap_or_default();
-                    Check { config: config.clone(), status, running: None, next_start: cx.now, times }
+                    Check {
+                        config: config.clone(),
+                        status,
+                        running: None,
+                        next_start: cx.now,
+                        times,
+                        cannot_run: None,
+                    }
                 }
             };
             check.status.for_addresses = for_addresses(&config.name);
@@ -100,6 +113,7 @@ impl Checks {
                 let was_up = check.status.up;
                 count_first(&mut check.status, config, run);
                 check.times.started = run.started;
+                check.cannot_run.clone_from(&run.cannot_run);
                 check.record(cx, was_up);
                 // The process may have exited since, unwatched.
                 if !config.probe.watches_process() {
@@ -189,13 +203,27 @@ impl Checks {
         check.running = None;
         count(&mut check.status, &check.config, failure_of(&check.config, end, output));
         check.record(cx, before.up);
-        let changed = check.status != before;
+        let could_not_run = core::mem::replace(&mut check.cannot_run, end.inability(output));
+        let changed = check.status != before || check.cannot_run != could_not_run;
         self.schedule(cx);
         changed
     }
 
     pub(crate) fn statuses(&self) -> impl Iterator<Item = &CheckStatus> {
         self.all.iter().map(|check| &check.status)
+    }
+
+    /// The checks that cannot run.
+    pub(crate) fn remarks(&self) -> impl Iterator<Item = Remark> {
+        self.all.iter().filter_map(|check| {
+            let detail = check.cannot_run.clone()?;
+            Some(Remark {
+                name: check.config.name.clone(),
+                is_check: true,
+                kind: RemarkKind::CannotRun,
+                detail,
+            })
+        })
     }
 
     /// The last failure of each check that has gone down since the daemon started.

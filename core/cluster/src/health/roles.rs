@@ -1,6 +1,9 @@
 //! Tells a check that marks a role, such as a database's primary, from one of a service that runs on several nodes.
 //!
-//! A check marks a role until it has passed on several nodes at once, in a way that no switchover explains. Nodes tell
+//! With `role = true` nothing is guessed, and it is a problem while the check passes on several nodes for longer than a
+//! switchover takes.
+//!
+//! Otherwise a check marks a role until it has passed on several nodes at once, in a way that no switchover explains. Nodes tell
 //! each other what they have found, and store it, so it is forgotten only if the probe changes.
 //!
 //! No switchover explains a check that passes on three nodes at once, on two from their start, or on two for longer
@@ -54,6 +57,11 @@ struct Observed {
     switched: SortedMap<IpAddr, Instant>,
     /// The two nodes on which it passes, and since when.
     overlap: Option<([IpAddr; 2], Instant)>,
+    /// With `role = true`: since when it has passed on several nodes, and which those are once that has lasted too long.
+    #[cfg_attr(feature = "serde", serde(default))]
+    contested_since: Option<Instant>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    rivals: Vec<IpAddr>,
 }
 
 /// The longest time until a run of a check shows a change.
@@ -63,8 +71,19 @@ fn lag(check: &CheckConfig) -> Duration {
 
 impl Observed {
     fn new(config: &CheckConfig, valid_from: Instant) -> Self {
-        let (results, has_failed, switched, overlap) = Default::default();
-        Self { config: config.clone(), valid_from, is_shared: false, results, has_failed, switched, overlap }
+        let (results, has_failed, switched, overlap, contested_since, rivals) = Default::default();
+        let config = config.clone();
+        Self {
+            config,
+            valid_from,
+            is_shared: false,
+            results,
+            has_failed,
+            switched,
+            overlap,
+            contested_since,
+            rivals,
+        }
     }
 
     fn observe<'a>(
@@ -85,6 +104,9 @@ impl Observed {
                 passing.push(node);
             }
         }
+        if self.config.role {
+            return self.observe_declared_role(now, passing);
+        }
         let since = self.overlap.filter(|(nodes, _)| passing == nodes).map_or(now, |(_, since)| since);
         self.overlap = passing[..].try_into().ok().map(|nodes| (nodes, since));
         // In a switchover the check was down on one of the two. A third node that has just started may have missed that.
@@ -93,12 +115,20 @@ impl Observed {
         self.is_shared |= passing.len() > 2 || now.since(since) > tolerated;
     }
 
+    fn observe_declared_role(&mut self, now: Instant, mut passing: Vec<IpAddr>) {
+        self.contested_since = self.contested_since.or(Some(now)).filter(|_| passing.len() > 1);
+        let has_lasted =
+            self.contested_since.is_some_and(|since| now.since(since) > lag(&self.config) + OVERLAP);
+        passing.sort_unstable();
+        self.rivals = if has_lasted { passing } else { Vec::new() };
+    }
+
     fn is_service(&self) -> bool {
         self.is_shared || self.config.alarm == Alarm::AnyDown
     }
 
-    fn has_default_alarm(&self) -> bool {
-        self.config.alarm == Alarm::AllDown && !self.config.alarm_is_explicit
+    fn is_guessed(&self) -> bool {
+        self.config.alarm == Alarm::AllDown && !self.config.alarm_is_explicit && !self.config.role
     }
 }
 
@@ -110,7 +140,7 @@ impl Roles {
     pub(super) fn configure(&mut self, now: Instant, config: &Config, criteria: &Criteria) {
         let mut before = core::mem::take(&mut self.checks);
         for check in config.checks.iter().filter(|check| criteria.names(&check.name)) {
-            let observed = match before.remove(&check.name) {
+            let mut observed = match before.remove(&check.name) {
                 Some(known) if (&known.config.probe, known.config.invert) == (&check.probe, check.invert) => {
                     Observed { config: check.clone(), ..known }
                 }
@@ -120,6 +150,11 @@ impl Roles {
                     Observed { is_shared, ..Observed::new(check, now) }
                 }
             };
+            if check.role {
+                observed.is_shared = false;
+            } else {
+                (observed.contested_since, observed.rivals) = (None, Vec::new());
+            }
             self.checks.insert(check.name.clone(), observed);
         }
     }
@@ -139,9 +174,14 @@ impl Roles {
             });
             let local = own.statuses().find(|status| status.name == *name).map(|status| (me, status));
             one.overlap.take_if(|_| has_stalled);
+            one.contested_since.take_if(|_| has_stalled);
+            let rivals = one.rivals.clone();
             one.observe(now, me, others.chain(local));
-            one.is_shared |= alike.iter().any(|(.., details)| details.shared_checks.contains(name));
-            changed = changed.and(Changed::STATE.when(one.is_shared));
+            one.is_shared |=
+                !one.config.role && alike.iter().any(|(.., details)| details.shared_checks.contains(name));
+            changed = changed
+                .and(Changed::STATE.when(one.is_shared))
+                .and(Changed::STATUS.when(one.rivals != rivals));
         }
         changed
     }
@@ -160,15 +200,28 @@ impl Roles {
         self.checks.iter().filter(|(_, one)| one.is_shared).map(|(name, _)| name)
     }
 
-    /// Whether a check has no `alarm`, and has turned out to be that of a service.
-    pub(crate) fn is_detected_service(&self, check: &str) -> bool {
-        self.checks.get(check).is_some_and(|one| one.is_shared && one.has_default_alarm())
+    /// The checks with `role = true` that have passed on several nodes for too long, each with those nodes.
+    pub(crate) fn contested(&self) -> impl Iterator<Item = (&String, &[IpAddr])> {
+        self.checks
+            .iter()
+            .filter(|(_, one)| !one.rivals.is_empty())
+            .map(|(name, one)| (name, &one.rivals[..]))
     }
 
-    /// Whether it is normal that a check is down on the standbys. An explicit `alarm` decides that. Nothing is guessed for an
+    /// Whether the file leaves it open if a check marks a role.
+    pub(crate) fn is_guessed(&self, check: &str) -> bool {
+        self.checks.get(check).is_some_and(Observed::is_guessed)
+    }
+
+    /// Whether a check has no `alarm`, and has turned out to be that of a service.
+    pub(crate) fn is_detected_service(&self, check: &str) -> bool {
+        self.checks.get(check).is_some_and(|one| one.is_shared && one.is_guessed())
+    }
+
+    /// Whether it is normal that a check is down on the standbys. `role` or an explicit `alarm` decides that. Nothing is guessed for an
     /// address that `has_units`: a check of those passes on one node at a time too, and prevents every failover.
     pub(crate) fn marks_role(&self, check: &str, has_units: bool) -> bool {
-        self.checks.get(check).is_some_and(|one| match one.has_default_alarm() {
+        self.checks.get(check).is_some_and(|one| match one.is_guessed() {
             true => !one.is_shared && !has_units,
             false => one.config.alarm != Alarm::AnyDown,
         })

@@ -117,6 +117,7 @@ impl Node {
         ));
         self.changes.record(self.pace.follow_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         self.apply_config(cx, &FirstRuns::new());
+        self.addresses.resume_failed_starts();
         self.addresses.resume_sockets(cx.now, startup, &self.host);
         if self.settings.config.reset_clients {
             self.addresses.sockets().addresses().for_each(|address| self.clients.sockets_inherited(address));

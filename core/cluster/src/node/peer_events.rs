@@ -11,6 +11,7 @@ use standin_leases::{Member, Plant};
 use super::Node;
 use crate::api::node_flags::FlagsCause;
 use crate::api::notice::Notice;
+use crate::changes::Changed;
 use crate::context::Context;
 use crate::transport::heartbeat::Trailer;
 use crate::transport::peer_updates::Silence;
@@ -170,6 +171,7 @@ impl Node {
     fn peer_lists_changed(&mut self, cx: &mut Context<'_>, peer: Member, before: &Lists, after: &Lists) {
         self.moves.peer_reported(cx.now, peer, before, after);
         self.beacons.holders_changed();
+        self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
         self.addresses.peer_service_changed(self.peers.by_member(peer).map(|(at, _)| at), before, after);
         for address in difference(&before.holds, &after.holds) {
             self.addresses.watch_claim(cx.now, *address);

@@ -14,6 +14,7 @@ use super::sending::PROBE;
 use crate::addresses::kept_sockets::KeptSockets;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
+use crate::changes::Changed;
 use crate::context::Context;
 use crate::transport::datagram::Counter;
 use crate::transport::heartbeat::{Advertised, Trailer, advertisement};
@@ -53,6 +54,7 @@ impl Node {
         match message {
             wire::Message::Details { details } => {
                 self.changes.record(self.peers.details_received(cx.now, from, *details));
+                self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
                 self.alerts.compare_file_of(cx, from, &self.settings, &self.peers);
             }
             wire::Message::Lease { misses_udp, datagram } => {

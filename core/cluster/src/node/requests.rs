@@ -143,6 +143,7 @@ impl Node {
                 );
             }
         };
+        self.addresses.try_service_now(cx.now, address);
         for member_of_group in group {
             self.own.pin(member_of_group);
             self.moves.manual_move(cx.now, member_of_group, self.quorum.me());
@@ -291,6 +292,9 @@ impl Node {
                 needs_restart.extend(host.needs_restart);
                 if !host.is_edited && *config == self.settings.config {
                     self.addresses.accept_losses();
+                }
+                if self.commands.is_reload_by_hand() {
+                    self.addresses.forget_failed_starts();
                 }
                 self.assignment.reloading(&config);
                 self.reconfigure(cx, *config, &first_runs);

@@ -52,6 +52,9 @@ pub(crate) struct OwnReport {
     results: CheckResults,
     /// The addresses that operators have moved here.
     pinned: BTreeSet<IpAddr>,
+    /// Those that it would offer if their service had not failed here. An operator may move them here all the same.
+    #[cfg_attr(feature = "serde", serde(default))]
+    movable: BTreeSet<IpAddr>,
     offers_dirty: bool,
     /// The revisions of the local addresses and, during a shutdown, of the peers, when the offers were computed.
     offered: (u64, u64),
@@ -75,6 +78,7 @@ impl OwnReport {
             eligibility: Eligibility::No,
             results: CheckResults::new(),
             pinned: BTreeSet::new(),
+            movable: BTreeSet::new(),
             offers_dirty: true,
             offered: (0, 0),
             kept: None,
@@ -121,6 +125,11 @@ impl OwnReport {
 
     pub(crate) fn is_pinned(&self, address: IpAddr) -> bool {
         self.pinned.contains(&address)
+    }
+
+    /// Whether only an earlier failure of its service keeps an address from this node's offers.
+    pub(crate) fn is_movable(&self, address: IpAddr) -> bool {
+        self.movable.contains(&address)
     }
 
     pub(crate) fn is_state_due(
@@ -263,7 +272,8 @@ impl OwnReport {
         beacons.withhold_on_probation(&mut lists, addresses.local(), peers);
         addresses.withhold_unreachable(&mut lists, settings);
         addresses.withhold_refused_claims(&mut lists, settings);
-        addresses.withhold_failed_services(&mut lists, maintenance.is_paused());
+        let is_paused = maintenance.is_paused();
+        self.movable = addresses.withhold_failed_services(now, &mut lists, (&self.pinned, is_paused), peers);
         if self.state.stopping && settings.plants.has(Plant::StopReleasesAtOnce) {
             lists = Lists::default();
         } else if self.state.stopping {
@@ -273,7 +283,6 @@ impl OwnReport {
             }
         }
         // A check that fails only during a pause does not undo a manual move.
-        let is_paused = maintenance.is_paused();
         self.pinned.retain(|address| {
             lists.offers.contains(address)
                 || is_paused && lists.failed.contains(address) && quorum.leases().serves(*address)

@@ -81,6 +81,9 @@ impl Overview<'_> {
             {
                 Obstacle::PermitLost
             }
+            None if view.lists.failed.contains(&address) && self.awaits_retry(&view, address) => {
+                return self.failed_service(&view, address).map(|check| Obstacle::CheckDown { check });
+            }
             None if view.lists.offers.contains(&address) => {
                 return self.lower_score(&view, address).or(claim);
             }
@@ -102,6 +105,11 @@ impl Overview<'_> {
     /// The unit or holder's check that keeps an address from a node, in words.
     pub(crate) fn failed_service(&self, view: &View<'_>, address: IpAddr) -> Option<String> {
         self.addresses.services().describe_failure(address, &view.details()?.services)
+    }
+
+    /// Whether the service of an address has failed on a node, lately or at its last start.
+    fn awaits_retry(&self, view: &View<'_>, address: IpAddr) -> bool {
+        view.details().is_some_and(|it| self.addresses.services().retry_among(address, &it.retries).is_some())
     }
 
     /// Whether another node takes an address from this one by its score.

@@ -49,6 +49,8 @@ impl Overview<'_> {
             silent_paths: transport.silent_paths(self.peers),
             claims: self.addresses.claims().failures(),
             services: self.addresses.services().statuses().into(),
+            retries: self.addresses.services().retries(),
+            remarks: self.health.checks().remarks().chain(self.addresses.services().remarks()).collect(),
             timing_misfit: self.pace.misfit(),
             failed_hook: self.host.failed_hook.clone(),
             lacks_guard: self.host.lacks_guard,

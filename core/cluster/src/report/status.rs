@@ -164,13 +164,19 @@ impl Overview<'_> {
         for check in
             group.required.iter().chain(group.weights.keys().filter(|check| !group.required.contains(*check)))
         {
-            if self.health.roles().marks_role(check, self.addresses.services().has_units(status.address)) {
-                status.follows_role = true;
-            } else {
-                let down = views.iter().filter(|view| result_of(&view.lists.checks, check) == Some(false));
-                status
-                    .failing_checks
-                    .extend(down.map(|view| FailingCheck { node: view.name, check: check.clone() }));
+            let has_units = self.addresses.services().has_units(status.address);
+            let is_role = self.health.roles().marks_role(check, has_units);
+            let down = || views.iter().filter(|view| result_of(&view.lists.checks, check) == Some(false));
+            let failing = down().filter(|view| !is_role || view.cannot_run(check));
+            status
+                .failing_checks
+                .extend(failing.map(|view| FailingCheck { node: view.name, check: check.clone() }));
+            status.follows_role |= is_role;
+            if self.health.roles().is_guessed(check)
+                && !has_units
+                && down().any(|view| !view.cannot_run(check))
+            {
+                status.guessed_checks.push(check.clone());
             }
         }
         for View { name, leased, state, lists, .. } in views.iter().filter(|view| !view.state.witness) {

@@ -13,7 +13,8 @@ use super::log_levels::differing_sections;
 use super::view::View;
 use crate::api::config::Alarm;
 use crate::api::host::FailedHook;
-use crate::api::status::{InterfaceStatus, NodeName, Status, Warning};
+use crate::api::service_types::RemarkKind;
+use crate::api::status::{InterfaceStatus, NodeName, NodeStatus, Status, Warning};
 use crate::api::timing_status::Misfit;
 use crate::health::criteria::result_of;
 use crate::reachability::withholding::{link_problem, with_interfaces_of};
@@ -109,6 +110,25 @@ impl Overview<'_> {
                 node: view.name,
                 failure: view.failure_of(check).map(Into::into),
             }));
+        }
+        for node in &status.nodes {
+            // The node's own problem names such a check already.
+            let is_named =
+                |name: &String| node.checks.iter().any(|it| it.name == *name && it.makes_unhealthy());
+            let all =
+                node.remarks.iter().filter(|it| it.kind == RemarkKind::CannotRun && !is_named(&it.name));
+            warnings.extend(all.map(|it| Warning::CheckCannotRun {
+                check: it.name.clone(),
+                node: node.name(),
+                failure: it.detail.clone(),
+            }));
+        }
+        for (check, rivals) in self.health.roles().contested() {
+            let nodes = status.nodes.iter().filter(|node| rivals.contains(&node.address));
+            warnings.push(Warning::RoleConflict {
+                check: check.clone(),
+                nodes: nodes.map(NodeStatus::name).collect(),
+            });
         }
         warnings
     }

@@ -13,6 +13,7 @@ use standin_leases::lists::Lists;
 use super::Overview;
 use crate::api::control::Maintenance;
 use crate::api::node_flags::NodeFlags;
+use crate::api::service_types::RemarkKind;
 use crate::api::status::{CheckStatus, NodeName, NodeStatus, Problem};
 use crate::health::checks::describe_failure;
 use crate::health::criteria::result_of;
@@ -63,6 +64,11 @@ impl<'a> View<'a> {
         Some(status.failure.as_str()).filter(|failure| !failure.is_empty())
     }
 
+    pub(super) fn cannot_run(&self, check: &str) -> bool {
+        let mut remarks = self.details().into_iter().flat_map(|details| &details.remarks);
+        remarks.any(|one| one.kind == RemarkKind::CannotRun && one.name == check)
+    }
+
     fn checks(&self) -> Vec<CheckStatus> {
         let mut checks = self.details().map(|details| details.checks.clone()).unwrap_or_default();
         for check in &mut checks {
@@ -109,6 +115,7 @@ impl<'a> View<'a> {
             fence_fallback: self.details().and_then(|details| details.fence_fallback.clone()),
             drain_persists: self.state.drain_persists,
             cannot_restart: self.details().and_then(|details| details.cannot_restart.clone()),
+            remarks: self.details().map(|details| details.remarks.clone()).unwrap_or_default(),
             ..NodeStatus::new(self.name.number, self.name.address)
         }
     }

@@ -16,7 +16,7 @@ use crate::api::config::Fence;
 use crate::api::control::Maintenance;
 use crate::api::host::Connection;
 use crate::api::host::FailedHook;
-use crate::api::service_types::{ServiceState, ServiceStatus};
+use crate::api::service_types::{Remark, RemarkKind, ServiceState, ServiceStatus};
 use crate::api::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::api::timing_status::Misfit;
 
@@ -95,6 +95,20 @@ pub(crate) struct Details {
     /// The addresses whose permits it has just lost, in ascending order.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) withdrawn: Vec<IpAddr>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) retries: Vec<Retry>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) remarks: Vec<Remark>,
+}
+
+/// A unit or holder's check that has failed on the reporting node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Retry {
+    pub(crate) name: String,
+    pub(crate) is_check: bool,
+    /// When its next start is due, in microseconds by the clock in that node's heartbeats.
+    pub(crate) due: u64,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.
@@ -281,7 +295,9 @@ layouts! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
-        + unplaced + readded + cannot_restart + withdrawn }
+        + unplaced + readded + cannot_restart + withdrawn + retries + remarks }
+    Retry { name, is_check, due }
+    Remark { name, is_check, kind, detail }
     FailedHook { hook, address, problem, others }
     BlockedStream { from, to }
     ServiceStatus { name, is_check, state, problem; node }
@@ -347,6 +363,14 @@ variants! {
     2 => Up {};
     3 => Stopping {};
     4 => Failed {};
+}
+
+variants! {
+    impl OnStream for RemarkKind by "variant" as u8, fields OnStream;
+    1 => FailedStart {};
+    2 => CannotRun {};
+    3 => Exited {};
+    4 => PartFailed {};
 }
 
 numbers! { in OnStream; u8: u8, u16: u16_le, u32: u32_le, u64: u64_le }

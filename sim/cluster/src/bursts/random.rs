@@ -9,7 +9,7 @@ use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
 use super::burst::{Burst, Fault, OBSERVATION};
-use super::table::{CHECK, KINDS, Kind, UNIT};
+use super::table::{CHECK, KINDS, Kind, UNIT, named};
 use crate::player::Player;
 
 /// So many consecutive bursts share a cluster.
@@ -48,10 +48,15 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
     let is_set = |(name, value): (&str, &str)| burst.setup.settings.contains(&(name.into(), value.into()));
     let possible: Vec<_> = KINDS.iter().filter(|kind| kind.needs.is_none_or(is_set)).collect();
     let kinds: Vec<_> = (0..rng.between(2, 4)).map(|_| pick(rng, &possible)).collect();
+    let has_units = is_set(UNIT);
     let count = rng.between(2, 5) as usize;
     let repairs_all = chance(rng, 60);
 
     let mut lasting = Vec::new();
+    if has_units && chance(rng, 30) {
+        lasting.push(burst.faults.len());
+        break_standby(rng, burst, player);
+    }
     burst.wait(player, Duration::from_millis(rng.below(500)));
     while burst.faults.len() < count || !lasting.is_empty() && (repairs_all || chance(rng, 40)) {
         if !burst.faults.is_empty() {
@@ -77,6 +82,15 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
     if lasting.is_empty() {
         burst.end_with_failover(player);
     }
+}
+
+/// A broken standby goes unnoticed, so it is often there before any other fault.
+fn break_standby(rng: &mut Rng, burst: &mut Burst, player: &mut Player) {
+    let world = player.world();
+    let holder = world.watched().first().and_then(|address| world.client_served_by(*address));
+    let host = HostId(u32::from(holder == Some(HostId(0))));
+    let kind = named(pick(rng, &["broken-unit", "dying-unit"])).expect("it is in the table");
+    burst.begin(player, Fault { kind, host: Target::One(host), peer: host, begin: burst.end, end: None });
 }
 
 fn draw_fault(rng: &mut Rng, kinds: &[&'static Kind], burst: &Burst) -> Fault {

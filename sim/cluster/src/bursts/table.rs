@@ -23,7 +23,7 @@ pub(super) const CLIENTS: &str = "clients";
 const ROUTES: &str = "routes";
 const ELIGIBILITY: &str = "eligibility";
 
-pub(super) static KINDS: [Kind; 29] = [
+pub(super) static KINDS: [Kind; 30] = [
     lasting("power", "power-off HOST", "power-on HOST", &[DAEMON]),
     lasting("crash", "crash HOST", "start HOST", &[DAEMON]),
     lasting("stop", "stop HOST", "start HOST", &[DAEMON]),
@@ -55,6 +55,15 @@ pub(super) static KINDS: [Kind; 29] = [
             "broken-unit",
             "service-stop HOST db.service",
             "service-start HOST db.service",
+            &[ELIGIBILITY],
+        )
+    },
+    Kind {
+        needs: Some(UNIT),
+        ..lasting(
+            "dying-unit",
+            "unit HOST db.service dies-after 1s",
+            "unit HOST db.service fine",
             &[ELIGIBILITY],
         )
     },

@@ -131,6 +131,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("unit-stops-first", "units", "docs/guides/services.md, What happens when"),
     ("available-needs-units", "service-status", "docs/guides/services.md, When an address is available"),
     ("long-start-is-a-problem", "service-status", "docs/guides/services.md, When an address is available"),
+    ("failed-start-is-reported", "service-status", "docs/guides/services.md, After a failure"),
     ("start-is-limited", "service-status", "docs/guides/services.md, What happens when"),
     ("client-is-reset", "clients", "docs/how-it-works.md, Client connections"),
     ("connections-survive", "sockets", "docs/how-it-works.md, Client connections"),

@@ -17,9 +17,11 @@ use crate::daemon::{Simulated, daemon};
 const GUARD_EVERY: Duration = Duration::from_millis(100);
 /// How long a start or a stop goes on after an interrupted `systemctl` has returned.
 const UNATTENDED: Duration = Duration::from_millis(700);
-const EVENTS: [(UnitEvent, &str); 5] = [
+const EVENTS: [(UnitEvent, &str); 7] = [
     (UnitEvent::Kill, "kill"),
+    (UnitEvent::KillPart, "kill-part"),
     (UnitEvent::Start, "start"),
+    (UnitEvent::Restart, "restart"),
     (UnitEvent::Broken, "broken"),
     (UnitEvent::Interrupted, "interrupted"),
     (UnitEvent::Fine, "fine"),
@@ -29,10 +31,16 @@ const EVENTS: [(UnitEvent, &str); 5] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum UnitEvent {
     Kill,
+    /// A unit that it wraps crashes. It stays active itself, so a start does nothing.
+    KillPart,
     /// Someone else starts it.
     Start,
+    /// Someone else restarts it.
+    Restart,
     /// Its starts fail.
     Broken,
+    /// It crashes whenever it has been active for so long.
+    DiesAfter(Duration),
     /// Its starts and stops take so much longer.
     Slow(Duration),
     /// Only its starts do.
@@ -48,6 +56,8 @@ impl UnitEvent {
             words.span().map(Self::Slow)
         } else if words.take_if("slow-start") {
             words.span().map(Self::SlowStart)
+        } else if words.take_if("dies-after") {
+            words.span().map(Self::DiesAfter)
         } else {
             words.one_of("`slow` or another event of a unit", &EVENTS)
         }
@@ -59,7 +69,13 @@ impl UnitEvent {
             Self::Slow(longer) => [longer; 2],
             Self::SlowStart(longer) => [longer, Duration::ZERO],
             Self::Interrupted => [UNATTENDED; 2],
-            Self::Kill | Self::Start | Self::Broken | Self::Fine => [Duration::ZERO; 2],
+            Self::Kill
+            | Self::KillPart
+            | Self::Start
+            | Self::Restart
+            | Self::Broken
+            | Self::DiesAfter(_)
+            | Self::Fine => [Duration::ZERO; 2],
         }
     }
 }
@@ -70,6 +86,8 @@ impl fmt::Display for UnitEvent {
             write!(f, "slow {longer}")
         } else if let Self::SlowStart(longer) = self {
             write!(f, "slow-start {longer}")
+        } else if let Self::DiesAfter(span) = self {
+            write!(f, "dies-after {span}")
         } else {
             f.write_str(word_of(&EVENTS, self))
         }
@@ -83,12 +101,27 @@ pub(crate) struct Run {
     up: Moment,
     pub(crate) down: Option<Moment>,
     pub(crate) by_hand: bool,
+    has_lost_part: bool,
     power_losses: u32,
+}
+
+impl Run {
+    fn new(world: &World<impl Simulated>, host: HostId, up: Moment) -> Self {
+        Self {
+            up,
+            down: None,
+            by_hand: false,
+            has_lost_part: false,
+            power_losses: world.host(host).power_losses,
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Systemd {
     runs: SortedMap<String, Run>,
+    /// The units whose last start has failed, and when.
+    failed_starts: SortedMap<String, Moment>,
     guarded: Vec<(String, Duration)>,
     /// The daemon that they are guarded for, and when its lease was last seen.
     life: u32,
@@ -126,7 +159,25 @@ pub(crate) fn run_of(world: &World<impl Simulated>, host: HostId, unit: &str) ->
 }
 
 pub(crate) fn is_active(world: &World<impl Simulated>, host: HostId, unit: &str) -> bool {
-    run_of(world, host, unit).is_some_and(|run| run.up <= world.now() && run.down.is_none())
+    run_of(world, host, unit)
+        .is_some_and(|run| run.up <= world.now() && run.down.is_none() && !run.has_lost_part)
+}
+
+/// When the last start of a unit has failed, if it has.
+pub(crate) fn failed_start(world: &World<impl Simulated>, host: HostId, unit: &str) -> Option<Moment> {
+    world.host(host).attachment.get::<State>().systemd.failed_starts.get(unit).copied()
+}
+
+/// Fails a start if the unit is broken, and returns whether it was.
+fn fails_to_start(world: &mut World<impl Simulated>, host: HostId, unit: &str) -> bool {
+    let is_broken = faults(world, host).units.get(unit) == Some(&UnitEvent::Broken);
+    let (now, failed_starts) = (world.now(), &mut systemd_mut(world, host).failed_starts);
+    if is_broken {
+        failed_starts.insert(unit.to_owned(), now);
+    } else {
+        failed_starts.remove(unit);
+    }
+    is_broken
 }
 
 /// How long a start takes, and how long a stop.
@@ -162,14 +213,17 @@ pub(super) fn expect_address(world: &mut World<impl Simulated>, host: HostId) {
 pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, unit: String) -> (Duration, Done) {
     poll_guard(world, host);
     let (now, [takes, _], before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
-    if faults(world, host).units.get(&unit) == Some(&UnitEvent::Broken) {
+    if before.is_some_and(|run| run.has_lost_part && run.down.is_none()) {
+        return answer(world, host, &unit, COMMAND.0);
+    }
+    if fails_to_start(world, host, &unit) {
         return (takes, Done::Command(CommandEnd::Exited(1), String::new()));
     }
     if before.is_none_or(|run| run.down.is_some()) {
         count_service_start(world, host);
     }
     let up = before.map_or(now + takes, |run| run.down.map_or(run.up, |at| at + takes));
-    let run = Run { up, down: None, by_hand: false, power_losses: world.host(host).power_losses };
+    let run = Run::new(world, host, up);
     systemd_mut(world, host).runs.insert(unit.clone(), run);
     answer(world, host, &unit, up.max(now).since(now) + COMMAND.0)
 }
@@ -192,7 +246,13 @@ pub(super) fn stop(
 pub(super) fn query(world: &mut World<impl Simulated>, host: HostId, units: Vec<String>) -> (Duration, Done) {
     poll_guard(world, host);
     let state = |unit: &str| match run_of(world, host, unit) {
+        None if failed_start(world, host, unit).is_some() => {
+            UnitState::StartFailed { why: "it has exited".to_owned(), is_down: true }
+        }
         None => UnitState::Inactive("it has exited".to_owned()),
+        Some(run) if run.has_lost_part && run.down.is_none() => {
+            UnitState::Failing("a part is down".to_owned())
+        }
         Some(_) if is_active(world, host, unit) => UnitState::Active(0),
         Some(_) => UnitState::Changing,
     };
@@ -206,7 +266,17 @@ pub(super) fn guard(world: &mut World<impl Simulated>, host: HostId, units: Vec<
     poll_guard(world, host);
 }
 
+/// Kills the units that have lived as long as their fault allows.
+fn end_short_lives(world: &mut World<impl Simulated>, host: HostId) {
+    let is_over = |(unit, run): &(&String, &Run)| matches!(faults(world, host).units.get(*unit), Some(UnitEvent::DiesAfter(span)) if world.now() >= run.up + *span);
+    let dying: Vec<String> = runs(world, host).filter(is_over).map(|(unit, _)| unit.clone()).collect();
+    for unit in dying {
+        act(world, host, &unit, UnitEvent::Kill);
+    }
+}
+
 pub(super) fn poll_guard(world: &mut World<impl Simulated>, host: HostId) {
+    end_short_lives(world, host);
     let (now, there) = (world.now(), world.host(host));
     let it = &there.attachment.get::<State>().systemd;
     if it.guarded.is_empty() {
@@ -257,17 +327,25 @@ pub(crate) fn act(world: &mut World<impl Simulated>, host: HostId, unit: &str, e
             orders_mut(world, host).unit_crashes += u32::from(run_of(world, host, unit).is_some());
             systemd_mut(world, host).runs.remove(unit);
         }
+        UnitEvent::KillPart => {
+            orders_mut(world, host).unit_crashes += u32::from(run_of(world, host, unit).is_some());
+            if let Some(run) = systemd_mut(world, host).runs.get_mut(unit) {
+                run.has_lost_part = true;
+            }
+        }
         UnitEvent::Start if run_of(world, host, unit).is_some() => {}
-        UnitEvent::Start => {
-            let run = Run {
-                up: world.now(),
-                down: None,
-                by_hand: true,
-                power_losses: world.host(host).power_losses,
-            };
+        UnitEvent::Restart if fails_to_start(world, host, unit) => act(world, host, unit, UnitEvent::Kill),
+        UnitEvent::Start | UnitEvent::Restart => {
+            let by_hand = run_of(world, host, unit).is_none_or(|run| run.by_hand);
+            let run = Run { by_hand, ..Run::new(world, host, world.now()) };
+            systemd_mut(world, host).failed_starts.remove(unit);
             systemd_mut(world, host).runs.insert(unit.to_owned(), run);
         }
-        UnitEvent::Broken | UnitEvent::Slow(_) | UnitEvent::SlowStart(_) | UnitEvent::Interrupted => {
+        UnitEvent::Broken
+        | UnitEvent::DiesAfter(_)
+        | UnitEvent::Slow(_)
+        | UnitEvent::SlowStart(_)
+        | UnitEvent::Interrupted => {
             _ = faults_mut(world, host).units.insert(unit.to_owned(), event);
         }
         UnitEvent::Fine => _ = faults_mut(world, host).units.remove(unit),

@@ -134,7 +134,10 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
     trouble.set(Trouble::PORT, has_link && !reach::reaches_client(world, host));
     trouble.set(Trouble::ROUTE, has_link && !has_route);
     trouble.set(Trouble::SERVICE, lacks_service || !faults.checks.is_empty());
-    trouble.set(Trouble::UNIT, faults.units.values().any(|fault| *fault == UnitEvent::Broken));
+    trouble.set(
+        Trouble::UNIT,
+        faults.units.values().any(|fault| matches!(fault, UnitEvent::Broken | UnitEvent::DiesAfter(_))),
+    );
     trouble.set(Trouble::REFUSAL, there.kernel.refuses_addresses);
     trouble.set(Trouble::DRAINED, is_drained(world, host) || host::has_stored_drain(&there.disk));
     trouble.set(Trouble::TOLERABLE, is_tolerable);

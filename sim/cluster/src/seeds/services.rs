@@ -37,7 +37,10 @@ pub(super) fn services(it: &mut Script<'_>) {
         let fault = match it.rng.below(7) {
             0 => format!("check-fail {host} app"),
             1 | 2 => format!("unit all {unit} slow {}ms", it.rng.between(100, 2_000)),
-            3 => format!("unit all {unit} {}", it.pick(&["kill", "start", "broken", "interrupted"])),
+            3 => format!(
+                "unit all {unit} {}",
+                it.pick(&["kill", "start", "broken", "interrupted", "kill-part", "dies-after 2s"])
+            ),
             4 => format!("unit all {unit} slow-start {}s", it.rng.between(3, 12)),
             _ => format!("unit {host} {unit} broken and unit {host} {unit} kill"),
         };

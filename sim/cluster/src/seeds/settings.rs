@@ -236,7 +236,7 @@ fn checks(rng: &mut Rng, _: &Cluster<'_>) -> Option<String> {
         names.iter().map(|name| format!("{name}{}", WORDS.map(|words| pick(rng, words)).concat())).collect();
     for check in &mut all {
         check.push_str(pick(rng, &["", "", "", "", "", " invert"]));
-        check.push_str(pick(rng, &["", "", "", "", " alarm=any-down", " alarm=never"]));
+        check.push_str(pick(rng, &["", "", "", " role", " alarm=any-down", " alarm=never"]));
     }
     Some(joined(all, ", "))
 }

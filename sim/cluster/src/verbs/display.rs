@@ -78,6 +78,9 @@ impl fmt::Display for Verb {
                 let kind = if matches!(self, Self::Check(..)) { "check" } else { "hook" };
                 match fault {
                     None => write!(f, "{kind}-fine {who} {name}"),
+                    Some(ScriptFault::Fails(status @ (126 | 127))) => {
+                        write!(f, "{kind}-fail {who} {name} with {status}")
+                    }
                     Some(ScriptFault::Fails(_) | ScriptFault::FailsLate(_)) => {
                         write!(f, "{kind}-fail {who} {name}")
                     }

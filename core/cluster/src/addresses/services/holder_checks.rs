@@ -7,11 +7,11 @@ use alloc::vec::Vec;
 use standin_base::machine::JobId;
 use standin_base::time::Instant;
 
-use super::backoff::Backoff;
+use super::backoff::{Backoff, Member};
 use crate::api::config::CheckConfig;
 use crate::api::host::{CommandEnd, Job};
 use crate::api::notice::Notice;
-use crate::api::service_types::{HolderCheckConfig, ServiceState, ServiceStatus};
+use crate::api::service_types::{HolderCheckConfig, RemarkKind, ServiceState, ServiceStatus};
 use crate::api::status::CheckStatus;
 use crate::context::{Context, Purpose};
 use crate::health::checks::{count, failure_of};
@@ -26,6 +26,9 @@ struct Check {
     running: Option<JobId>,
     next_start: Instant,
     backoff: Backoff,
+    /// Why its last run could not even begin.
+    #[cfg_attr(feature = "serde", serde(default))]
+    cannot_run: Option<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -37,10 +40,7 @@ impl HolderChecks {
     pub(super) fn configure(&mut self, cx: &mut Context<'_>, configs: &[HolderCheckConfig]) {
         let removed = self.0.extract_if(.., |check| !configs.contains(&check.config));
         removed.filter_map(|check| check.running).for_each(|job| cx.cancel(job));
-        self.0
-            .iter_mut()
-            .filter(|it| it.status.up != Some(false))
-            .for_each(|it| it.backoff = Backoff::default());
+        self.0.iter_mut().filter(|it| it.status.up != Some(false)).for_each(|it| it.backoff.reset(cx.now));
         for config in configs {
             if self.0.iter().all(|check| check.config != *config) {
                 let (since, status, running, backoff) = Default::default();
@@ -51,6 +51,7 @@ impl HolderChecks {
                     running,
                     next_start: cx.now,
                     backoff,
+                    cannot_run: None,
                 });
             }
         }
@@ -63,10 +64,12 @@ impl HolderChecks {
             if !wanted.contains(&check.config.check.name) {
                 check.running.take().into_iter().for_each(|job| cx.cancel(job));
                 (check.since, check.status, check.next_start) = (None, CheckStatus::default(), cx.now);
+                check.cannot_run = None;
             } else if check.running.is_none() && cx.now >= check.next_start {
                 let CheckConfig { name, probe, timeout, every, .. } = check.config.check.clone();
                 check.running =
                     Some(cx.start(Purpose::HolderCheck(name.clone()), Job::Check { name, probe, timeout }));
+                check.backoff.is_on_trial |= check.since.is_none();
                 (check.since, check.next_start) = (check.since.or(Some(cx.now)), cx.now + every);
             } else if check.running.is_none() {
                 due = due.min(check.next_start);
@@ -80,9 +83,16 @@ impl HolderChecks {
         self.0.iter_mut().filter(|it| it.config.check.name == name).for_each(|it| it.next_start = now);
     }
 
-    pub(super) fn finished(&mut self, cx: &mut Context<'_>, name: String, end: &CommandEnd, output: &str) {
+    pub(super) fn finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        name: String,
+        (end, output): (&CommandEnd, &str),
+        may_mark: bool,
+    ) {
         let Some(check) = self.0.iter_mut().find(|it| it.config.check.name == name) else { return };
         check.running = None;
+        check.cannot_run = end.inability(output);
         let (was_up, failure) = (check.status.up, failure_of(&check.config.check, end, output));
         let is_starting = check.since.is_some_and(|since| cx.now.since(since) < check.config.start_within);
         if was_up.is_some() || failure.is_none() || !is_starting {
@@ -92,13 +102,25 @@ impl HolderChecks {
             check.backoff.recover(cx.now);
             cx.notice(Notice::CheckUp { check: name });
         } else if check.status.up != was_up {
-            check.backoff.fail(cx.now, check.status.failure.clone());
+            check.backoff.fail(cx.now, check.status.failure.clone(), may_mark);
             cx.notice(Notice::CheckDown { check: name, failure: check.status.failure.clone() });
         }
     }
 
-    pub(super) fn has_failed(&self, name: &str) -> bool {
-        self.0.iter().any(|it| it.config.check.name == name && it.backoff.problem.is_some())
+    pub(super) fn members(&self) -> impl Iterator<Item = Member<'_>> {
+        self.0.iter().map(|check| Member {
+            name: &check.config.check.name,
+            is_check: true,
+            backoff: &check.backoff,
+            is_up: check.status.up == Some(true),
+            is_down: check.status.up == Some(false),
+            cannot_start: false,
+            remark: check.cannot_run.as_ref().map(|why| (RemarkKind::CannotRun, why)),
+        })
+    }
+
+    pub(super) fn backoff_mut(&mut self, name: &str) -> Option<&mut Backoff> {
+        self.0.iter_mut().find(|it| it.config.check.name == name).map(|check| &mut check.backoff)
     }
 
     pub(super) fn statuses(&self) -> impl Iterator<Item = ServiceStatus> {

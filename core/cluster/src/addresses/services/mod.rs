@@ -4,6 +4,7 @@
 //! That holds only under the lease with which it was served: when that ends, so does the wait.
 
 mod backoff;
+mod failures;
 mod holder_checks;
 mod units;
 
@@ -14,12 +15,15 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
+use standin_leases::Plant;
 
+pub(super) use self::failures::Standing;
 use self::holder_checks::HolderChecks;
 use self::units::{Demand, Units};
 use crate::api::config::Config;
 use crate::api::host::CommandEnd;
-use crate::api::service_types::{ServiceOutage, ServiceState, ServiceStatus, UnitState};
+use crate::api::service_types::{Remark, ServiceOutage, ServiceState, ServiceStatus, UnitState};
+use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
 
@@ -67,9 +71,28 @@ pub(crate) struct Services {
     /// [`poll`](Self::poll) has nothing to do before this.
     due: Option<Instant>,
     statuses: Vec<ServiceStatus>,
+    /// Those of the groups, and all remarks, as last reported.
+    #[cfg_attr(feature = "serde", serde(default))]
+    standings: Vec<Option<Standing>>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    remarks: Vec<Remark>,
+    /// The failed starts that the host has stored; none if it stores nothing.
+    #[cfg_attr(feature = "serde", serde(default))]
+    stored_failures: Option<Vec<String>>,
+    /// A planted bug.
+    #[cfg_attr(feature = "serde", serde(default))]
+    forgets_failed_starts: bool,
 }
 
 impl Services {
+    pub(super) fn new(startup: &Startup) -> Self {
+        Self {
+            stored_failures: startup.failed_starts.clone(),
+            forgets_failed_starts: startup.plants.has(Plant::FailedStartIsForgotten),
+            ..Self::default()
+        }
+    }
+
     /// Follows the file. This node leaves the units of addresses alone that it may not serve.
     pub(super) fn configure(
         &mut self,
@@ -98,7 +121,8 @@ impl Services {
         let own = self.groups.iter().filter(|it| it.addresses.iter().any(|one| may_serve(*one)));
         self.units.configure(cx.now, own.map(|it| (&it.units[..], it.stop_timeout)));
         self.checks.configure(cx, &config.holder_checks);
-        if had_any || !self.groups.is_empty() {
+        let has_stored = self.stored_failures.as_ref().is_some_and(|stored| !stored.is_empty());
+        if had_any || has_stored || !self.groups.is_empty() {
             self.due = Some(cx.now);
         }
     }
@@ -158,6 +182,8 @@ impl Services {
         has_hooks: impl Fn(IpAddr) -> bool,
     ) -> (Vec<IpAddr>, Changed) {
         self.units.is_paused = is_paused;
+        // An operator may be working on the service, and a host that shuts down stops it.
+        self.units.may_mark = !is_paused && !is_exiting && !self.forgets_failed_starts;
         if self.due.is_none_or(|due| cx.now < due) {
             return (Vec::new(), Changed::NOTHING);
         }
@@ -213,9 +239,19 @@ impl Services {
             }
         }
         released.iter().for_each(|address| _ = self.here.remove(address));
+        due = due.min(self.prove_starts(now));
         self.due = Some(due).filter(|due| *due != Instant::NEVER);
+        self.store_failed_starts(cx);
+        (released, self.update_reports(now))
+    }
+
+    fn update_reports(&mut self, now: Instant) -> Changed {
         let statuses = self.units.statuses().chain(self.checks.statuses()).collect();
-        (released, Changed::OFFERS.when(core::mem::replace(&mut self.statuses, statuses) != self.statuses))
+        let remarks = self.remarks();
+        let has_other_statuses = core::mem::replace(&mut self.statuses, statuses) != self.statuses;
+        let has_other_remarks = core::mem::replace(&mut self.remarks, remarks) != self.remarks;
+        let has_other_standings = self.update_standings(now);
+        Changed::OFFERS.when(has_other_statuses || has_other_remarks || has_other_standings)
     }
 
     /// Applies `start-timeout`, once for each arrival of an address. Returns when to call again.
@@ -259,22 +295,13 @@ impl Services {
         end: &CommandEnd,
         output: &str,
     ) {
-        self.checks.finished(cx, name, end, output);
+        self.checks.finished(cx, name, (end, output), self.units.may_mark);
         self.due = Some(cx.now);
     }
 
     pub(crate) fn process_exited(&mut self, now: Instant, check: &str) {
         self.checks.process_exited(now, check);
         self.due = Some(now);
-    }
-
-    /// The addresses that are left to other nodes, because their service has failed here.
-    pub(super) fn withheld(&self) -> impl Iterator<Item = IpAddr> {
-        let has_failed = |group: &&Group| {
-            group.units.iter().any(|unit| self.units.has_failed(unit))
-                || group.checks.iter().any(|check| self.checks.has_failed(check))
-        };
-        self.groups.iter().filter(has_failed).flat_map(|group| group.addresses.iter().copied())
     }
 
     /// Those of a node's statuses that concern an address.
@@ -284,11 +311,7 @@ impl Services {
         all: &'a [ServiceStatus],
     ) -> impl Iterator<Item = &'a ServiceStatus> {
         let group = self.group_of(address);
-        all.iter().filter(move |one| {
-            group.is_some_and(|it| {
-                if one.is_check { it.checks.contains(&one.name) } else { it.units.contains(&one.name) }
-            })
-        })
+        all.iter().filter(move |one| group.is_some_and(|it| it.has(&one.name, one.is_check)))
     }
 
     /// The failure that keeps an address from a node with these statuses, in words.

@@ -11,10 +11,10 @@ use alloc::vec::Vec;
 use standin_base::machine::JobId;
 use standin_base::time::{Duration, Instant};
 
-use super::backoff::Backoff;
+use super::backoff::{Backoff, Member};
 use crate::api::host::Job;
 use crate::api::notice::Notice;
-use crate::api::service_types::{ServiceState, ServiceStatus, UnitState};
+use crate::api::service_types::{RemarkKind, ServiceState, ServiceStatus, UnitState};
 use crate::context::{Context, Purpose};
 
 /// How often systemd is asked while a unit runs here, and otherwise.
@@ -47,6 +47,16 @@ enum Phase {
     Stopping(Instant),
 }
 
+/// The part of a [`UnitState`] that decides the next step.
+#[derive(PartialEq, Eq)]
+enum State {
+    Active(u32),
+    Changing,
+    Failing(String),
+    Inactive(String),
+    Unavailable(String),
+}
+
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Unit {
@@ -68,6 +78,18 @@ struct Unit {
     stop_timeout: Duration,
     backoff: Backoff,
     stop_problem: Option<String>,
+    /// It has failed, but not all of it is down. `systemctl start` may then do nothing, so a stop comes first.
+    #[cfg_attr(feature = "serde", serde(default))]
+    needs_stop: bool,
+    /// Its start has outlasted `start-timeout`, and may still go on.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_overdue: bool,
+    /// systemd cannot start it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_unavailable: bool,
+    /// What systemd has reported beside its being active.
+    #[cfg_attr(feature = "serde", serde(default))]
+    remark: Option<(RemarkKind, String)>,
 }
 
 /// What the addresses on this host need.
@@ -96,14 +118,18 @@ pub(super) struct Units {
     is_query_due: bool,
     /// An operator may be working on the units, so none is restarted, and no stray one is stopped.
     pub(super) is_paused: bool,
+    /// Whether a failure can count as a failed start now.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) may_mark: bool,
 }
 
 impl Unit {
-    fn fail(&mut self, cx: &mut Context<'_>, name: &str, problem: String) {
+    fn fail(&mut self, cx: &mut Context<'_>, name: &str, problem: String, may_mark: bool) {
         if self.backoff.problem.as_ref() != Some(&problem) {
             cx.notice(Notice::UnitFailed { unit: name.into(), problem: problem.clone() });
         }
-        let retry = self.backoff.fail(cx.now, problem);
+        let was_started = matches!(self.phase, Phase::Starting | Phase::Running { .. });
+        let retry = self.backoff.fail(cx.now, problem, may_mark && was_started);
         self.cancel_start(cx);
         if matches!(self.phase, Phase::Starting | Phase::Running { .. } | Phase::Failed { .. }) {
             self.phase = Phase::Failed { retry };
@@ -112,6 +138,7 @@ impl Unit {
 
     fn run(&mut self, cx: &mut Context<'_>, name: &str, restarts: u32) {
         (self.phase, self.stop_problem) = (Phase::Running { restarts, changing_since: None }, None);
+        self.is_overdue = false;
         self.backoff.recover(cx.now);
         cx.notice(Notice::UnitStarted { unit: name.into() });
     }
@@ -136,29 +163,26 @@ impl Unit {
     }
 
     /// Judges a start whose job has ended. If systemd stays silent, only the job's result is left.
-    fn judge_start(&mut self, cx: &mut Context<'_>, name: &str, state: Option<UnitState>) {
+    fn judge_start(&mut self, cx: &mut Context<'_>, name: &str, state: Option<State>, may_mark: bool) {
         let reported = self.job_failure.as_ref().map(|why| format!("`systemctl start` {why}"));
         match (state, reported) {
-            (Some(UnitState::Active(restarts)), _) => self.run(cx, name, restarts),
-            (Some(UnitState::Changing), _) => self.job_failure = None,
-            (
-                Some(UnitState::Failing(why) | UnitState::Inactive(why) | UnitState::Unavailable(why)),
-                reported,
-            ) => {
-                self.fail(cx, name, reported.unwrap_or(why));
+            (Some(State::Active(restarts)), _) => self.run(cx, name, restarts),
+            (Some(State::Changing), _) => self.job_failure = None,
+            (Some(State::Failing(why) | State::Inactive(why) | State::Unavailable(why)), reported) => {
+                self.fail(cx, name, reported.unwrap_or(why), may_mark);
             }
             (None, _) if cx.now.since(self.job_ended.max(self.observed)) < RESTART_MAX => {}
-            (None, Some(why)) => self.fail(cx, name, why),
+            (None, Some(why)) => self.fail(cx, name, why, may_mark),
             (None, None) => self.run(cx, name, 0),
         }
     }
 
     /// Judges a stop whose job has ended. A unit that still runs afterwards is a stray, and is stopped again.
-    fn judge_stop(&mut self, cx: &mut Context<'_>, name: &str, state: Option<&UnitState>) {
-        let is_down = matches!(state, Some(UnitState::Inactive(_) | UnitState::Unavailable(_)));
+    fn judge_stop(&mut self, cx: &mut Context<'_>, name: &str, state: Option<&State>) {
+        let is_down = matches!(state, Some(State::Inactive(_) | State::Unavailable(_)));
         let is_unfinished = state.map_or_else(
             || cx.now.since(self.job_ended.max(self.observed)) < SILENT_STOP_MAX,
-            |state| *state == UnitState::Changing,
+            |state| *state == State::Changing,
         );
         if is_unfinished && self.stop_problem.is_none() {
             return;
@@ -173,18 +197,60 @@ impl Unit {
     }
 
     /// Why a running unit counts as failed in this state.
-    fn failure(&mut self, now: Instant, state: UnitState) -> Option<String> {
+    fn failure(&mut self, now: Instant, state: State) -> Option<String> {
         let Phase::Running { restarts, changing_since } = &mut self.phase else { return None };
         match state {
-            UnitState::Active(count) => {
+            State::Active(count) => {
                 *changing_since = None;
                 (count > core::mem::replace(restarts, count))
                     .then(|| "it has exited, and systemd has restarted it".into())
             }
-            UnitState::Changing => (now.since(*changing_since.get_or_insert(now)) >= RESTART_MAX)
+            State::Changing => (now.since(*changing_since.get_or_insert(now)) >= RESTART_MAX)
                 .then(|| format!("it has not been active for {RESTART_MAX}")),
-            UnitState::Failing(why) | UnitState::Inactive(why) | UnitState::Unavailable(why) => Some(why),
+            State::Failing(why) | State::Inactive(why) | State::Unavailable(why) => Some(why),
         }
+    }
+
+    /// Notes what a report says beyond the unit's state, and returns that state.
+    fn take_report(&mut self, now: Instant, report: UnitState) -> State {
+        self.observed = now;
+        self.remark = None;
+        self.is_unavailable = matches!(report, UnitState::Unavailable(_));
+        match report {
+            UnitState::Active(restarts) => State::Active(restarts),
+            UnitState::ActiveWith { restarts, remark, detail } => {
+                self.remark = Some((remark, detail));
+                State::Active(restarts)
+            }
+            UnitState::Changing => State::Changing,
+            UnitState::Failing(why) => State::Failing(why),
+            UnitState::Inactive(why) => State::Inactive(why),
+            UnitState::Unavailable(why) => State::Unavailable(why),
+            UnitState::StartFailed { why, is_down } => {
+                // Someone else has restarted it.
+                self.backoff.is_on_trial = true;
+                if is_down { State::Inactive(why) } else { State::Failing(why) }
+            }
+        }
+    }
+
+    fn member<'a>(&'a self, name: &'a str) -> Member<'a> {
+        let is_up = matches!(self.phase, Phase::Running { .. });
+        Member {
+            name,
+            is_check: false,
+            backoff: &self.backoff,
+            is_up,
+            is_down: self.is_overdue || matches!(self.phase, Phase::Failed { .. }),
+            cannot_start: self.stop_problem.is_some()
+                || self.is_unavailable && self.backoff.problem.is_some(),
+            remark: self.remark.as_ref().filter(|_| is_up).map(|(kind, detail)| (*kind, detail)),
+        }
+    }
+
+    /// Whether it has failed, and its next start is due.
+    fn is_retry_due(&self, now: Instant) -> bool {
+        matches!(self.phase, Phase::Failed { retry } if now >= retry)
     }
 }
 
@@ -208,7 +274,7 @@ impl Units {
                     Phase::Failed { retry } => *retry = now,
                     Phase::Starting => {}
                     Phase::Stopped | Phase::Running { .. } | Phase::StopPending | Phase::Stopping(_) => {
-                        unit.backoff = Backoff::default();
+                        unit.backoff.reset(now);
                     }
                 }
             }
@@ -222,12 +288,15 @@ impl Units {
         for (name, unit) in &mut self.all {
             unit.is_wanted = demand.wanted.contains(name);
             if !unit.is_wanted {
+                (unit.needs_stop, unit.is_overdue) = (false, false);
+                unit.request_stop(cx);
+            } else if unit.needs_stop && unit.is_retry_due(cx.now) && !self.is_paused {
                 unit.request_stop(cx);
             }
             if matches!(unit.phase, Phase::Stopping(limit) if cx.now >= limit) {
                 unit.stop_failed(cx, name, OVERDUE.into());
             }
-            let is_down = matches!(unit.phase, Phase::Starting | Phase::Failed { .. });
+            let is_down = unit.needs_stop || matches!(unit.phase, Phase::Starting | Phase::Failed { .. });
             due = due.min(unit.backoff.poll(cx.now, is_down));
         }
         self.stop_next(cx, demand.is_exiting);
@@ -244,17 +313,20 @@ impl Units {
         for list in demand.lists.iter().filter(|_| !is_retiring) {
             let Some(name) = list.iter().find(|name| !self.runs(name)) else { continue };
             let Some(unit) = self.all.get_mut(name) else { continue };
-            if unit.phase == Phase::Stopped {
-                self.last_rank += 1;
-                unit.rank = self.last_rank;
-            } else if let (Phase::Failed { retry }, false) = (unit.phase, self.is_paused) {
+            if let (Phase::Failed { retry }, false) = (unit.phase, self.is_paused) {
                 if cx.now < retry {
                     due = due.min(retry);
                     continue;
                 }
-            } else {
+            } else if unit.phase != Phase::Stopped {
                 continue;
+            } else if !unit.needs_stop {
+                // After a failure it keeps its place, since the later units still run.
+                self.last_rank += 1;
+                unit.rank = self.last_rank;
             }
+            unit.needs_stop = false;
+            unit.backoff.is_on_trial = true;
             let job = cx.start(Purpose::Unit(name.clone()), Job::StartUnit(name.clone()));
             (unit.phase, unit.job) = (Phase::Starting, Some(job));
         }
@@ -325,18 +397,16 @@ impl Units {
             if unit.job.is_some() || Some(unit.job_ended) > self.queried {
                 continue;
             }
-            let state = states.remove(name);
-            if state.is_some() {
-                unit.observed = cx.now;
-            }
+            let state = states.remove(name).map(|report| unit.take_report(cx.now, report));
+            let is_partly_down = state.as_ref().map(|state| matches!(state, State::Failing(_)));
             match (unit.phase, state) {
-                (Phase::Starting, state) => unit.judge_start(cx, name, state),
+                (Phase::Starting, state) => unit.judge_start(cx, name, state, self.may_mark),
                 (Phase::Stopping(_), state) => unit.judge_stop(cx, name, state.as_ref()),
                 (_, None) => {}
-                (Phase::Stopped, Some(UnitState::Inactive(_))) => unit.stop_problem = None,
-                (Phase::Stopped, Some(UnitState::Unavailable(why))) => {
+                (Phase::Stopped, Some(State::Inactive(_))) => unit.stop_problem = None,
+                (Phase::Stopped, Some(State::Unavailable(why))) => {
                     unit.stop_problem = None;
-                    unit.fail(cx, name, why);
+                    unit.fail(cx, name, why, false);
                 }
                 (Phase::Stopped, _) if !self.is_paused && !unit.is_wanted => {
                     self.last_rank += 1;
@@ -345,15 +415,19 @@ impl Units {
                         cx.notice(Notice::StrayUnit { unit: name.clone() });
                     }
                 }
-                (Phase::Failed { .. }, Some(UnitState::Active(restarts))) if self.is_paused => {
+                (Phase::Failed { .. }, Some(State::Active(restarts))) if self.is_paused => {
                     unit.run(cx, name, restarts);
-                    unit.backoff = Backoff::default();
+                    unit.needs_stop = false;
+                    unit.backoff.reset(cx.now);
                 }
                 (_, Some(state)) => {
                     if let Some(problem) = unit.failure(cx.now, state) {
-                        unit.fail(cx, name, problem);
+                        unit.fail(cx, name, problem, self.may_mark);
                     }
                 }
+            }
+            if let (Phase::Failed { .. }, Some(is_partly_down)) = (unit.phase, is_partly_down) {
+                unit.needs_stop = is_partly_down;
             }
         }
     }
@@ -370,7 +444,10 @@ impl Units {
     pub(super) fn start_timed_out(&mut self, cx: &mut Context<'_>, name: &str) {
         if let Some(unit) = self.all.get_mut(name).filter(|unit| !matches!(unit.phase, Phase::Failed { .. }))
         {
-            unit.fail(cx, name, "it has not started within `start-timeout`".into());
+            unit.fail(cx, name, "it has not started within `start-timeout`".into(), self.may_mark);
+            // If it is slow on all nodes, quick turns would let none of them finish.
+            unit.backoff.postpone_retry();
+            unit.is_overdue = true;
         }
     }
 
@@ -395,8 +472,16 @@ impl Units {
         self.all.get(name).is_some_and(|unit| matches!(unit.phase, Phase::StopPending | Phase::Stopping(_)))
     }
 
-    pub(super) fn has_failed(&self, name: &str) -> bool {
-        self.all.get(name).is_some_and(|unit| unit.backoff.problem.is_some() || unit.stop_problem.is_some())
+    pub(super) fn members(&self) -> impl Iterator<Item = Member<'_>> {
+        self.all.iter().map(|(name, unit)| unit.member(name))
+    }
+
+    pub(super) fn member(&self, name: &str) -> Option<Member<'_>> {
+        self.all.get_key_value(name).map(|(name, unit)| unit.member(name))
+    }
+
+    pub(super) fn backoff_mut(&mut self, name: &str) -> Option<&mut Backoff> {
+        self.all.get_mut(name).map(|unit| &mut unit.backoff)
     }
 
     pub(super) fn statuses(&self) -> impl Iterator<Item = ServiceStatus> {

@@ -6,7 +6,8 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use standin_base::sorted::SortedMap;
-use standin_cluster::{Alarm, CheckConfig, Config, NodeName, Problem, Warning};
+use standin_base::time::Duration;
+use standin_cluster::{Alarm, CheckConfig, Config, NodeName, Problem, Status, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -19,6 +20,9 @@ use crate::check::observe::timeline::before;
 use crate::daemon::Simulated;
 use crate::host;
 use crate::options::{is_for_addresses, members_of_group};
+
+/// For how long a role's check may pass on two nodes, beyond its next result.
+pub(super) const SWITCHOVER: Duration = Duration::from_secs(5);
 
 /// What the sections of an address's group ask of a node.
 pub(super) struct Demands<'a> {
@@ -129,6 +133,37 @@ pub(super) fn check_holder(
     })
 }
 
+/// A declared role is a problem exactly while its check has passed on several nodes for longer than a switchover takes.
+fn check_roles(
+    seen: &Observer,
+    (servers, file): (HostSet, &Config),
+    (at, status): (HostId, &Status),
+    from: Moment,
+) -> Verdict {
+    for check in file.checks.iter().filter(|check| check.role && is_for_addresses(file, &check.name)) {
+        let runners = servers.filter(|host| file.checks_for(seen.layout.address(host)).contains(check));
+        let passing = |from| {
+            runners.filter(|host| seen.hosts.get(host).eligibility.is_up(&check.name, from) == Some(true))
+        };
+        let long_ago =
+            before(from, check.every + check.timeout + SWITCHOVER).filter(|at| seen.calm(*at).is_some());
+        let is_shown = status
+            .warnings
+            .iter()
+            .any(|it| matches!(it, Warning::RoleConflict { check: name, .. } if *name == check.name));
+        let claim = if is_shown && passing(from).len() < 2 {
+            "reports a conflict, although it passes on one node at most"
+        } else if !is_shown && long_ago.is_some_and(|at| passing(at).len() > 1) {
+            "reports no conflict, although it has long passed on several nodes"
+        } else {
+            continue;
+        };
+        let what = format!("check {} marks a role, and the status on {at} {claim}", check.name);
+        return Err(Violation::safety("alarm-follows-checks", what));
+    }
+    Ok(())
+}
+
 /// Compares the status of one node of a calm cluster with the checks that are surely up or down.
 pub(super) fn check_alarms(
     seen: &Observer,
@@ -149,8 +184,11 @@ pub(super) fn check_alarms(
     let Some((at, status)) = nodes.iter().find_map(|at| Some((at, host::status(world, at)?))) else {
         return Ok(());
     };
+    check_roles(seen, (servers, file), (at, &status), from)?;
     let is_down_on_holder = |check: &String, node: &NodeName| {
-        file.checks.iter().any(|it| it.name == *check && !it.alarm_is_explicit && it.alarm == Alarm::AllDown)
+        file.checks
+            .iter()
+            .any(|it| it.name == *check && !it.role && !it.alarm_is_explicit && it.alarm == Alarm::AllDown)
             && status.served_by(node.number).next().is_some()
             && seen
                 .layout

@@ -15,6 +15,7 @@ use standin_sim_engine::world::host::Pace;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::time::Moment;
 
+use super::address_checks::SWITCHOVER;
 use crate::check::observe::assumptions::Assumption;
 use crate::check::observe::faults::{self, fails_on_demand};
 use crate::check::observe::host_set::HostSet;
@@ -30,8 +31,6 @@ use crate::{host, provider, reach};
 const NOTICED: Duration = Duration::from_secs(3);
 /// For how long a client may keep asking a host that does not answer.
 const NEIGHBOUR_CACHE: Duration = Duration::from_secs(60);
-/// For how long a role's check may pass on two nodes, beyond its next result.
-const SWITCHOVER: Duration = Duration::from_secs(5);
 /// The inputs of a failover that follow each other: the last heartbeat, its expiry, two each for the pre-vote, the vote and
 /// the expiry query, the assignment, and the kernel's answer.
 const FAILOVER_INPUTS: u64 = 10;
@@ -176,7 +175,8 @@ impl GreenLight {
     fn may_follow_role(&self, seen: &Observer, host: HostId, address: IpAddr) -> bool {
         let it = seen.hosts.get(host);
         required(&it.file, address).any(|check| {
-            check.alarm == Alarm::Never
+            check.role
+                || check.alarm == Alarm::Never
                 || check.alarm_is_explicit && check.alarm == Alarm::AllDown
                 || self.shared.get(&check.name).is_none_or(|at| *at < it.loaded)
                     && members_of_group(&it.file, address).all(|one| one.units.is_empty())

@@ -1,11 +1,13 @@
 //! A holder calls its address available only while its units are active, reports a long start, and ends one at
-//! `start-timeout`.
+//! `start-timeout`. A host on which a unit has failed to start says so until it has started, or the host is reloaded.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
-use standin_cluster::{AddressConfig, AddressStatus, Config, Status, Warning};
+use standin_cluster::{
+    AddressConfig, AddressStatus, Cluster, Config, NodeName, Notice, Risk, Status, Warning,
+};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -13,7 +15,7 @@ use standin_sim_engine::world::time::Moment;
 
 use crate::check::observe::observer::Observer;
 use crate::check::{Rule, Verdict};
-use crate::daemon::Simulated;
+use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host::{self, systemd};
 use crate::options::{members_of_group, units_of};
 
@@ -34,6 +36,8 @@ struct Wait {
 pub(super) struct ServiceStatus {
     /// The addresses with units that each host served at the last tick.
     served: BTreeMap<(HostId, IpAddr), Option<Wait>>,
+    /// The units that have failed to start, each with when its host's status is examined next.
+    failed_starts: BTreeMap<(HostId, String), Moment>,
     looked: u64,
 }
 
@@ -61,6 +65,28 @@ fn judge(status: &Status, file: &Config, address: IpAddr, is_start: bool, waited
         return Err(Violation::liveness("start-is-limited", what("has not applied `start-timeout`")));
     }
     Ok(())
+}
+
+impl ServiceStatus {
+    fn check_failed_starts(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let now = world.now();
+        self.failed_starts.retain(|(host, _), _| seen.hosts.running.contains(*host));
+        for ((host, unit), due) in self.failed_starts.iter_mut().filter(|(_, due)| now >= **due) {
+            *due = now + NOTICED;
+            let Some(status) = host::status(world, *host) else { continue };
+            let is_own = |node: &NodeName, name: &String| node.number == status.this_node && name == unit;
+            let is_problem =
+                |it: &Warning| matches!(it, Warning::UnitFailed { node, unit, .. } if is_own(node, unit));
+            let is_risk =
+                |it: &Risk| matches!(it, Risk::FailedStart { node, name, .. } if is_own(node, name));
+            if !status.warnings.iter().any(is_problem) && !status.typed_risks().iter().any(is_risk) {
+                let what =
+                    format!("the last start of {unit} has failed on {host}, but its status does not say so");
+                return Err(Violation::safety("failed-start-is-reported", what));
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Rule for ServiceStatus {
@@ -92,6 +118,30 @@ impl Rule for ServiceStatus {
                 }
                 self.served.insert((host, address), lacks_unit.then_some(wait));
             }
+        }
+        self.check_failed_starts(seen, world)
+    }
+
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
+        let now = world.now();
+        if let Notice::UnitFailed { unit, .. } = notice {
+            let is_start = systemd::failed_start(world, host, unit).is_some_and(|at| now.since(at) < NOTICED);
+            let is_exempt = seen.hosts.get(host).stopping.is_some()
+                || seen.layout.forget_failed_starts.contains(&host)
+                || world.host(host).cluster().is_none_or(Cluster::is_paused);
+            if is_start && !is_exempt {
+                self.failed_starts.insert((host, unit.clone()), now + NOTICED);
+            }
+        } else if let Notice::UnitStarted { unit } = notice {
+            self.failed_starts.remove(&(host, unit.clone()));
+        } else if matches!(notice, Notice::Reloaded { .. }) {
+            self.failed_starts.retain(|(at, _), _| *at != host);
         }
         Ok(())
     }

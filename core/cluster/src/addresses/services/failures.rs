@@ -1,0 +1,210 @@
+//! What the failures of a service mean for this node's offers.
+//!
+//! | this node | list | so it gets or keeps the address |
+//! |---|---|---|
+//! | has no failure to report; or holds the address after a back-off, and has a failed start | `offers` | as usual |
+//! | holds it, and is starting the service again | `failed` | unless a healthy node can serve |
+//! | does not hold it, its retry is due, and no other node's was due earlier | `failed` | if no healthy node can serve, and the holder is not starting |
+//! | waits for its retry, or for its turn | `refused` | if no other node can serve at all |
+//!
+//! So failed nodes take turns, and none gets a failback. A leader needs only the lists, which earlier releases understand.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+
+use super::backoff::{Backoff, Member};
+use super::{Group, Services};
+use crate::api::host::Job;
+use crate::api::service_types::{Remark, RemarkKind, START_PROVEN_AFTER};
+use crate::context::Context;
+use crate::transport::wire::Retry;
+
+/// Where a node stands whose service has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(in crate::addresses) enum Standing {
+    /// Its next start is not due yet.
+    Waiting,
+    /// It holds the address, and the service is starting again or has only just recovered.
+    Retrying,
+    /// It could try again since then.
+    Due(Instant),
+}
+
+/// A member's line among the stored failed starts.
+fn line(name: &str, is_check: bool) -> String {
+    format!("{} {name}", if is_check { "check" } else { "unit" })
+}
+
+impl Group {
+    pub(super) fn has(&self, name: &str, is_check: bool) -> bool {
+        if is_check { self.checks.contains(name) } else { self.units.iter().any(|unit| unit == name) }
+    }
+}
+
+impl Services {
+    fn members(&self) -> impl Iterator<Item = Member<'_>> {
+        self.units.members().chain(self.checks.members())
+    }
+
+    fn members_of<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = Member<'a>> {
+        let units = group.units.iter().filter_map(|name| self.units.member(name));
+        units.chain(self.checks.members().filter(|check| group.checks.contains(check.name)))
+    }
+
+    fn change_backoffs(&mut self, group: usize, change: impl Fn(&mut Backoff)) {
+        let Self { groups, units, checks, .. } = self;
+        for name in &groups[group].units {
+            units.backoff_mut(name).into_iter().for_each(&change);
+        }
+        for name in &groups[group].checks {
+            checks.backoff_mut(name).into_iter().for_each(&change);
+        }
+    }
+
+    fn is_here(&self, group: &Group) -> bool {
+        group.addresses.iter().any(|one| self.here.get(one).is_some_and(|it| it.release_by.is_none()))
+    }
+
+    /// `is_moved`: an operator has asked for the address here.
+    fn standing(&self, now: Instant, group: &Group, is_moved: impl Fn() -> bool) -> Option<Standing> {
+        let retry = self.members_of(group).filter_map(Member::retry).max()?;
+        let is_here = self.is_here(group);
+        if !self.members_of(group).any(Member::has_failed) && (is_here || is_moved()) {
+            return None;
+        }
+        let is_down = self.members_of(group).any(|one| one.is_down || one.cannot_start);
+        let standing = if self.forgets_failed_starts || is_down {
+            Standing::Waiting
+        } else if is_here {
+            Standing::Retrying
+        } else if now >= retry {
+            Standing::Due(retry)
+        } else {
+            Standing::Waiting
+        };
+        Some(standing)
+    }
+
+    /// The addresses that are left to other nodes, because their service has failed here.
+    pub(in crate::addresses) fn withheld(
+        &self,
+        now: Instant,
+        moved: &BTreeSet<IpAddr>,
+    ) -> impl Iterator<Item = (&[IpAddr], Standing)> {
+        self.groups.iter().filter_map(move |group| {
+            let is_moved = || group.addresses.iter().any(|address| moved.contains(address));
+            Some((&group.addresses[..], self.standing(now, group, is_moved)?))
+        })
+    }
+
+    /// Returns whether any address is withheld in another way than before.
+    pub(super) fn update_standings(&mut self, now: Instant) -> bool {
+        let standings: Vec<_> = self.groups.iter().map(|group| self.standing(now, group, || false)).collect();
+        core::mem::replace(&mut self.standings, standings) != self.standings
+    }
+
+    /// Whether this node's offers depend on whose turn it is.
+    pub(crate) fn awaits_turn(&self) -> bool {
+        self.standings.iter().any(|standing| matches!(standing, Some(Standing::Due(_))))
+    }
+
+    /// Whether a `move` may try the service of an address here, whatever has happened before.
+    pub(in crate::addresses) fn can_be_tried(&self, address: IpAddr) -> bool {
+        let is_startable =
+            |group: &Group| !self.is_here(group) && !self.members_of(group).any(|one| one.cannot_start);
+        !self.forgets_failed_starts && self.group_of(address).is_some_and(is_startable)
+    }
+
+    /// An operator moves an address here, which ends its back-off.
+    pub(in crate::addresses) fn try_now(&mut self, now: Instant, address: IpAddr) {
+        if let Some(&group) = self.indices.get(&address).filter(|_| self.can_be_tried(address)) {
+            self.change_backoffs(group, |backoff| backoff.end(now));
+            self.due = Some(now);
+        }
+    }
+
+    /// Counts the starts as successful whose services have been available for long enough. Returns when to call again.
+    pub(super) fn prove_starts(&mut self, now: Instant) -> Instant {
+        let mut due = Instant::NEVER;
+        for group in 0..self.groups.len() {
+            let members = || self.members_of(&self.groups[group]);
+            let is_unproven = |one: Member<'_>| one.backoff.is_on_trial || one.backoff.failed_start.is_some();
+            if !members().any(is_unproven)
+                || !members().all(|one| one.is_up)
+                || !self.is_here(&self.groups[group])
+            {
+                continue;
+            }
+            let available = members().map(|one| one.backoff.recovered).max().unwrap_or(now);
+            let proven = available + START_PROVEN_AFTER;
+            if now >= proven {
+                self.change_backoffs(group, Backoff::succeed);
+            } else {
+                due = due.min(proven);
+            }
+        }
+        due
+    }
+
+    /// An operator has reloaded this node, and so says that it is repaired.
+    pub(in crate::addresses) fn forget_failed_starts(&mut self) {
+        for group in 0..self.groups.len() {
+            self.change_backoffs(group, |backoff| backoff.failed_start = None);
+        }
+    }
+
+    /// Takes over the failed starts that an earlier daemon has stored.
+    pub(in crate::addresses) fn resume_failed_starts(&mut self) {
+        for line in self.stored_failures.iter().flatten() {
+            let backoff = match line.split_once(' ') {
+                Some(("unit", name)) => self.units.backoff_mut(name),
+                Some(("check", name)) => self.checks.backoff_mut(name),
+                _ => None,
+            };
+            if let Some(backoff) = backoff {
+                backoff.failed_start = Some("before its daemon was restarted".into());
+            }
+        }
+    }
+
+    /// Has the host store the failed starts, if they have changed.
+    pub(super) fn store_failed_starts(&mut self, cx: &mut Context<'_>) {
+        let failed = self.members().filter(|one| one.backoff.failed_start.is_some());
+        let lines: Vec<String> = failed.map(|one| line(one.name, one.is_check)).collect();
+        if self.stored_failures.as_ref().is_some_and(|stored| *stored != lines) {
+            self.stored_failures = Some(lines.clone());
+            cx.run(Job::StoreFailedStarts(lines));
+        }
+    }
+
+    /// When the next start of each unit and check is due that has failed here.
+    pub(crate) fn retries(&self) -> Vec<Retry> {
+        let retry = |one: Member<'_>| {
+            Some(Retry { due: one.retry()?.0, name: one.name.into(), is_check: one.is_check })
+        };
+        self.members().filter(|_| !self.forgets_failed_starts).filter_map(retry).collect()
+    }
+
+    /// When the next start of an address's service is due on a node with these `retries`, by that node's clock.
+    pub(crate) fn retry_among(&self, address: IpAddr, retries: &[Retry]) -> Option<u64> {
+        let group = self.group_of(address)?;
+        retries.iter().filter(|one| group.has(&one.name, one.is_check)).map(|one| one.due).max()
+    }
+
+    pub(crate) fn remarks(&self) -> Vec<Remark> {
+        let mut remarks = Vec::new();
+        for Member { name, is_check, backoff, remark, .. } in self.members() {
+            let failed_start = backoff.failed_start.as_ref().map(|why| (RemarkKind::FailedStart, why));
+            for (kind, detail) in failed_start.into_iter().chain(remark) {
+                remarks.push(Remark { name: name.into(), is_check, kind, detail: detail.clone() });
+            }
+        }
+        remarks
+    }
+}
