@@ -100,7 +100,7 @@ impl Loaded {
         let findings = findings.into_iter().map(|(_, what)| what);
         // Nor must the state of a unit: the node would lose its vote. A running daemon leaves that address to others.
         let is_new = |unit: &str| !is_starting && !active.has_unit(unit);
-        let units = role.node.map(|own| file.unit_findings(own, launcher, is_new).0).unwrap_or_default();
+        let units = role.node.map(|own| file.unit_findings(own, launcher, is_new).errors).unwrap_or_default();
         let errors: Vec<_> = findings.chain(units).map(|what| file.located(path, &what)).collect();
         if !errors.is_empty() {
             return Err(errors.join("\n"));

@@ -16,8 +16,9 @@ use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use standin_core::cluster::{Done, UnitState};
 
-use super::show;
-use super::states::{Shown, combined};
+use super::service::{Answers, Service};
+use super::states::Shown;
+use super::{show, unknown_parts};
 use crate::os::blocking::on_file;
 use crate::os::launcher::Launcher;
 
@@ -34,10 +35,10 @@ const UNIT_DIRECTORIES: [&str; 5] = [
 const CONTROL_GROUPS: [&str; 2] = ["/sys/fs/cgroup", "/sys/fs/cgroup/systemd"];
 /// An active unit is shown again after this time, and a second more for each unit: a slow stop leaves no hint.
 const ACTIVE_TRUSTED: Duration = Duration::from_secs(10);
-/// How deep wrappers may be nested.
-const DEPTH_MAX: usize = 4;
+/// Any other is too: the hints are systemd's private files, and may miss something.
+const INACTIVE_TRUSTED: Duration = Duration::from_secs(30);
 
-/// A unit or one that it wraps, with the process whose exit is a hint.
+/// The real name of a unit or of one of its parts, with the process whose exit is a hint.
 type Member = (String, Option<i32>);
 
 /// What can be seen of a unit and its parts without systemd's help.
@@ -62,7 +63,15 @@ struct Answer {
 
 /// The answers that may be reused.
 #[derive(Clone, Debug, Default)]
-pub(in crate::cluster) struct UnitWatch(Rc<RefCell<BTreeMap<String, Answer>>>);
+pub(in crate::cluster) struct UnitWatch {
+    answers: Rc<RefCell<BTreeMap<String, Answer>>>,
+    /// The last invocation in which each service has been seen with processes.
+    runs: Rc<RefCell<BTreeMap<String, String>>>,
+}
+
+const fn is_active(state: &UnitState) -> bool {
+    matches!(state, UnitState::Active(_) | UnitState::ActiveWith { .. })
+}
 
 impl Hints {
     /// Blocks.
@@ -85,55 +94,88 @@ impl Hints {
     fn cover(&self, state: &UnitState) -> bool {
         let has_link = self.invocations.iter().any(Option::is_some);
         let has_service = self.members.iter().any(|(name, _)| name.ends_with(".service"));
-        let is_active = matches!(state, UnitState::Active(_));
-        let is_down = matches!(state, UnitState::Inactive(_) | UnitState::Unavailable(_));
+        let is_down = matches!(
+            state,
+            UnitState::Inactive(_) | UnitState::Unavailable(_) | UnitState::StartFailed { is_down: true, .. }
+        );
         self.directories.is_some()
-            && (is_active && has_link && self.are_alive || is_down && !has_link && has_service)
+            && (is_active(state) && has_link && self.are_alive || is_down && !has_link && has_service)
     }
 }
 
 impl UnitWatch {
     /// Runs a start or a stop of a unit, after which systemd is asked in any case.
     pub(in crate::cluster) async fn changing(self, unit: String, job: impl Future<Output = Done>) -> Done {
-        self.0.borrow_mut().remove(&unit);
+        self.answers.borrow_mut().remove(&unit);
         let done = job.await;
-        self.0.borrow_mut().remove(&unit);
+        self.answers.borrow_mut().remove(&unit);
         done
     }
 
     /// The state of each unit, without those for which systemd does not answer.
     pub(in crate::cluster) async fn query(self, launcher: Launcher, units: Vec<String>) -> Done {
-        self.0.borrow_mut().retain(|name, _| units.contains(name));
+        self.answers.borrow_mut().retain(|name, _| units.contains(name));
         let members_of = |name: &String| {
-            self.0.borrow().get(name).map_or_else(|| vec![(name.clone(), None)], |it| it.members.clone())
+            self.answers
+                .borrow()
+                .get(name)
+                .map_or_else(|| vec![(name.clone(), None)], |it| it.members.clone())
         };
         let known = units.iter().map(|name| (name.clone(), members_of(name))).collect();
         let mut hints = on_file(Path::new(INVOCATIONS), |_| Hints::read_all(known)).await.unwrap_or_default();
         let trusted = ACTIVE_TRUSTED + Duration::from_secs(units.len() as u64);
-        self.0.borrow_mut().retain(|name, it| {
-            let is_old = matches!(it.state, UnitState::Active(_)) && it.at.elapsed() >= trusted;
-            it.hints.is_some() && it.hints.as_ref() == hints.get(name) && !is_old
-        });
-        let outdated: Vec<_> = units.into_iter().filter(|name| !self.0.borrow().contains_key(name)).collect();
-        for unit in show(&launcher, &outdated).await {
-            let Some(parts) = parts_of(&launcher, &unit).await else { continue };
-            let state = combined(&unit, &parts);
-            let (mut members, mut is_watched) = (Vec::new(), true);
-            for one in [&unit].into_iter().chain(&parts) {
-                let mut pid = one.main_pid();
-                if let Some(group) = one.group_without_main() {
-                    pid = first_process(group).await;
-                    is_watched &= pid.is_some();
-                }
-                members.push((one.name.clone(), pid));
+        let is_valid = |name: &String, it: &Answer| {
+            let trusted = if is_active(&it.state) { trusted } else { INACTIVE_TRUSTED };
+            it.hints.is_some() && it.hints.as_ref() == hints.get(name) && it.at.elapsed() < trusted
+        };
+        self.answers.borrow_mut().retain(|name, it| is_valid(name, it));
+        let outdated: Vec<_> =
+            units.into_iter().filter(|name| !self.answers.borrow().contains_key(name)).collect();
+        // One call of `systemctl` suffices while the parts stay the same.
+        let known_parts =
+            outdated.iter().filter_map(|name| hints.get(name)).flat_map(|it| it.members.iter().skip(1));
+        let first = outdated.iter().chain(known_parts.map(|(name, _)| name)).cloned().collect();
+        let shown = show_with_parts(&launcher, &outdated, first).await;
+        for name in outdated {
+            if let Ok(service) = Service::of(&name, &shown) {
+                let answer = self.answer(&service, hints.remove(&name)).await;
+                self.answers.borrow_mut().insert(name, answer);
             }
-            let hints =
-                hints.remove(&unit.name).filter(|it| is_watched && it.members == members && it.cover(&state));
-            self.0.borrow_mut().insert(unit.name, Answer { state, members, hints, at: Instant::now() });
         }
-        let answers = self.0.borrow();
+        let answers = self.answers.borrow();
         Done::Units(answers.iter().map(|(name, it)| (name.clone(), it.state.clone())).collect())
     }
+
+    /// `hints` are from just before systemd was asked.
+    async fn answer(&self, service: &Service<'_>, hints: Option<Hints>) -> Answer {
+        let (mut members, mut is_watched) = (Vec::new(), true);
+        for one in service.members() {
+            let mut pid = one.main_pid();
+            if let Some(group) = one.group_without_main() {
+                pid = first_process(group).await;
+                is_watched &= pid.is_some();
+            }
+            members.push((one.id().to_owned(), pid));
+            if one.get("SubState") == "running" {
+                self.runs.borrow_mut().insert(one.id().into(), one.get("InvocationID").into());
+            }
+        }
+        let has_run =
+            |one: &Shown| self.runs.borrow().get(one.id()).is_some_and(|run| run == one.get("InvocationID"));
+        let state = service.state(has_run);
+        let hints = hints.filter(|it| is_watched && it.members == members && it.cover(&state));
+        Answer { state, members, hints, at: Instant::now() }
+    }
+}
+
+/// Asks systemd about the units in `wanted`, and then about all further parts of `units`, for as long as it answers.
+async fn show_with_parts(launcher: &Launcher, units: &[String], mut wanted: Vec<String>) -> Answers {
+    let mut answers = Answers::new();
+    while let Some(shown) = show(launcher, &wanted).await.filter(|shown| !shown.is_empty()) {
+        answers.extend(wanted.into_iter().zip(shown));
+        wanted = unknown_parts(units, &answers);
+    }
+    answers
 }
 
 /// The lowest process number in a control group. systemd ends a service without a main process when all have exited.
@@ -146,19 +188,4 @@ async fn first_process(group: &str) -> Option<i32> {
         list.lines().filter_map(|line| line.parse().ok()).filter(|pid| *pid > 0).min()
     };
     on_file(Path::new(CONTROL_GROUPS[0]), read).await.ok()?
-}
-
-/// All units that a unit wraps, also through others; none if systemd does not answer.
-async fn parts_of(launcher: &Launcher, unit: &Shown) -> Option<Vec<Shown>> {
-    let (mut parts, mut names) = (Vec::<Shown>::new(), Vec::from_iter(unit.wrapped()));
-    for _ in 0..DEPTH_MAX {
-        names.retain(|name| *name != unit.name && parts.iter().all(|part| part.name != *name));
-        let shown = show(launcher, &names).await;
-        if shown.len() != names.len() {
-            return None;
-        }
-        names = shown.iter().flat_map(Shown::wrapped).collect();
-        parts.extend(shown);
-    }
-    Some(parts)
 }

@@ -1,0 +1,179 @@
+//! The rule for a dead service: it has died when systemd says so of the unit or of a watched part. Processes are never counted.
+//!
+//! | part | in the unit's | watched |
+//! |---|---|---|
+//! | required | `Requires`, and `ConsistsOf` or `BoundBy` | always |
+//! | wanted | `Wants` and `ConsistsOf` | only if the unit is a wrapper |
+//!
+//! A wrapper is a target, or a service that has no process of its own. A service with both `ExecStop` and a required part is
+//! none: it does its own work in the kernel, as `nfs-server` does. Parts that have finished or were skipped do not count. A stop
+//! waits for all parts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use standin_core::cluster::{RemarkKind, UnitState};
+
+use super::states::Shown;
+
+/// How deep parts may be nested.
+const DEPTH_MAX: usize = 4;
+
+/// What systemd has said of units, by the names that it was asked for.
+pub(super) type Answers = BTreeMap<String, Shown>;
+
+/// A unit with its parts, and theirs.
+#[derive(Debug)]
+pub(super) struct Service<'a> {
+    pub(super) unit: &'a Shown,
+    pub(super) watched: Vec<&'a Shown>,
+    pub(super) ignored: Vec<&'a Shown>,
+}
+
+/// Why the death of a service may go unnoticed. Each names the unit that is to blame.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum BlindSpot<'a> {
+    /// It stays active after its processes have ended, as the unit of an init script does.
+    StaysActive(&'a str),
+    /// It ends only with the last of its processes.
+    NoMainProcess(&'a str),
+    /// Its work is in the kernel, or it wraps nothing.
+    NoProcess(&'a str),
+}
+
+fn required_parts(unit: &Shown) -> Vec<String> {
+    let bound: BTreeSet<String> = unit.units("ConsistsOf").chain(unit.units("BoundBy")).collect();
+    unit.units("Requires").filter(|name| bound.contains(name)).collect()
+}
+
+fn wanted_parts(unit: &Shown) -> Vec<String> {
+    let wanted: BTreeSet<String> = unit.units("Wants").collect();
+    unit.units("ConsistsOf").filter(|name| wanted.contains(name)).collect()
+}
+
+fn has_no_process(unit: &Shown) -> bool {
+    unit.id().ends_with(".target") || unit.get("Type") == "oneshot"
+}
+
+fn is_wrapper(unit: &Shown) -> bool {
+    let does_own_work = !unit.get("ExecStop").is_empty() && !required_parts(unit).is_empty();
+    (has_no_process(unit) || unit.get("SubState") == "exited") && !does_own_work
+}
+
+impl<'a> Service<'a> {
+    /// Collects the parts of a unit.
+    ///
+    /// # Errors
+    /// The units about which systemd has yet to be asked.
+    pub(super) fn of(name: &str, answers: &'a Answers) -> Result<Self, Vec<String>> {
+        let unit = answers.get(name).ok_or_else(|| vec![name.to_owned()])?;
+        // Whether each is watched. A part may be reached in several ways.
+        let mut parts: BTreeMap<String, bool> = BTreeMap::new();
+        let mut level = vec![(unit, true)];
+        for _ in 0..DEPTH_MAX {
+            let mut found = Vec::new();
+            for (whole, is_watched) in level {
+                found.extend(required_parts(whole).into_iter().map(|part| (part, is_watched)));
+                found.extend(
+                    wanted_parts(whole).into_iter().map(|part| (part, is_watched && is_wrapper(whole))),
+                );
+            }
+            found.retain(|(part, is_watched)| part != unit.id() && parts.get(part) < Some(is_watched));
+            let missing: Vec<_> = found.iter().filter(|(part, _)| !answers.contains_key(part)).collect();
+            if !missing.is_empty() {
+                return Err(missing.into_iter().map(|(part, _)| part.clone()).collect());
+            }
+            level = found.iter().map(|(part, is_watched)| (&answers[part], *is_watched)).collect();
+            for (part, is_watched) in found {
+                *parts.entry(part).or_default() |= is_watched;
+            }
+        }
+        let those =
+            |wanted| parts.iter().filter(|(_, is)| **is == wanted).map(|(part, _)| &answers[part]).collect();
+        Ok(Self { unit, watched: those(true), ignored: those(false) })
+    }
+
+    /// The unit and its watched parts.
+    fn counting(&self) -> impl Iterator<Item = &'a Shown> {
+        [self.unit].into_iter().chain(self.watched.iter().copied())
+    }
+
+    pub(super) fn members(&self) -> impl Iterator<Item = &'a Shown> {
+        self.counting().chain(self.ignored.iter().copied())
+    }
+
+    /// Its state. `has_run` tells whether a unit has had processes since its start.
+    pub(super) fn state(&self, has_run: impl Fn(&Shown) -> bool) -> UnitState {
+        let is_active = matches!(self.unit.state(), UnitState::Active(_));
+        let parts: Vec<&Shown> =
+            if is_active { self.watched.clone() } else { self.members().skip(1).collect() };
+        let state = combined(self.unit, &parts);
+        if let UnitState::Active(restarts) = state
+            && let Some((remark, part)) = self.remark(has_run)
+        {
+            return UnitState::ActiveWith { restarts, remark, detail: part.id().into() };
+        }
+        if let UnitState::Failing(why) | UnitState::Inactive(why) = &state
+            && self.counting().any(Shown::has_failed_start)
+        {
+            return UnitState::StartFailed {
+                why: why.clone(),
+                is_down: matches!(state, UnitState::Inactive(_)),
+            };
+        }
+        state
+    }
+
+    fn remark(&self, has_run: impl Fn(&Shown) -> bool) -> Option<(RemarkKind, &'a Shown)> {
+        let exited = self.counting().find(|one| one.get("SubState") == "exited" && has_run(one));
+        let failed = self.ignored.iter().copied().find(|part| part.has_failed());
+        exited.map(|one| (RemarkKind::Exited, one)).or(failed.map(|part| (RemarkKind::PartFailed, part)))
+    }
+
+    /// Why its death may go unnoticed, judged by the unit files alone.
+    pub(super) fn blind_spot(&self) -> Option<BlindSpot<'a>> {
+        let with_processes = || self.counting().filter(|one| !has_no_process(one));
+        let lacks_main_process = |one: &&Shown| {
+            one.get("Type") == "forking" && one.get("GuessMainPID") == "no" && one.get("PIDFile").is_empty()
+        };
+        if let Some(one) = with_processes().find(|one| one.get("RemainAfterExit") == "yes") {
+            Some(BlindSpot::StaysActive(one.id()))
+        } else if let Some(one) = with_processes().find(lacks_main_process) {
+            Some(BlindSpot::NoMainProcess(one.id()))
+        } else if has_no_process(self.unit) && (!is_wrapper(self.unit) || with_processes().next().is_none()) {
+            Some(BlindSpot::NoProcess(self.unit.id()))
+        } else {
+            None
+        }
+    }
+}
+
+/// The state of a unit with its `parts`: active or inactive if all are, and failing if they disagree with no job pending.
+fn combined(unit: &Shown, parts: &[&Shown]) -> UnitState {
+    let mut whole = unit.state();
+    let is_changing = |one: &Shown| one.has_job() && !matches!(one.state(), UnitState::Failing(_));
+    for part in parts.iter().filter(|part| !part.is_done()) {
+        whole = match (whole, part.state()) {
+            (UnitState::Active(restarts), UnitState::Active(more)) => {
+                UnitState::Active(restarts.saturating_add(more))
+            }
+            (
+                down @ (UnitState::Inactive(_) | UnitState::Unavailable(_)),
+                UnitState::Inactive(_) | UnitState::Unavailable(_),
+            ) => down,
+            (UnitState::Changing, _) | (_, UnitState::Changing) => UnitState::Changing,
+            _ if is_changing(unit) || parts.iter().any(|part| is_changing(part)) => UnitState::Changing,
+            (
+                UnitState::Active(_),
+                UnitState::Failing(why) | UnitState::Inactive(why) | UnitState::Unavailable(why),
+            ) => UnitState::Failing(format!("{}, which it wraps, is down: {why}", part.name)),
+            (UnitState::Failing(why) | UnitState::Inactive(why) | UnitState::Unavailable(why), _) => {
+                UnitState::Failing(why)
+            }
+            (other, _) => other,
+        };
+    }
+    whole
+}
+
+#[cfg(test)]
+mod tests;
