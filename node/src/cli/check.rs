@@ -55,12 +55,16 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
         if !checks.is_empty() {
             object["checks"] = json!(checks);
         }
+        if !findings.units.is_empty() {
+            object["units"] = json!(findings.units);
+        }
         table::print_json(object);
     } else {
         wrong.iter().for_each(table::say);
         warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
         if wrong.is_empty() {
             checks.iter().filter(|check| !check.is_warning).for_each(table::say);
+            findings.units.iter().for_each(table::say);
             fragments.iter().for_each(|path| table::say(format_args!("includes: {path}")));
             node_name.iter().for_each(|name| table::say(format_args!("this node: {name}")));
             for (name, addresses) in &findings.interfaces {

@@ -63,14 +63,14 @@ pub(crate) fn drain(
     })?;
     services::outwait(client, now, &moved)?;
     let left = |seconds: u32| Duration::from_secs(seconds.into()).saturating_sub(start.elapsed());
-    let (now, progress) =
-        services::await_available(client, &before, &moved, seconds.map_or(services::START_MAX, left))?;
+    let limit = seconds.map_or(services::START_MAX, left);
+    let (now, progress) = services::await_available(client, &before, &moved, limit, |node| node != number)?;
     if progress == Progress::Failed && !force && node.drained().is_none() {
         return undo(client, &now, node, &moved, as_json);
     }
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
     let persists = persist || seconds.is_none() && node.drain_persists;
-    let exit_status = well_if(kept.is_empty() && unserved.is_empty() && progress == Progress::Available);
+    let exit_status = well_if(kept.is_empty() && unserved.is_empty() && progress <= Progress::Unproven);
     if as_json {
         let mut object = json!({
             "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
@@ -113,7 +113,7 @@ fn undo(client: &mut Client, failed: &Status, node: &NodeStatus, moved: &[IpAddr
         moved.iter().filter_map(|address| now.address(*address)).all(|one| one.eligible.contains(&number))
     };
     client.wait_until(FAILBACK_TIMEOUT, is_offered)?;
-    let (now, _) = services::await_available(client, failed, moved, services::START_MAX)?;
+    let (now, _) = services::await_available(client, failed, moved, services::START_MAX, |_| false)?;
     if as_json {
         let kept = Vec::from_iter(now.served_by(number));
         let object = json!({

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_core::cluster::{AddressStatus, Request, Status};
+use standin_core::cluster::{Request, Status};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};
@@ -14,7 +14,7 @@ use crate::config::words::joined;
 /// How long the status may take to show a move that the daemon has confirmed.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Moves it, and waits until it is available there.
+/// Moves it, and waits until its service, if any, has started there successfully.
 pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as_json: bool) -> Outcome {
     let before = client.status()?;
     let node = nodes::find(&before, named)?;
@@ -43,9 +43,8 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
                 "{address} has not arrived on node {name}: see that node's log"
             )));
         }
-        if !now.address(address).is_some_and(AddressStatus::is_available) {
-            (now, _) = services::await_available(client, &before, &[address], services::START_MAX)?;
-        }
+        let is_new = |node| node == to && from != Some(to);
+        (now, _) = services::await_available(client, &before, &[address], services::START_MAX, is_new)?;
         if now.holder(address) != Some(to) || now.unavailable().any(|one| one == address) {
             return Err(Failure::refused(without_service(&now, address, to)));
         }

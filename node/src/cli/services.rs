@@ -1,14 +1,15 @@
 //! How the commands show the units and holder's checks of an address, and wait for them.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use standin_core::cluster::{
-    AddressStatus, CheckStatus, Config, NodeStatus, ServiceState, ServiceStatus, Status,
+    AddressStatus, CheckStatus, Config, NodeStatus, RemarkKind, START_PROVEN_AFTER, ServiceState,
+    ServiceStatus, Status,
 };
 
 use super::client::Client;
@@ -26,6 +27,8 @@ pub(super) const START_MAX: Duration = Duration::from_secs(3_600);
 const IDLE_MAX: Duration = Duration::from_secs(10);
 /// A failure counts once it has been seen for this long: the report of a new start may be on its way.
 const FAILURE_CONFIRMED: Duration = Duration::from_millis(300);
+/// How long a service must be available before its start counts. By then its node has reported that too.
+const PROOF: Duration = Duration::from_micros(START_PROVEN_AFTER.0 + 300_000);
 
 /// Their states, if the address has any.
 pub(super) fn note(status: &Status, address: &AddressStatus) -> Option<String> {
@@ -64,6 +67,8 @@ pub(super) fn outwait(client: &mut Client, now: Status, addresses: &[IpAddr]) ->
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Progress {
     Available,
+    /// It is available, but may yet turn out to have a broken configuration.
+    Unproven,
     /// No node can serve it, for another reason than its service.
     Unserved,
     /// Its service has failed on all nodes that could serve it.
@@ -90,15 +95,16 @@ impl Progress {
         let is_kept_off = |node: &NodeStatus| {
             one.permits(node.number) && node.drained().is_none() && node.checks.iter().any(is_down)
         };
+        let candidates = || one.eligible.iter().chain(&one.last_resort);
         if one.is_available() {
             Self::Available
-        } else if one.node.as_ref().is_some_and(has_failed_on) && one.eligible.iter().all(has_failed_on) {
+        } else if one.node.as_ref().is_some_and(has_failed_on) && candidates().all(has_failed_on) {
             Self::Failed
         } else if has_failed == Some(false)
             || one.services.iter().any(|it| is_starting(it) || is_stopping(it))
         {
             Self::Working
-        } else if one.eligible.iter().any(|node| Some(*node) != one.node) {
+        } else if candidates().any(|node| Some(*node) != one.node) {
             Self::Moving
         } else if has_failed.is_some() {
             Self::Failed
@@ -121,21 +127,57 @@ fn failures_in<'a>(addresses: impl Iterator<Item = &'a AddressStatus>) -> Failur
     addresses.flat_map(of_address).collect()
 }
 
-/// Waits until these addresses are available, or cannot become so. `before` is the status when the command began.
+/// Since when each address has been available on its present node.
+#[derive(Default)]
+struct Proofs(BTreeMap<IpAddr, (u32, Instant)>);
+
+impl Proofs {
+    /// Whether an address has a service that has only just come up on a node that `is_new` for it.
+    fn is_pending(&mut self, status: &Status, one: &AddressStatus, is_new: impl Fn(u32) -> bool) -> bool {
+        let has_service = |node: &u32| one.services.iter().any(|it| it.node == *node);
+        let Some(node) = one.node.filter(|node| one.is_available() && has_service(node) && is_new(*node))
+        else {
+            self.0.remove(&one.address);
+            return false;
+        };
+        if self.0.get(&one.address).is_none_or(|(known, _)| *known != node) {
+            // A range of addresses shares one service.
+            if self.0.values().all(|(known, _)| *known != node) {
+                let _ = writeln!(
+                    io::stderr(),
+                    "standin: waiting {} s to see that the service of {} keeps running on node {}",
+                    PROOF.as_secs(),
+                    one.address,
+                    nodes::name(status, node)
+                );
+            }
+            self.0.insert(one.address, (node, Instant::now()));
+        }
+        self.0[&one.address].1.elapsed() < PROOF
+    }
+}
+
+/// Waits until these addresses are available, or cannot become so. `before` is the status when the command began. On a node that
+/// `is_new` for them, their services must also keep running for ten seconds.
 pub(super) fn await_available(
     client: &mut Client,
     before: &Status,
     addresses: &[IpAddr],
     limit: Duration,
+    is_new: impl Fn(u32) -> bool,
 ) -> Outcome<(Status, Progress)> {
     let (start, has_told) = (Instant::now(), Cell::new(false));
     let last = Cell::new((Progress::Working, start));
     let (earlier, failures) = (failures_in(before.addresses.iter()), RefCell::new(Failures::new()));
+    let proofs = RefCell::new(Proofs::default());
     let now = client.wait_until(limit, |now| {
         let all = || addresses.iter().filter_map(|address| now.address(*address));
         failures.borrow_mut().extend(failures_in(all()).difference(&earlier));
-        let progress =
-            all().map(|one| Progress::of(now, one, &failures.borrow())).max().unwrap_or(Progress::Available);
+        let progress_of = |one| {
+            let is_unproven = proofs.borrow_mut().is_pending(now, one, &is_new);
+            if is_unproven { Progress::Unproven } else { Progress::of(now, one, &failures.borrow()) }
+        };
+        let progress = all().map(progress_of).max().unwrap_or(Progress::Available);
         if progress != last.get().0 {
             last.set((progress, Instant::now()));
         }
@@ -149,7 +191,7 @@ pub(super) fn await_available(
             Progress::Available | Progress::Unserved => true,
             Progress::Failed => last.get().1.elapsed() >= FAILURE_CONFIRMED,
             Progress::Moving => last.get().1.elapsed() >= IDLE_MAX,
-            Progress::Working => false,
+            Progress::Unproven | Progress::Working => false,
         }
     })?;
     Ok((now, last.get().0))
@@ -186,6 +228,33 @@ pub(super) fn running_new_units(status: &Status, config: &Config) -> Vec<String>
 pub(super) fn unit_state(unit: &str) -> String {
     let output = Command::new("systemctl").args(["is-active", "--", unit]).stdin(Stdio::null()).output();
     output.map(|output| String::from_utf8_lossy(&output.stdout).trim().into()).unwrap_or_default()
+}
+
+/// What is neither a problem nor a risk, but may not be meant: an ignored part that has failed, and what the nodes have guessed.
+pub(super) fn notes(status: &Status) -> BTreeSet<String> {
+    let mut notes = BTreeSet::new();
+    for node in &status.nodes {
+        for remark in node.remarks.iter().filter(|it| it.kind == RemarkKind::PartFailed) {
+            notes.insert(format!(
+                "Note: {}, an optional part of {}, has failed on node {}. If the service needs it, list it in `units`.",
+                remark.detail,
+                remark.name,
+                node.name()
+            ));
+        }
+    }
+    for one in &status.addresses {
+        for check in &one.guessed_checks {
+            let is_service = one.failing_checks.iter().any(|it| it.check == *check);
+            let guess =
+                if is_service { "tests a service that should run on every node" } else { "marks a role" };
+            notes.insert(format!(
+                "Note: the nodes guess that check {check} {guess}. Declare it with `role = true` if it should pass on one \
+                 node only, or else with `alarm = \"any-down\"`."
+            ));
+        }
+    }
+    notes
 }
 
 /// Advice for each ordinary check that is down on a standby of an address with units, and up on its holder.

@@ -31,6 +31,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
     let moves = last_moves::find(status, socket);
     let mut advice = node_lists::advice(status);
     advice.extend(pending_renumbering(status).map(|change| format!("Note: {change}.")));
+    advice.extend(super::services::notes(status));
     if as_json {
         let mut object = json!({
             "well": status.is_healthy(),
@@ -260,6 +261,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     }
     if let Some(why) = &node.cannot_restart {
         object["cannot_restart"] = json!(why);
+    }
+    if !node.remarks.is_empty() {
+        object["remarks"] = json!(node.remarks);
     }
     if node.drain_persists {
         object["drain_persists"] = true.into();

@@ -35,7 +35,9 @@ use super::start::Extension;
 use super::units;
 use super::upkeep::AddressUpkeep;
 use super::views::{Schedule, Views};
-use super::{claims, commands, kept_connections, maintenance_files, shared_checks, started_mark};
+use super::{
+    claims, commands, failed_starts, kept_connections, maintenance_files, shared_checks, started_mark,
+};
 use crate::clock::Clock;
 use crate::net::Which;
 use crate::net::gateways::{self, RouteLister};
@@ -278,6 +280,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::StoreKeptConnections(all) => self.work.kept_connections = all,
             Job::StoreSharedChecks(names) => self.spawn(job, shared_checks::store(&names, &self.active.file)),
+            Job::StoreFailedStarts(lines) => self.spawn(job, failed_starts::store(lines)),
             Job::StoreClusterStarted => self.spawn(job, started_mark::store()),
             Job::RemoveCopy(placed) => self.spawn(job, async move {
                 let removed = kernel.net.drop(&placed).await;

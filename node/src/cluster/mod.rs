@@ -26,6 +26,7 @@ mod connections;
 pub(crate) mod control;
 mod edits;
 mod facts;
+mod failed_starts;
 mod fencing;
 mod file;
 mod host_ops;
@@ -45,7 +46,7 @@ mod shared_checks;
 pub mod start;
 mod started_mark;
 mod status_access;
-mod units;
+pub(crate) mod units;
 mod upkeep;
 mod views;
 

@@ -1,11 +1,15 @@
-//! Whether the command of a check or claim could run on this host, found without running it.
+//! Whether the command of a check, hook or claim could run on this host, found without running it.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use standin_core::cluster::ProgramProbe;
+
+use super::file::check_commands::of_shell;
+use super::{ClusterFile, Commands};
 
 /// The shell knows its keywords, builtins and `PATH`, but accepts any path that exists.
 const FIND_PROGRAM: &str = r#"case $1 in */*) test -f "$1" && test -x "$1" ;; *) command -v -- "$1" ;; esac"#;
@@ -40,6 +44,30 @@ pub(super) fn defect(command: &ProgramProbe) -> Option<String> {
     let script = words.into_iter().find(|word| !launches(word))?;
     (script.starts_with('/') && script.chars().all(is_plain) && !Path::new(script).exists())
         .then(|| format!("{script} is missing here (expected the path of a program or script)"))
+}
+
+impl ClusterFile {
+    /// The hooks that cannot run on this host. A witness runs only those that concern no address. Blocks.
+    pub(crate) fn hook_warnings(&self, is_witness: bool) -> Vec<String> {
+        let Commands { address_up, address_down, start, unfit, fit, node_lost, own_up, own_down, .. } =
+            &self.commands;
+        let mut hooks = vec![("start", start.as_ref()), ("node-lost", node_lost.as_ref())];
+        if !is_witness {
+            hooks.extend([("fit", fit.as_ref()), ("unfit", unfit.as_ref())]);
+            hooks.extend([("address-up", address_up.as_ref()), ("address-down", address_down.as_ref())]);
+            for address in self.addresses.iter().map(|one| &one.public.address) {
+                hooks.extend([("address-up", own_up.get(address)), ("address-down", own_down.get(address))]);
+            }
+        }
+        // A range repeats its commands thousands of times.
+        let hooks: BTreeSet<_> =
+            hooks.into_iter().filter_map(|(name, command)| Some((name, command?))).collect();
+        let warning = |(name, command): (&str, &String)| {
+            let why = defect(&of_shell(command.clone()))?;
+            Some(format!("hook {name} cannot run: {why}"))
+        };
+        hooks.into_iter().filter_map(warning).collect()
+    }
 }
 
 /// What follows `#!`. As for the kernel, a carriage return is part of the name.

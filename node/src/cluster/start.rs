@@ -27,8 +27,8 @@ use super::recorder::Recorder;
 use super::recorder::relay::Relay;
 use super::views::Views;
 use super::{
-    ClusterFile, DRAINED, effective_port, kept_connections, late_network, maintenance_files, shared_checks,
-    started_mark, upkeep,
+    ClusterFile, DRAINED, effective_port, failed_starts, kept_connections, late_network, maintenance_files,
+    shared_checks, started_mark, upkeep,
 };
 use crate::clock::Clock;
 use crate::net::fence::Fence;
@@ -111,6 +111,7 @@ fn start(
     maintenance_files::read(&mut startup);
     startup.kept_connections = Some(kept_connections::take());
     startup.shared_checks = Some(shared_checks::read(&startup.config.checks));
+    startup.failed_starts = Some(failed_starts::read());
     startup.cluster_started = started_mark::read();
     startup.lists_routes = true;
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {

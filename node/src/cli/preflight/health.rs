@@ -1,7 +1,7 @@
 //! One run of each health check on this host, and what its result means.
 //!
 //! Without `--run-checks`, only a command's syntax, its first program and that program's interpreter are verified. A
-//! failure is a warning, unless addresses name the check and it has `alarm = "never"`, or the local daemon knows it as
+//! failure is a warning, unless addresses name the check and it has `alarm = "never"` or `role = true`, or the local daemon knows it as
 //! a role that another node has now.
 
 use std::fmt;
@@ -120,12 +120,18 @@ fn may_be_down(config: &Config, check: &CheckConfig, running: Option<&Status>) -
                 .all(|failing| failing.check != check.name)
     };
     is_for_addresses(config, &check.name)
-        && (check.alarm == Alarm::Never || check.alarm != Alarm::AnyDown && running.is_some_and(is_role))
+        && (check.alarm == Alarm::Never
+            || check.role
+            || check.alarm != Alarm::AnyDown && running.is_some_and(is_role))
 }
 
 /// A further sentence about an ordinary check that may test units, which start only after it has passed.
 fn holder_advice(config: &Config, check: &CheckConfig) -> &'static str {
-    if config.checks.contains(check) && !check.alarm_is_explicit && may_need_units(config, check) {
+    if config.checks.contains(check)
+        && !check.alarm_is_explicit
+        && !check.role
+        && may_need_units(config, check)
+    {
         ". If it tests a service in `units`, give it `only-on-holder = true`, or no standby can take over"
     } else {
         ""

@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 use crate::cli::other_programs::{self, OtherProgram};
 use crate::cluster::host::{Host, Role};
 use crate::cluster::sources::Sources;
+use crate::cluster::units::WatchedUnit;
 use crate::cluster::{self, ClusterFile, Tolerance, next_start, protection};
 use crate::config::words::joined;
 use crate::net::fence::Fence;
@@ -43,6 +44,8 @@ pub(crate) struct Findings {
     pub(crate) expected: Vec<String>,
     /// The result of each health check.
     pub(crate) checks: Vec<CheckResult>,
+    /// How each unit would be watched.
+    pub(crate) units: Vec<WatchedUnit>,
     /// What would keep addresses without a lease off the network here.
     pub(crate) fence: Option<FenceHere>,
     /// What the option `timing` means with that fence.
@@ -174,9 +177,10 @@ fn on_this_host(
         // Another user may not be permitted to read what the daemon can.
         let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
         list.extend(unmet.lines().map(str::to_owned));
-        let (errors, warnings) = file.unit_findings(own, None, |_| true);
-        findings.wrong.extend(errors.iter().map(located));
-        findings.warnings.extend(warnings.iter().map(located));
+        let units = file.unit_findings(own, None, |_| true);
+        findings.wrong.extend(units.errors.iter().map(located));
+        findings.warnings.extend(units.warnings.iter().map(located));
+        findings.units = units.units;
         findings.wrong.extend(file.claim_errors().iter().map(located));
         findings.warnings.extend(file.claim_warnings(&host).iter().map(located));
         let served = look_for_programs(file, &host, &mut findings);
@@ -191,6 +195,7 @@ fn on_this_host(
             look_for_addresses(file, &host, &served, &mut findings);
         }
     }
+    findings.warnings.extend(file.own_part(role.node).hook_warnings(role.is_witness));
     let is_here = |address: &IpAddr| address.is_loopback() || host.addresses.contains_key(address);
     let port = cluster::effective_port(file.port);
     // A daemon that runs has its own port, and needs a new one only after its restart.

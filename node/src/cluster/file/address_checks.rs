@@ -38,6 +38,8 @@ pub struct CheckOptions {
     pub alarm: Alarm,
     /// Whether the file sets `alarm`.
     pub alarm_is_explicit: bool,
+    /// The option `role`.
+    pub role: bool,
     /// Whether the file says `any-namespace = false`.
     pub host_namespace_only: bool,
     /// The option `only-on-holder`.
@@ -83,6 +85,7 @@ impl ClusterFile {
             let options = self.check_options.get(&check.name).copied().unwrap_or_default();
             (check.invert, check.alarm) = (options.invert, options.alarm);
             check.alarm_is_explicit = options.alarm_is_explicit;
+            check.role = options.role;
         }
         for check in self.checks.iter().filter(|check| self.is_only_on_holder(&check.name)) {
             config.run_only_on_holder(&check.name, self.check_options[&check.name].start_within);
@@ -107,11 +110,14 @@ impl ClusterFile {
                 ));
             }
         }
-        for (name, _) in self.check_options.iter().filter(|(_, options)| options.alarm == Alarm::Never) {
+        for (name, options) in &self.check_options {
             let names = |it: &AddressChecks| it.required.contains(name) || it.weights.contains_key(name);
-            if !self.address_checks.values().any(names) {
+            let set = [("alarm", options.alarm == Alarm::Never), ("role", options.role)];
+            for (option, _) in
+                set.iter().filter(|(_, is_set)| *is_set && !self.address_checks.values().any(names))
+            {
                 warnings.push(format!(
-                    "`alarm` has no effect on check {name}, which counts for the whole node (expected its name in \
+                    "`{option}` has no effect on check {name}, which counts for the whole node (expected its name in \
                      `checks` or `weights` of an address)"
                 ));
             }

@@ -95,9 +95,13 @@ async fn run(probes: &Probes, check: CheckConfig) -> (TrialEnd, Vec<IpAddr>) {
         probes.run(check.name, check.probe.clone(), limit),
         timeout(limit, network::resolved(&check.probe))
     );
+    let inability = end.inability(&output).unwrap_or_default();
     let end = match (end, check.invert) {
         (CommandEnd::NotStarted(why), _) if nix::unistd::geteuid().is_root() => TrialEnd::Unrunnable(why),
         (CommandEnd::NotStarted(why), _) => TrialEnd::Unknown(format!("{why} (run this command as root)")),
+        // The daemon inverts these statuses like any other.
+        (_, true) if !inability.is_empty() => TrialEnd::Unknown(inability),
+        (_, false) if !inability.is_empty() => TrialEnd::Unrunnable(inability),
         (CommandEnd::Exited(0), true) => TrialEnd::Failed("it succeeds, and has `invert`".into()),
         (CommandEnd::Exited(0), false) | (_, true) => TrialEnd::Passed,
         (end, false) if output.is_empty() => TrialEnd::Failed(end.to_string()),

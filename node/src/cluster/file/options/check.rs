@@ -8,6 +8,7 @@ use standin_core::time::Duration;
 use super::super::IfDown;
 use super::super::option_values::duration;
 use super::Spec;
+use crate::config::toml_value::InvalidValue;
 
 const COUNTS: RangeInclusive<u64> = 1..=1_000;
 const COUNT: &str = "a number from 1 to 1000";
@@ -70,7 +71,7 @@ pub(super) const CHECK: &[Spec] = &[
             "  all-down  while it is up on no node; for a check that passes on one node only, such as a primary",
             "  any-down  while it is down on any node; for a service that runs on all of them",
             "  never     for a check that may be down everywhere",
-            "If this is not set, and the check has passed on several nodes at once, it is also a risk while it is down",
+            "Without this and `role`, and once the check has passed on several nodes at once, it is also a risk while it is down",
             "on the standbys, and a problem while it is down on the node that serves its address.",
         ])
         .read(|value, parsed| {
@@ -79,4 +80,23 @@ pub(super) const CHECK: &[Spec] = &[
         }),
     super::services::ONLY_ON_HOLDER,
     super::services::START_WITHIN,
+    Spec::new("role")
+        .takes("true or false")
+        .unset("guessed from the check's results", "true")
+        .says(&[
+            "Whether a check that addresses name should pass on one node only, as for a database's primary. It is then no",
+            "risk that it is down on the standbys. It is a problem while it passes on several nodes for longer than",
+            "`every` + `timeout` + 5 s. For the opposite, set `alarm = \"any-down\"`. Release 0.5.0 rejects this option.",
+        ])
+        .read(|value, parsed| {
+            let options = parsed.check_options();
+            options.role = value.yes_no()?;
+            if options.role && options.alarm == Alarm::AnyDown {
+                Err(InvalidValue::says("a role is down on all nodes but one, so `alarm` cannot be \"any-down\""))
+            } else if options.role && options.only_on_holder {
+                Err(InvalidValue::says("a role must be checked on all nodes, so it cannot have `only-on-holder`"))
+            } else {
+                Ok(())
+            }
+        }),
 ];
