@@ -202,6 +202,37 @@ groups:
         annotations:
           summary: "A systemd unit of {{ $labels.job }} has failed, or does not stop"
           description: "`standin status` or `standin why` has the host. See the unit's journal there."
+      - alert: StandinStartFailed
+        expr: max by (job) (standin_problem{kind="failed_start"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A service of {{ $labels.job }} did not start on a host"
+          description: "A failover to that host may fail. `standin status` has the host and the remedy."
+      - alert: StandinUnitExited
+        expr: max by (job) (standin_problem{kind="unit_exited"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A unit of {{ $labels.job }} has no processes left"
+          description: "Its address does not move, so clients may get no service. `standin status` has the host."
+      - alert: StandinCheckCannotRun
+        expr: max by (job) (standin_problem{kind="check_cannot_run"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A check of {{ $labels.job }} cannot run"
+          description: "Its program is missing or not executable. `standin status` has the host."
+      - alert: StandinRoleConflict
+        expr: max by (job) (standin_problem{kind="role_conflict"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Several hosts of {{ $labels.job }} claim one role"
+          description: "A database may have two primaries. `standin status` has the check and the hosts."
       - alert: StandinNotReloaded
         expr: standin_problem{kind="not_reloaded"} > 0
         for: 10m

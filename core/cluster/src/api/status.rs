@@ -242,7 +242,7 @@ pub struct AddressStatus {
     /// One of its checks marks a role, such as a primary: another node can take over only once it has that role.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
     pub follows_role: bool,
-    /// Its checks that are down on a node, and of which the nodes have guessed whether they mark a role.
+    /// Its required checks that are down on a node, and of which the nodes have guessed whether they mark a role.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub guessed_checks: Vec<String>,
     /// Its required and weighted checks that are down, except those that mark a role and can run.

@@ -172,7 +172,9 @@ impl Overview<'_> {
                 .failing_checks
                 .extend(failing.map(|view| FailingCheck { node: view.name, check: check.clone() }));
             status.follows_role |= is_role;
-            if self.health.roles().is_guessed(check)
+            let is_required = group.required.contains(check);
+            if is_required
+                && self.health.roles().is_guessed(check)
                 && !has_units
                 && down().any(|view| !view.cannot_run(check))
             {
