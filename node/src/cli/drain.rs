@@ -19,6 +19,8 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A standby whose link has just returned is healthy, and offers its addresses within this time.
 const STANDBY_TIMEOUT: Duration = Duration::from_secs(1);
+/// A drain of up to this length does not wait to see that services keep running: that would use up half of it.
+const SHORT_DRAIN_SECONDS: u32 = 20;
 /// How long to wait for an undrained node to get addresses. It may never get any.
 const FAILBACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The same in a `standin.toml` cluster, where it gets them at once or only after `return-home-after`.
@@ -64,7 +66,8 @@ pub(crate) fn drain(
     services::outwait(client, now, &moved)?;
     let left = |seconds: u32| Duration::from_secs(seconds.into()).saturating_sub(start.elapsed());
     let limit = seconds.map_or(services::START_MAX, left);
-    let (now, progress) = services::await_available(client, &before, &moved, limit, |node| node != number)?;
+    let is_target = |node| node != number && seconds.is_none_or(|seconds| seconds > SHORT_DRAIN_SECONDS);
+    let (now, progress) = services::await_available(client, &before, &moved, limit, is_target)?;
     if progress == Progress::Failed && !force && node.drained().is_none() {
         return undo(client, &now, node, &moved, as_json);
     }

@@ -43,8 +43,9 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
                 "{address} has not arrived on node {name}: see that node's log"
             )));
         }
-        let is_new = |node| node == to && from != Some(to);
-        (now, _) = services::await_available(client, &before, &[address], services::START_MAX, is_new)?;
+        // Even if it was there before, a failback may only just have brought it.
+        let is_target = |node| node == to;
+        (now, _) = services::await_available(client, &before, &[address], services::START_MAX, is_target)?;
         if now.holder(address) != Some(to) || now.unavailable().any(|one| one == address) {
             return Err(Failure::refused(without_service(&now, address, to)));
         }

@@ -132,10 +132,10 @@ fn failures_in<'a>(addresses: impl Iterator<Item = &'a AddressStatus>) -> Failur
 struct Proofs(BTreeMap<IpAddr, (u32, Instant)>);
 
 impl Proofs {
-    /// Whether an address has a service that has only just come up on a node that `is_new` for it.
-    fn is_pending(&mut self, status: &Status, one: &AddressStatus, is_new: impl Fn(u32) -> bool) -> bool {
+    /// Whether an address has a service that has only just been seen to come up on a node that `is_target`.
+    fn is_pending(&mut self, status: &Status, one: &AddressStatus, is_target: impl Fn(u32) -> bool) -> bool {
         let has_service = |node: &u32| one.services.iter().any(|it| it.node == *node);
-        let Some(node) = one.node.filter(|node| one.is_available() && has_service(node) && is_new(*node))
+        let Some(node) = one.node.filter(|node| one.is_available() && has_service(node) && is_target(*node))
         else {
             self.0.remove(&one.address);
             return false;
@@ -158,23 +158,30 @@ impl Proofs {
 }
 
 /// Waits until these addresses are available, or cannot become so. `before` is the status when the command began. On a node that
-/// `is_new` for them, their services must also keep running for ten seconds.
+/// `is_target`, their services must also keep running for ten seconds.
 pub(super) fn await_available(
     client: &mut Client,
     before: &Status,
     addresses: &[IpAddr],
     limit: Duration,
-    is_new: impl Fn(u32) -> bool,
+    is_target: impl Fn(u32) -> bool,
 ) -> Outcome<(Status, Progress)> {
     let (start, has_told) = (Instant::now(), Cell::new(false));
     let last = Cell::new((Progress::Working, start));
-    let (earlier, failures) = (failures_in(before.addresses.iter()), RefCell::new(Failures::new()));
+    let earlier = failures_in(before.addresses.iter());
+    let (failures, holders) = (RefCell::new(Failures::new()), RefCell::new(Failures::new()));
     let proofs = RefCell::new(Proofs::default());
     let now = client.wait_until(limit, |now| {
         let all = || addresses.iter().filter_map(|address| now.address(*address));
-        failures.borrow_mut().extend(failures_in(all()).difference(&earlier));
+        holders.borrow_mut().extend(all().filter_map(|one| Some((one.address, one.node?))));
+        // A node that reported a failure beforehand has failed anew once the address has been there, and has left again.
+        let is_new_failure = |failure @ (address, node): &(IpAddr, u32)| {
+            !earlier.contains(failure)
+                || holders.borrow().contains(failure) && now.holder(*address) != Some(*node)
+        };
+        failures.borrow_mut().extend(failures_in(all()).into_iter().filter(is_new_failure));
         let progress_of = |one| {
-            let is_unproven = proofs.borrow_mut().is_pending(now, one, &is_new);
+            let is_unproven = proofs.borrow_mut().is_pending(now, one, &is_target);
             if is_unproven { Progress::Unproven } else { Progress::of(now, one, &failures.borrow()) }
         };
         let progress = all().map(progress_of).max().unwrap_or(Progress::Available);

@@ -11,6 +11,7 @@ use standin_leases::lists::Lists;
 use super::Addresses;
 use super::life_cycle::AddressState;
 use super::services::Standing;
+use crate::api::service_types::ServiceState;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
@@ -106,7 +107,9 @@ impl Addresses {
             let is_next = match standing {
                 Standing::Waiting => false,
                 Standing::Retrying => true,
-                Standing::Due(since) => !peers.iter().any(|(_, peer)| self.precedes(peer, group, since)),
+                Standing::Due { since, has_just_failed } => {
+                    !peers.iter().any(|(_, peer)| self.precedes(peer, group, since, has_just_failed))
+                }
             };
             let can_be_tried = group.first().is_some_and(|first| self.services.can_be_tried(*first));
             for &address in group {
@@ -130,14 +133,21 @@ impl Addresses {
         movable
     }
 
-    /// Whether a peer that is a last resort too goes before this node, whose retry has been due `since` then.
-    fn precedes(&self, peer: &Peer, group: &[IpAddr], since: Instant) -> bool {
-        let Some(&address) = group.iter().find(|one| peer.leased && peer.lists.failed.contains(*one)) else {
-            return false;
-        };
-        let retries = peer.details.as_ref().map(|(details, _)| &details.retries[..]).unwrap_or_default();
-        let due = self.services.retry_among(address, retries).and_then(|due| peer.local_time(due));
-        peer.lists.holds.contains(&address) || due.is_some_and(|due| due < since)
+    /// Whether a peer goes before this node, whose retry has been due `since` then.
+    fn precedes(&self, peer: &Peer, group: &[IpAddr], since: Instant, has_just_failed: bool) -> bool {
+        let Some(&first) = group.first().filter(|_| peer.leased) else { return false };
+        let details = peer.details.as_ref().map(|(details, _)| details);
+        let retries = || details.into_iter().flat_map(|it| self.services.retries_of(first, &it.retries));
+        let is_holder = group.iter().any(|one| peer.lists.holds.contains(one));
+        if group.iter().any(|one| peer.lists.failed.contains(one)) {
+            let due = retries().map(|one| one.due).max().and_then(|due| peer.local_time(due));
+            return is_holder || due.is_some_and(|due| due < since);
+        }
+        // Standing back only at the holder's timeout would be too late: the leader learns of that at the same time.
+        let mut services = details.into_iter().flat_map(|it| self.services.of_address(first, &it.services));
+        let is_starting =
+            services.any(|one| one.state == ServiceState::Starting) || retries().any(|one| one.is_slow);
+        is_holder && has_just_failed && is_starting
     }
 
     /// To be called once, after the first configuration.

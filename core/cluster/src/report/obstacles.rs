@@ -109,7 +109,8 @@ impl Overview<'_> {
 
     /// Whether the service of an address has failed on a node, lately or at its last start.
     fn awaits_retry(&self, view: &View<'_>, address: IpAddr) -> bool {
-        view.details().is_some_and(|it| self.addresses.services().retry_among(address, &it.retries).is_some())
+        view.details()
+            .is_some_and(|it| self.addresses.services().retries_of(address, &it.retries).next().is_some())
     }
 
     /// Whether another node takes an address from this one by its score.

@@ -109,6 +109,8 @@ pub(crate) struct Retry {
     pub(crate) is_check: bool,
     /// When its next start is due, in microseconds by the clock in that node's heartbeats.
     pub(crate) due: u64,
+    /// Its start has only taken too long, and may still finish.
+    pub(crate) is_slow: bool,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.
@@ -296,7 +298,7 @@ layouts! {
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
         + unplaced + readded + cannot_restart + withdrawn + retries + remarks }
-    Retry { name, is_check, due }
+    Retry { name, is_check, due, is_slow }
     Remark { name, is_check, kind, detail }
     FailedHook { hook, address, problem, others }
     BlockedStream { from, to }

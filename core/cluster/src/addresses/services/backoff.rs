@@ -13,7 +13,7 @@ use crate::api::service_types::RemarkKind;
 
 /// The time after the first failure, which doubles up to four times.
 const WITHHELD: Duration = Duration::from_secs(30);
-/// The same until the next start on this node, if the service has failed on all others too.
+/// Until the next start on this node, if the service has failed on all others too. It doubles only for starts that fail.
 const RETRY: Duration = Duration::from_secs(2);
 /// A service that has recovered on the holder must work this long.
 const STABLE: Duration = Duration::from_secs(5);
@@ -30,6 +30,8 @@ pub(super) struct Backoff {
     pub(super) problem: Option<String>,
     /// From when on the address may come back for another start.
     retry: Instant,
+    /// Its last failure was a start that took too long, and may still finish.
+    pub(super) is_slow: bool,
     /// When it last came up.
     pub(super) recovered: Instant,
     /// Its last start has not succeeded yet.
@@ -71,7 +73,8 @@ impl Backoff {
         let is_repeated = self.failed.replace(now).is_some_and(|last| now.since(last) < FORGOTTEN);
         self.doublings = if is_repeated { (self.doublings + 1).min(4) } else { 0 };
         self.until = now + WITHHELD.times(1 << self.doublings);
-        self.retry = now + RETRY.times(1 << self.doublings);
+        self.retry = now + if self.is_on_trial { RETRY.times(1 << self.doublings) } else { RETRY };
+        self.is_slow = false;
         if may_mark && self.is_on_trial {
             self.failed_start = Some(problem.clone());
         }
@@ -79,13 +82,15 @@ impl Backoff {
         self.retry
     }
 
-    /// The address is not to come back before the back-off has ended.
-    pub(super) const fn postpone_retry(&mut self) {
+    /// The failure was a start that took too long. If it is slow on all nodes, quick turns would let none of them finish.
+    pub(super) const fn count_as_slow(&mut self) {
+        self.is_slow = true;
         self.retry = self.until;
     }
 
     pub(super) fn recover(&mut self, now: Instant) {
         self.recovered = now;
+        self.is_slow = false;
         self.until = now + STABLE;
     }
 

@@ -32,8 +32,8 @@ pub(in crate::addresses) enum Standing {
     Waiting,
     /// It holds the address, and the service is starting again or has only just recovered.
     Retrying,
-    /// It could try again since then.
-    Due(Instant),
+    /// It could try again `since` then. If a start `has_just_failed` here, it does not interrupt one on the holder, however slow.
+    Due { since: Instant, has_just_failed: bool },
 }
 
 /// A member's line among the stored failed starts.
@@ -84,7 +84,9 @@ impl Services {
         } else if is_here {
             Standing::Retrying
         } else if now >= retry {
-            Standing::Due(retry)
+            let has_just_failed =
+                self.members_of(group).any(|one| one.has_failed() && one.backoff.failed_start.is_some());
+            Standing::Due { since: retry, has_just_failed }
         } else {
             Standing::Waiting
         };
@@ -111,14 +113,15 @@ impl Services {
 
     /// Whether this node's offers depend on whose turn it is.
     pub(crate) fn awaits_turn(&self) -> bool {
-        self.standings.iter().any(|standing| matches!(standing, Some(Standing::Due(_))))
+        self.standings.iter().any(|standing| matches!(standing, Some(Standing::Due { .. })))
     }
 
     /// Whether a `move` may try the service of an address here, whatever has happened before.
     pub(in crate::addresses) fn can_be_tried(&self, address: IpAddr) -> bool {
-        let is_startable =
-            |group: &Group| !self.is_here(group) && !self.members_of(group).any(|one| one.cannot_start);
-        !self.forgets_failed_starts && self.group_of(address).is_some_and(is_startable)
+        let Some(group) = self.indices.get(&address).map(|at| &self.groups[*at]) else { return false };
+        !self.forgets_failed_starts
+            && !self.is_here(group)
+            && !self.members_of(group).any(|one| one.cannot_start)
     }
 
     /// An operator moves an address here, which ends its back-off.
@@ -186,15 +189,24 @@ impl Services {
     /// When the next start of each unit and check is due that has failed here.
     pub(crate) fn retries(&self) -> Vec<Retry> {
         let retry = |one: Member<'_>| {
-            Some(Retry { due: one.retry()?.0, name: one.name.into(), is_check: one.is_check })
+            Some(Retry {
+                due: one.retry()?.0,
+                name: one.name.into(),
+                is_check: one.is_check,
+                is_slow: one.backoff.is_slow,
+            })
         };
         self.members().filter(|_| !self.forgets_failed_starts).filter_map(retry).collect()
     }
 
-    /// When the next start of an address's service is due on a node with these `retries`, by that node's clock.
-    pub(crate) fn retry_among(&self, address: IpAddr, retries: &[Retry]) -> Option<u64> {
-        let group = self.group_of(address)?;
-        retries.iter().filter(|one| group.has(&one.name, one.is_check)).map(|one| one.due).max()
+    /// Those of a node's retries that concern an address.
+    pub(crate) fn retries_of<'a>(
+        &self,
+        address: IpAddr,
+        all: &'a [Retry],
+    ) -> impl Iterator<Item = &'a Retry> {
+        let group = self.indices.get(&address).map(|at| &self.groups[*at]);
+        all.iter().filter(move |one| group.is_some_and(|it| it.has(&one.name, one.is_check)))
     }
 
     pub(crate) fn remarks(&self) -> Vec<Remark> {

@@ -36,14 +36,21 @@ struct Check {
 pub(super) struct HolderChecks(Vec<Check>);
 
 impl HolderChecks {
-    /// An unchanged check keeps its state. Only one that is down now keeps its back-off.
+    /// An unchanged check keeps its state. Only one that is down now keeps its back-off. A failed start is kept unless the check
+    /// tests something else.
     pub(super) fn configure(&mut self, cx: &mut Context<'_>, configs: &[HolderCheckConfig]) {
-        let removed = self.0.extract_if(.., |check| !configs.contains(&check.config));
-        removed.filter_map(|check| check.running).for_each(|job| cx.cancel(job));
+        let removed: Vec<Check> = self.0.extract_if(.., |check| !configs.contains(&check.config)).collect();
+        removed.iter().filter_map(|check| check.running).for_each(|job| cx.cancel(job));
         self.0.iter_mut().filter(|it| it.status.up != Some(false)).for_each(|it| it.backoff.reset(cx.now));
         for config in configs {
             if self.0.iter().all(|check| check.config != *config) {
-                let (since, status, running, backoff) = Default::default();
+                let (since, status, running) = Default::default();
+                let (name, probe) = (&config.check.name, &config.check.probe);
+                let earlier = removed
+                    .iter()
+                    .find(|it| (&it.config.check.name, &it.config.check.probe) == (name, probe));
+                let mut backoff = earlier.map(|it| it.backoff.clone()).unwrap_or_default();
+                backoff.reset(cx.now);
                 self.0.push(Check {
                     config: config.clone(),
                     since,
@@ -103,6 +110,9 @@ impl HolderChecks {
             cx.notice(Notice::CheckUp { check: name });
         } else if check.status.up != was_up {
             check.backoff.fail(cx.now, check.status.failure.clone(), may_mark);
+            if was_up.is_none() {
+                check.backoff.count_as_slow();
+            }
             cx.notice(Notice::CheckDown { check: name, failure: check.status.failure.clone() });
         }
     }

@@ -445,8 +445,7 @@ impl Units {
         if let Some(unit) = self.all.get_mut(name).filter(|unit| !matches!(unit.phase, Phase::Failed { .. }))
         {
             unit.fail(cx, name, "it has not started within `start-timeout`".into(), self.may_mark);
-            // If it is slow on all nodes, quick turns would let none of them finish.
-            unit.backoff.postpone_retry();
+            unit.backoff.count_as_slow();
             unit.is_overdue = true;
         }
     }
