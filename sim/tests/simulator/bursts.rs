@@ -13,9 +13,9 @@ fn run(line: &str) -> (i32, String) {
 
 #[test]
 fn a_campaign_counts_its_exceptions() {
-    let report = output("sim --protocol cluster --pairs --seeds 20");
+    let report = output("sim --protocol cluster --pairs --seeds 40");
     assert!(
-        report.contains("runs with accepted limits") && report.ends_with("20 passed, 0 failed\n"),
+        report.contains("runs with accepted limits") && report.ends_with("40 passed, 0 failed\n"),
         "{report}"
     );
 }
