@@ -82,6 +82,7 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     client.wait(Instant::now(), LIMIT, |all| all[0].1 == Some(1) && all[1].1 == Some(2)).unwrap();
     // The shell's complaint quotes the command, and travels to the other nodes. A reload reads the command again.
     shell(&bed, 0, "touch /run/sick");
+    shows(|| log(&bed, 0), "check-down");
     shows(|| standin(&bed, 1, "status --json"), SECRET);
     shell(&bed, 0, &format!("rm /run/sick && {STANDIN} reload"));
     shows(|| standin(&bed, 1, "status"), "Cluster healthy");
