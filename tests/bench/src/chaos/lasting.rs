@@ -43,6 +43,12 @@ pub(super) fn trial(cluster: &Cluster, round: u64) -> Result<()> {
     cluster.journal.fault(&text, false, divides);
     cluster
         .outside("client", &format!("ip route delete {address}; ip address delete {REMOTE}/32 dev eth1"))?;
-    cluster.nodes().try_for_each(|node| cluster.change(node, &route("delete")))?;
+    // A route that goes together with a change of its link counts as lost, so the repair must be over first.
+    audit::healed(cluster, &[])?;
+    for node in cluster.nodes() {
+        cluster.change(node, &route("delete"))?;
+        // Otherwise the daemon would expect the route after the next fault of the link.
+        cluster.reload(node);
+    }
     audit::healed(cluster, &[]).map(drop)
 }
