@@ -25,7 +25,7 @@ pub(super) fn notes(status: &Status) -> Vec<String> {
             rounded_up(one.seconds_left)
         ));
     }
-    let wait = if is_paused { "waits for `standin resume`" } else { "may wait for `return-home-after`" };
+    let wait = if is_paused { "waits for `standin resume`" } else { "has not happened yet" };
     for (node, addresses) in by_target {
         let addresses = summarise(addresses.into_iter()).unwrap_or_default();
         notes

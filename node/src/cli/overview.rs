@@ -99,7 +99,8 @@ fn findings(now: &Status, advice: &[String]) -> Vec<Finding> {
         });
         all.extend(next_steps::for_warning(warning).as_deref().map(next_step));
     }
-    let risks = now.typed_risks().into_iter().map(|risk| ((), node_of_risk(&risk), describe_risk(&risk)));
+    let risks =
+        now.typed_risks().into_iter().map(|risk| ((), node_of_risk(&risk), describe_risk(now, &risk)));
     all.extend(merged(risks).into_iter().map(|((), text)| ("At risk", Colour::Yellow, format!("{text}."))));
     for text in services::holder_check_advice(now) {
         all.push(("Next step", Colour::Green, text.trim_start_matches("Next step: ").to_owned()));
@@ -123,10 +124,13 @@ const fn node_of_risk(risk: &Risk) -> Option<NodeName> {
     if let Risk::FailedStart { node, .. } = risk { Some(*node) } else { None }
 }
 
-/// The last move, below the tables, has the cause of the last failover.
-fn describe_risk(risk: &Risk) -> String {
+/// Omits the cause of the last failover if a last move, below the tables, has it.
+fn describe_risk(now: &Status, risk: &Risk) -> String {
     let text = risk.to_string();
-    if let Risk::Flapping { why, .. } = risk {
+    let mut moves = now.addresses.iter().filter_map(|one| one.last_move.as_ref());
+    if let Risk::Flapping { why, .. } = risk
+        && moves.any(|last| last.why == *why)
+    {
         text.replacen(&format!(" (last: {why})"), "", 1)
     } else {
         text

@@ -64,10 +64,6 @@ notices! {
     /// No majority answered in time, so this node stopped serving its addresses. Check the network and the other nodes.
     /// On a busy host, check what is using the CPU.
     "lease-lost" Warn LeaseLost [] => "quorum lost, no majority of nodes is reachable: this node stops serving";
-    /// This daemon was kept from running until its lease had ended. `lease-lost` follows.
-    "stalled" Warn Stalled { length: Duration, tolerated: Duration } [length, tolerated] =>
-        "this daemon has {}. That has ended its lease, and not the network: look for a paused or overloaded machine",
-        super::timing_status::describe_stall(*length, *tolerated);
     /// This node has been elected leader.
     "leases-led" Info Elected [] => "this node now assigns the addresses";
     /// A majority has confirmed that a node's lease has expired. Its addresses fail over, unless it is the partner in a pair
@@ -337,6 +333,10 @@ notices! {
     /// check the network between the nodes.
     "permit-lost" Warn PermitLost { addresses: Vec<IpAddr> } [addresses]
         => "releasing {}: no majority of voters reserves that for this node", summarise(addresses.iter().copied()).unwrap_or_default();
+    /// This daemon was kept from running until its lease had ended. `lease-lost` follows.
+    "stalled" Warn Stalled { length: Duration, tolerated: Duration } [length, tolerated] =>
+        "this daemon has {}. That has ended its lease, and not the network: look for a paused or overloaded machine",
+        super::timing_status::describe_stall(*length, *tolerated);
 }
 
 words! {

@@ -3,7 +3,7 @@
 //! An address that a peer serves in its first report may have been served throughout. Any other was down when this daemon
 //! started, at most since the last one knew it to be served.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
@@ -17,8 +17,8 @@ use crate::host_facts::HostFacts;
 pub(super) struct Absence {
     /// The addresses that were served when the last daemon ended, and whose holder this one has not seen yet.
     unseen: BTreeSet<IpAddr>,
-    /// Those that it has seen arrive, until that is recorded.
-    arrived: BTreeSet<IpAddr>,
+    /// When it has seen each arrive, until that is recorded.
+    arrived: BTreeMap<IpAddr, Instant>,
     /// See [`Startup::served_until`].
     served_until: Option<i64>,
 }
@@ -27,7 +27,7 @@ impl Absence {
     pub(super) fn new(startup: &Startup) -> Self {
         let served = startup.last_holders.iter().filter(|(_, holder)| holder.is_some());
         let unseen = served.map(|(address, _)| *address).collect();
-        Self { unseen, arrived: BTreeSet::new(), served_until: startup.served_until }
+        Self { unseen, arrived: BTreeMap::new(), served_until: startup.served_until }
     }
 
     pub(super) fn keep_only(&mut self, addresses: &BTreeSet<IpAddr>) {
@@ -35,8 +35,12 @@ impl Absence {
     }
 
     /// An address has a holder, which `was_found` with it or not. Returns whether that ends such an outage.
-    pub(super) fn holder_seen(&mut self, address: IpAddr, was_found: bool) -> bool {
-        self.unseen.remove(&address) && !was_found && self.arrived.insert(address)
+    pub(super) fn holder_seen(&mut self, now: Instant, address: IpAddr, was_found: bool) -> bool {
+        let has_arrived = self.unseen.remove(&address) && !was_found;
+        if has_arrived {
+            self.arrived.insert(address, now);
+        }
+        has_arrived
     }
 
     /// Until when all addresses are known to have been served, if this daemon has seen none since its start.
@@ -46,7 +50,8 @@ impl Absence {
 
     /// Turns the first arrival of such an address into the end of its outage.
     pub(super) fn complete(&mut self, entry: &mut Entry, host: &HostFacts) {
-        if entry.to.is_none() || !self.arrived.remove(&entry.address) {
+        // If the arrival was retracted, this is a later move.
+        if entry.to.is_none() || self.arrived.remove(&entry.address).is_none_or(|at| at < entry.began) {
             return;
         }
         entry.is_outage = true;

@@ -189,6 +189,10 @@ impl Moves {
         let is_up = overview.peers.by_member(peer).is_some_and(|(_, peer)| peer.up);
         let is_found = is_first_report && is_served(after, address);
         self.outages.set_found(address, is_found);
+        if is_found {
+            // It may move again before this node has a lease.
+            self.absence.holder_seen(now, address, true);
+        }
         if is_found && self.arrivals.get(&address).is_some_and(|(last, _)| *last != peer) {
             self.contested.insert((address, peer));
         } else {
@@ -306,14 +310,16 @@ impl Moves {
         if !is_credulous && holder != self.history.holder(address) {
             self.retract_unless_released(now, address, overview);
         }
+        let was_found = !is_local && (self.outages.was_found(address) || unheard.is_some());
+        let after_outage = holder.filter(|_| self.absence.holder_seen(now, address, was_found));
         self.with_history(now, overview, |history, evidence| {
+            // Otherwise an address that is back on its last holder would seem never to have left.
+            if let Some(holder) = after_outage {
+                history.observe(arrived, (address, None), is_local, evidence);
+                history.confirm_release(address, holder);
+            }
             history.observe(arrived, (address, holder), is_local, evidence);
         });
-        let was_found = !is_local && (self.outages.was_found(address) || unheard.is_some());
-        if let Some(holder) = holder.filter(|_| self.absence.holder_seen(address, was_found)) {
-            // Otherwise an address that is back on its last holder would seem never to have left.
-            self.history.confirm_release(address, holder);
-        }
         if !is_local {
             self.history.confirm_release(address, overview.quorum.me());
             if let Some(since) = self.outages.take_lapse(now, address) {

@@ -27,6 +27,8 @@ use crate::transport::wire::{FailedCheck, Stall};
 
 /// If this node was without a lease for no longer than this, it has missed nothing that matters.
 const BRIEF: Duration = Duration::from_secs(1);
+/// For so long after two nodes have met, the one may not have believed the other's report yet.
+const DOUBTED_FOR: Duration = Duration::from_secs(2);
 /// Nodes learn of each other's changes within this time.
 const REPORTED_WITHIN: Duration = Duration::from_millis(500);
 /// An address that leaves within this time after a check went down has not been kept there on purpose.
@@ -297,7 +299,8 @@ fn name_rejection(now: Instant, entry: &mut Entry, reason: &Reason, overview: &O
 /// A node that yields as soon as it meets its partner again cannot know whether that has served the address meanwhile.
 fn name_reunion(entry: &mut Entry, reason: &Reason, overview: &Overview<'_>) {
     let was_local = entry.from.is_some_and(|(_, at)| at == overview.settings.endpoint.ip());
-    let has_met = |peer: &Peer| peer.up_since <= entry.began && entry.began.since(peer.up_since) < BRIEF;
+    let has_met =
+        |peer: &Peer| peer.up_since <= entry.began && entry.began.since(peer.up_since) < DOUBTED_FOR;
     if matches!(reason, Reason::NotTaken(_))
         && was_local
         && overview.quorum.mode() == Mode::Pair
