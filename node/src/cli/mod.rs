@@ -11,7 +11,6 @@ mod client;
 mod demo;
 mod drain;
 mod examples;
-mod failbacks;
 mod failure;
 mod force_quorum;
 mod help;

@@ -42,7 +42,6 @@ mod programs;
 pub(crate) mod protection;
 pub(crate) mod recorder;
 mod restart;
-mod served_until;
 mod shared_checks;
 pub mod start;
 mod started_mark;

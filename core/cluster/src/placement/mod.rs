@@ -9,4 +9,3 @@ pub(crate) mod plan;
 mod rollout;
 mod stages;
 mod stranded;
-mod waits;
