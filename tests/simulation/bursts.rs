@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use standin_sim_cluster::ClusterKit;
-use standin_sim_cluster::bursts::BURSTS;
+use standin_sim_cluster::bursts::{BURSTS, EXPLANATIONS, wrong_explanations};
 use standin_sim_engine::bursts::{Report, Series};
 use standin_sim_engine::plan::Overrides;
 use standin_sim_engine::scenario::command::{Show, run_text};
@@ -31,6 +31,14 @@ fn a_sample_of_bursts_passes() {
 #[test]
 fn a_sample_of_pairs_passes() {
     all_pass(Series::Pairs, 1..=1_500);
+}
+
+#[test]
+fn the_history_explains_every_single_fault() {
+    parallel::for_each(&Vec::from_iter(0..EXPLANATIONS), |&number| {
+        let wrong = wrong_explanations(number);
+        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    });
 }
 
 #[test]

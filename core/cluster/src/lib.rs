@@ -111,8 +111,9 @@ pub use self::api::service_types::{
 };
 pub use self::api::startup::Startup;
 pub use self::api::status::{
-    AddressStatus, CheckStatus, FailingCheck, HostList, InterfaceStatus, KeyStatus, LastMove, NodeName,
-    NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, Status, Warning, rounded_up, summarise,
+    AddressStatus, CheckStatus, FailingCheck, HeldBack, HostList, InterfaceStatus, KeyStatus, LastMove,
+    NodeName, NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, Status, Warning, rounded_up,
+    summarise,
 };
 pub use self::api::timing_status::TimingStatus;
 use self::boot::Boot;
@@ -122,7 +123,7 @@ use self::context::{Context, Jobs};
 #[doc(hidden, alias = "internal")]
 pub use self::fence_instructor::FenceInstructor;
 use self::node::Node;
-pub use self::placement::plan::plan;
+pub use self::placement::plan::{PlannedWait, plan, planned_waits};
 pub use self::redaction::Redactor;
 
 /// For the model checker.

@@ -27,7 +27,7 @@ const FAILBACK_TIMEOUT: Duration = Duration::from_secs(5);
 const PROMPT_FAILBACK: Duration = Duration::from_secs(1);
 
 /// Drains a node for so many seconds, or until it is undrained, with `persist` even across restarts. Without `force` it refuses if that would leave an
-/// address unserved. It waits for the addresses' services, and undoes the drain if one fails on all other nodes.
+/// address unserved, or split a group. It waits for the addresses' services, and undoes the drain if one fails on all other nodes.
 pub(crate) fn drain(
     client: &mut Client,
     named: Option<&str>,
@@ -41,9 +41,9 @@ pub(crate) fn drain(
     }
     let node = reachable(&before, named)?;
     let name = node.name();
-    if let Some(last) = summarise(before.only_on(number)).filter(|_| !force) {
+    if let Some(why) = before.drain_refusal(number).filter(|_| !force) {
         return Err(Failure::refused(format!(
-            "node {name} is not drained: no other node can serve {last} now (`--force` drains it anyway)"
+            "node {name} is not drained: {why} (`--force` drains it anyway)"
         )));
     }
     let request = match persist {
@@ -104,7 +104,7 @@ fn awaits_standby(status: &Status, node: u32) -> bool {
     let is_standby = |other: &NodeStatus| other.number != node && !other.witness && nodes::is_eligible(other);
     status.config_file.is_some()
         && status.nodes.iter().any(is_standby)
-        && status.only_on(node).next().is_some()
+        && status.drain_refusal(node).is_some()
 }
 
 /// Ends the drain of a node whose `moved` addresses have `failed` elsewhere, and waits until they are back.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use standin_core::cluster::{AddressStatus, MoveStage, Status, rounded_up};
 
 use super::read_timeout::hangs;
-use super::{table, why};
+use super::{table, terminal, why};
 use crate::config::words::joined;
 use crate::ctdb::moves;
 use crate::runtime::moves_file::{Record, read_records};
@@ -36,13 +36,17 @@ impl ShownMove {
 
     /// `from web1 to web2: REASON`.
     pub(super) fn describe(&self, status: &Status) -> String {
+        format!("{}: {}", self.ends(status), self.why)
+    }
+
+    fn ends(&self, status: &Status) -> String {
         let name = |host: Option<IpAddr>| {
             let Some(host) = host else { return "no node".to_owned() };
             let node = status.nodes.iter().find(|node| node.address == host);
             node.and_then(|node| node.host_name).map_or_else(|| host.to_string(), String::from)
         };
-        let (from, to, why) = (name(self.from_address), name(self.to_address), &self.why);
-        if from == to { format!("an outage on {to}: {why}") } else { format!("from {from} to {to}: {why}") }
+        let (from, to) = (name(self.from_address), name(self.to_address));
+        if from == to { format!("an outage on {to}") } else { format!("from {from} to {to}") }
     }
 }
 
@@ -76,6 +80,14 @@ pub(super) fn find(status: &Status, socket: &Path) -> BTreeMap<IpAddr, ShownMove
     all
 }
 
+/// Whether the failure of a service that has caused a move is still among the problems.
+fn is_shown_as_problem(status: &Status, why: &str) -> bool {
+    let mut services = status.addresses.iter().flat_map(|one| &one.services);
+    services.any(|one| {
+        one.problem.as_ref().is_some_and(|problem| why.contains(&one.name) && why.ends_with(problem))
+    })
+}
+
 /// Prints them, oldest first. Addresses that moved together share an entry. Returns whether there were any.
 pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) -> bool {
     let mut groups: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
@@ -85,12 +97,18 @@ pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) -> boo
         if status.knows_holders() && holder != one.to_address {
             continue;
         }
-        groups.entry((table::moment(&one.time), one.describe(status))).or_default().push(*address);
+        groups.entry((table::moment(&one.time), one.ends(status), &one.why)).or_default().push(*address);
     }
-    for ((time, what), addresses) in &groups {
+    for ((time, ends, why), addresses) in &groups {
         let seconds = || humantime::parse_rfc3339_weak(time).ok()?.elapsed().ok()?.as_secs().try_into().ok();
         let ago = seconds().map(|seconds| format!(" ({} ago)", rounded_up(seconds))).unwrap_or_default();
-        table::item(format_args!("Last move of {}: {time} UTC{ago}, {what}.", joined(addresses, ", ")));
+        let what = format!("Last move of {}: {time} UTC{ago}, {ends}", joined(addresses, ", "));
+        if terminal::is_terminal() {
+            table::item(format_args!("{what}."));
+            table::cause(if is_shown_as_problem(status, why) { "" } else { why });
+        } else {
+            table::item(format_args!("{what}: {why}."));
+        }
     }
     !groups.is_empty()
 }

@@ -11,6 +11,7 @@ mod client;
 mod demo;
 mod drain;
 mod examples;
+mod failbacks;
 mod failure;
 mod force_quorum;
 mod help;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::{NodeStatus, Status, Warning};
+use standin_core::cluster::{NodeName, NodeStatus, Risk, Status, Warning};
 
 use super::last_moves::{self, ShownMove};
 use super::terminal::Colour;
@@ -90,7 +90,8 @@ fn findings(now: &Status, advice: &[String]) -> Vec<Finding> {
         advice.iter().map(|text| ("Advice", Colour::Yellow, text.trim_start_matches("Note: ").to_owned())),
     );
     all.extend(of_nodes(now));
-    for (warning, text) in now.warnings.iter().zip(status::troubles(now)) {
+    let warnings = now.warnings.iter().zip(status::troubles(now));
+    for (warning, text) in merged(warnings.map(|(warning, text)| (warning, node_of_warning(warning), text))) {
         all.push(match warning {
             Warning::Paused { .. } => ("Maintenance", Colour::Cyan, format!("{text}.")),
             Warning::NotReloaded { .. } if now.reload_expected => ("Note", Colour::Cyan, format!("{text}.")),
@@ -98,12 +99,62 @@ fn findings(now: &Status, advice: &[String]) -> Vec<Finding> {
         });
         all.extend(next_steps::for_warning(warning).as_deref().map(next_step));
     }
-    all.extend(now.risks().iter().map(|risk| ("At risk", Colour::Yellow, format!("{risk}."))));
+    let risks =
+        now.typed_risks().into_iter().map(|risk| ((), node_of_risk(&risk), describe_risk(now, &risk)));
+    all.extend(merged(risks).into_iter().map(|((), text)| ("At risk", Colour::Yellow, format!("{text}."))));
     for text in services::holder_check_advice(now) {
         all.push(("Next step", Colour::Green, text.trim_start_matches("Next step: ").to_owned()));
     }
     all.extend(notes(now).into_iter().map(|text| ("Note", Colour::Cyan, text)));
     all
+}
+
+/// The node of a warning that several nodes often share.
+const fn node_of_warning(warning: &Warning) -> Option<NodeName> {
+    let (Warning::UnitFailed { node, .. }
+    | Warning::CheckDown { node, .. }
+    | Warning::CheckCannotRun { node, .. }) = warning
+    else {
+        return None;
+    };
+    Some(*node)
+}
+
+const fn node_of_risk(risk: &Risk) -> Option<NodeName> {
+    if let Risk::FailedStart { node, .. } = risk { Some(*node) } else { None }
+}
+
+/// Omits the cause of the last failover if a last move, below the tables, has it.
+fn describe_risk(now: &Status, risk: &Risk) -> String {
+    let text = risk.to_string();
+    let mut moves = now.addresses.iter().filter_map(|one| one.last_move.as_ref());
+    if let Risk::Flapping { why, .. } = risk
+        && moves.any(|last| last.why == *why)
+    {
+        text.replacen(&format!(" (last: {why})"), "", 1)
+    } else {
+        text
+    }
+}
+
+/// Joins the sentences that differ only in their node.
+fn merged<T>(all: impl Iterator<Item = (T, Option<NodeName>, String)>) -> Vec<(T, String)> {
+    let mut groups: Vec<(T, Vec<NodeName>, (String, String))> = Vec::new();
+    for (value, node, text) in all {
+        let split = node.and_then(|node| text.split_once(&format!("node {node}")));
+        let node = node.filter(|_| split.is_some());
+        let (before, after) = split.unwrap_or((&text, ""));
+        let halves = (before.to_owned(), after.to_owned());
+        match groups.iter_mut().find(|(_, _, known)| node.is_some() && *known == halves) {
+            Some((_, nodes, _)) => nodes.extend(node),
+            None => groups.push((value, Vec::from_iter(node), halves)),
+        }
+    }
+    let sentence = |(value, nodes, (before, after)): (T, Vec<NodeName>, (String, String))| {
+        let noun = ["", "node ", "nodes "][nodes.len().min(2)];
+        (value, format!("{before}{noun}{}{after}", joined(nodes, ", ")))
+    };
+    groups.into_iter().map(sentence).collect()
 }
 
 /// The nodes that have problems, each followed by its steps. Nodes with the same of both share their lines.

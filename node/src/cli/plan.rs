@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::json;
-use standin_core::cluster::{Renumbering, Status};
+use standin_core::cluster::{PlannedWait, Renumbering, Status, plan as place, planned_waits, summarise};
 
 use super::failure::{Failure, Outcome, WELL};
 use super::preflight::{self, health};
@@ -42,7 +42,8 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     let mut warnings = preflight::address_warnings(path, &file, status);
     warnings.extend(sources::ignored_file_warnings(path));
     warnings.extend(checks.iter().flat_map(health::CheckResult::warnings));
-    let mut then = standin_core::cluster::plan(&config, &health::with_results(status, &checks));
+    let with_results = health::with_results(status, &checks);
+    let mut then = place(&config, &with_results);
     if renumbering.is_some()
         && !status.nodes.iter().any(|node| node.up && config.nodes.contains(&node.address))
     {
@@ -57,6 +58,7 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
             then.entry(address).and_modify(|holder| *holder = Some(node.address));
         }
     }
+    let waits = planned_waits(&config, &with_results, &then);
     let all: BTreeSet<_> = now.keys().chain(then.keys()).copied().collect();
     let moves: Vec<_> = all.into_iter().filter(|address| now.get(address) != then.get(address)).collect();
     let running: Vec<_> = status.nodes.iter().map(|node| node.address).collect();
@@ -85,6 +87,9 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
                 if let Some(name) = node.as_ref().and_then(name_of) {
                     object[field] = json!(name);
                 }
+            }
+            if let Some(wait) = waits.get(address) {
+                object["waits_for"] = json!(wait);
             }
             object
         };
@@ -148,5 +153,21 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
         [address.to_string(), name(&now, address, "(new)"), name(&then, address, "(removed)")]
     };
     table::print(["ADDRESS", "CURRENT NODE", "PLANNED NODE"], moves.iter().map(row));
+    print_waits(&waits);
     Ok(WELL)
+}
+
+fn print_waits(waits: &BTreeMap<IpAddr, PlannedWait>) {
+    for (wait, words) in [
+        (PlannedWait::Resume, "waits for `standin resume`, because the cluster is paused"),
+        (
+            PlannedWait::ReturnHomeAfter,
+            "may wait for `return-home-after`, if its new node has only just become eligible",
+        ),
+    ] {
+        let addresses = waits.iter().filter(|(_, known)| **known == wait).map(|(address, _)| *address);
+        if let Some(addresses) = summarise(addresses) {
+            table::item(format_args!("The move of {addresses} {words}."));
+        }
+    }
 }

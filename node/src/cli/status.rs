@@ -32,6 +32,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
     let mut advice = node_lists::advice(status);
     advice.extend(pending_renumbering(status).map(|change| format!("Note: {change}.")));
     advice.extend(super::services::notes(status));
+    advice.extend(super::failbacks::notes(status));
     if as_json {
         let mut object = json!({
             "well": status.is_healthy(),
@@ -58,6 +59,12 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
                 address["last_move"] = json!(moves.get(&one.address));
                 address["recent_failovers"] = one.recent_failovers.into();
                 address["follows_role"] = one.follows_role.into();
+                if let Some(node) = one.fails_back_to {
+                    address["fails_back_to"] = node.into();
+                }
+            }
+            if !status.held_back.is_empty() {
+                object["held_back"] = json!(status.held_back);
             }
             object["paused"] = pause::is_paused(status).into();
             object["pause"] = pause::to_json(status);

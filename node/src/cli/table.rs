@@ -30,6 +30,25 @@ pub(crate) fn print_wrapped<const N: usize>(titles: [&str; N], rows: impl Iterat
     write_lines(&wrap::table(&Vec::from_iter(rows)));
 }
 
+/// A wrapped table with a [`cause`] below each row.
+pub(super) fn print_with_causes<'a, const N: usize>(
+    titles: [&str; N],
+    rows: impl Iterator<Item = ([String; N], &'a str)>,
+) {
+    let (rows, causes): (Vec<_>, Vec<_>) = once((titles.map(str::to_owned), "")).chain(rows).unzip();
+    for (lines, text) in wrap::table_rows(&rows).iter().zip(causes) {
+        write_lines(lines);
+        cause(text);
+    }
+}
+
+/// Indented lines that explain the one before; none for an empty text.
+pub(super) fn cause(text: &str) {
+    if !text.is_empty() {
+        write_lines(&wrap::lines(&instance::in_commands(format!("  {text}")), 4, Break::Word));
+    }
+}
+
 /// One JSON object on a line of its own, with the version of its form.
 pub(crate) fn print_json(mut object: serde_json::Value) {
     object["version"] = 1.into();

@@ -13,7 +13,7 @@ use standin_core::cluster::{MoveStage, Status, summarise};
 use super::client::{Client, sockets};
 use super::failure::{Failure, Outcome, well_if};
 use super::read_timeout::read_within;
-use super::{nodes, services, table};
+use super::{nodes, services, table, terminal};
 use crate::runtime::moves_file::{KEPT, Record, read_records};
 
 /// Moves that are shown.
@@ -269,11 +269,16 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
         return;
     }
     table::say("");
-    let row = |one: &Record| {
+    let rows = moves.iter().map(|one| {
         let (from, to) = ends(cluster, one);
-        [table::moment(&one.moved.time), from, to, downtime(one), one.moved.why.clone()]
-    };
-    table::print(["TIME (UTC)", "FROM NODE", "TO NODE", "DOWNTIME", "WHY"], moves.iter().map(row));
+        ([table::moment(&one.moved.time), from, to, downtime(one)], one.moved.why.as_str())
+    });
+    if terminal::is_terminal() {
+        table::print_with_causes(["TIME (UTC)", "FROM NODE", "TO NODE", "DOWNTIME"], rows);
+    } else {
+        let rows = rows.map(|([time, from, to, down], why)| [time, from, to, down, why.to_owned()]);
+        table::print(["TIME (UTC)", "FROM NODE", "TO NODE", "DOWNTIME", "WHY"], rows);
+    }
 }
 
 /// The names of the node that an address has left, and of the one that has got it.
@@ -303,10 +308,13 @@ fn print_all(cluster: Option<&Status>, moves: &[Record]) {
         let down = longest
             .filter(|one| one.down_seconds.is_some())
             .map(|one| format!("; down for {}", downtime(one)));
-        table::item(format_args!(
-            "{time} UTC  {addresses} from {from} to {to}: {why}{}",
-            down.unwrap_or_default()
-        ));
+        let (what, down) = (format!("{time} UTC  {addresses} from {from} to {to}"), down.unwrap_or_default());
+        if terminal::is_terminal() {
+            table::item(what);
+            table::cause(&format!("{why}{down}"));
+        } else {
+            table::item(format_args!("{what}: {why}{down}"));
+        }
     }
     if let Some(unserved) =
         cluster.filter(|now| now.knows_holders()).and_then(|now| summarise(now.unserved()))

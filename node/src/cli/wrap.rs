@@ -65,10 +65,15 @@ fn line_end(text: &str, room: usize, at: Break) -> usize {
 
 /// A table whose first row has the titles. Its last two columns may be long, and continue on further lines.
 pub(super) fn table<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
+    table_rows(rows).concat()
+}
+
+/// The same, with the lines of each row apart.
+pub(super) fn table_rows<const N: usize>(rows: &[[String; N]]) -> Vec<Vec<String>> {
     table_within(rows, columns())
 }
 
-fn table_within<const N: usize>(rows: &[[String; N]], columns: usize) -> Vec<String> {
+fn table_within<const N: usize>(rows: &[[String; N]], columns: usize) -> Vec<Vec<String>> {
     let mut starts = [0; N];
     for column in 1..N {
         let ends = rows.iter().map(|row| starts[column - 1] + width(&row[column - 1]) + 2);
@@ -77,7 +82,8 @@ fn table_within<const N: usize>(rows: &[[String; N]], columns: usize) -> Vec<Str
         starts[column] = end.unwrap_or_default();
     }
     if starts[N - 2] > columns - 20 {
-        return rows[1..].iter().flat_map(|row| labelled(&rows[0], row, columns)).collect();
+        let labelled = rows[1..].iter().map(|row| labelled(&rows[0], row, columns));
+        return [Vec::new()].into_iter().chain(labelled).collect();
     }
     let aligned = |row: &[String; N]| {
         let (mut line, mut indent) = (String::new(), 4);
@@ -91,7 +97,7 @@ fn table_within<const N: usize>(rows: &[[String; N]], columns: usize) -> Vec<Str
         }
         within(&line, columns, indent, Break::Clause)
     };
-    rows.iter().flat_map(aligned).collect()
+    rows.iter().map(aligned).collect()
 }
 
 /// A row of a table that is too wide for columns.
@@ -125,7 +131,8 @@ mod tests {
                 let lines = table_within(
                     &[["NAME", "ADDRESS", "STATE", ""].map(str::to_owned), row.clone()],
                     columns,
-                );
+                )
+                .concat();
                 assert!(lines.iter().all(|line| width(line) <= columns), "{lines:#?}");
                 assert!(
                     row.iter().all(|cell| squeezed(&lines.concat()).contains(&squeezed(cell))),

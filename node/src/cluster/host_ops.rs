@@ -36,7 +36,8 @@ use super::units;
 use super::upkeep::AddressUpkeep;
 use super::views::{Schedule, Views};
 use super::{
-    claims, commands, failed_starts, kept_connections, maintenance_files, shared_checks, started_mark,
+    claims, commands, failed_starts, kept_connections, maintenance_files, served_until, shared_checks,
+    started_mark,
 };
 use crate::clock::Clock;
 use crate::net::Which;
@@ -100,6 +101,7 @@ pub(super) struct Work {
     lacks_guard: bool,
     /// What the next daemon has to know. It is written at the exit, when no heartbeat waits for the disk.
     kept_connections: BTreeMap<IpAddr, i64>,
+    served_until: Option<i64>,
     route_lister: RouteLister,
     units: units::UnitWatch,
     upkeep: AddressUpkeep,
@@ -279,6 +281,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 self.spawn(job, destruction.map(|()| Done::Finished));
             }
             Job::StoreKeptConnections(all) => self.work.kept_connections = all,
+            Job::StoreServedUntil(until) => self.work.served_until = Some(until),
             Job::StoreSharedChecks(names) => self.spawn(job, shared_checks::store(&names, &self.active.file)),
             Job::StoreFailedStarts(lines) => self.spawn(job, failed_starts::store(lines)),
             Job::StoreClusterStarted => self.spawn(job, started_mark::store()),
@@ -523,6 +526,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         if !self.work.kept_connections.is_empty() {
             kept_connections::store(&self.work.kept_connections);
         }
+        self.work.served_until.into_iter().for_each(served_until::store);
         self.views.service.stops();
         RUN_FILES.flush();
         self.extension.ended();

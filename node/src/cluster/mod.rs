@@ -42,6 +42,7 @@ mod programs;
 pub(crate) mod protection;
 pub(crate) mod recorder;
 mod restart;
+mod served_until;
 mod shared_checks;
 pub mod start;
 mod started_mark;

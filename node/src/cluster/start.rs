@@ -28,7 +28,7 @@ use super::recorder::relay::Relay;
 use super::views::Views;
 use super::{
     ClusterFile, DRAINED, effective_port, failed_starts, kept_connections, late_network, maintenance_files,
-    shared_checks, started_mark, upkeep,
+    served_until, shared_checks, started_mark, upkeep,
 };
 use crate::clock::Clock;
 use crate::net::fence::Fence;
@@ -111,6 +111,7 @@ fn start(
     maintenance_files::read(&mut startup);
     startup.kept_connections = Some(kept_connections::take());
     startup.shared_checks = Some(shared_checks::read(&startup.config.checks));
+    startup.served_until = served_until::take();
     startup.failed_starts = Some(failed_starts::read());
     startup.cluster_started = started_mark::read();
     startup.lists_routes = true;

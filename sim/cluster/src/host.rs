@@ -2,6 +2,7 @@
 
 mod commands;
 mod driver;
+mod history;
 mod routes;
 pub(super) mod systemd;
 mod wiring;
@@ -15,7 +16,7 @@ use standin_base::machine::{Datagram, JobId};
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_cluster::{
-    CheckConfig, Cluster, Config, Done, Fact, Fence, Job, MoveStage, Request, RequestId, Response, RouteSet,
+    CheckConfig, Cluster, Config, Done, Fact, Fence, Job, MoveRecord, Request, RequestId, Response, RouteSet,
     Startup, Status,
 };
 use standin_leases::node_list::NodeList;
@@ -91,6 +92,10 @@ pub(super) struct Files {
     kept_connections: BTreeMap<IpAddr, i64>,
     shared_checks: Vec<CheckConfig>,
     failed_starts: Vec<String>,
+    /// What the last daemon that exited in good order has stored.
+    served_until: Option<i64>,
+    /// The last entries of the history of moves.
+    pub(super) moves: Vec<MoveRecord>,
     /// The host and the boot in which a daemon has seen the end of the cluster's start-up.
     started_in: Option<(HostId, u32)>,
 }
@@ -301,6 +306,7 @@ impl Translator<Cluster> for Layout {
         startup.last_servers.clone_from(&files.last_servers);
         startup.kept_connections = Some(files.kept_connections.clone());
         startup.shared_checks = Some(commands::unchanged_checks(&files.shared_checks, &startup.config));
+        startup.served_until = files.served_until;
         startup.failed_starts = Some(files.failed_starts.clone());
         if self.forget_failed_starts.contains(&host) {
             startup.plants = Plants::with(Plant::FailedStartIsForgotten);
@@ -426,14 +432,11 @@ impl<M: Simulated> HostModel<M> for Layout {
                 Some((after + world.draw_effort(QUICK), Done::Address(Err(host::AddressError::Other))))
             }
             Job::RecordMoves(moves) => {
-                let Files { last_holders: holders, last_servers, .. } = files_mut(world, host);
-                for one in moves {
-                    last_servers.extend(one.to_address.or(one.from_address).map(|node| (one.address, node)));
-                    match one.stage == MoveStage::Provisional {
-                        true => holders.remove(&one.address),
-                        false => holders.insert(one.address, one.to.zip(one.to_address)),
-                    };
-                }
+                history::record(files_mut(world, host), moves);
+                None
+            }
+            Job::StoreServedUntil(until) => {
+                files_mut(world, host).served_until = Some(until);
                 None
             }
             Job::RemoveAddress(_) | Job::DetachAddress(_) if faults(world, host).refuses_removals => {
@@ -496,6 +499,7 @@ impl<M: Simulated> HostModel<M> for Layout {
             // The first job of a daemon.
             Job::ReadNodeList => {
                 files_mut(world, host).kept_connections.clear();
+                files_mut(world, host).served_until = None;
                 if faults(world, host).lacks_uplink {
                     world.report_soon(host, interface_problems(self, true));
                 }

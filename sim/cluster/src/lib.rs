@@ -30,6 +30,8 @@ mod names;
 #[doc(hidden, alias = "internal")]
 pub mod options;
 mod oracle;
+#[cfg(test)]
+mod placement_tests;
 #[doc(hidden, alias = "internal")]
 pub mod player;
 #[doc(hidden, alias = "internal")]

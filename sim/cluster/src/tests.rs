@@ -196,6 +196,34 @@ fn a_node_logs_the_fault_that_made_an_address_move() {
     }
 }
 
+#[test]
+fn the_history_names_a_stall_an_outage_of_all_hosts_and_a_preference() {
+    let stall = "at 4s pause n0\nat 4.6s resume n0\nend 8s";
+    let restart = "at 4s stop all\nat 19s start all\nend 24s";
+    let power_loss = "at 4s power-off all\nat 19s power-on all\nend 24s";
+    let preference = "set return-home true; set return-home-after 0s\nat 4s pause-moves n0\n\
+                      at 5s edit all prefer 10.1.0.10@n1 and reload all\nat 65s resume-moves n0\nend 68s";
+    for (nodes, steps, wanted) in [
+        (2, stall, "node 10.0.0.1 stalled for 0."),
+        (3, stall, "; `timing` tolerates 0.2"),
+        (2, restart, "when the daemon on this node started; down for 1"),
+        (3, restart, "s at most"),
+        (3, power_loss, "no node served it when the daemon on this node started"),
+        (2, preference, "it failed back to node 10.0.0.2, which it prefers"),
+    ] {
+        let outcome = play(&format!("nodes {nodes}; set vips 1; set prefer 10.1.0.10@0\n{steps}"));
+        assert_eq!(outcome.verdict, Verdict::Passed, "{steps}");
+        for host in (0..nodes).map(HostId) {
+            let lines = outcome.lines.iter().filter(|line| line.host == Some(host));
+            let lines: Vec<_> = lines
+                .filter(|line| line.kind == "moved" || line.kind == "outage")
+                .map(ToString::to_string)
+                .collect();
+            assert!(lines.iter().any(|line| line.contains(wanted)), "{steps}, at {host}: {lines:#?}");
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 

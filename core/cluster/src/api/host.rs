@@ -189,6 +189,9 @@ pub enum Job {
     /// Store the names of these checks for [`Startup::shared_checks`](crate::Startup::shared_checks). Only a host that sets
     /// that gets this job. No result.
     StoreSharedChecks(Vec<String>),
+    /// The daemon is about to exit: store this for the next one's [`Startup::served_until`](crate::Startup::served_until), also
+    /// across a reboot. No result.
+    StoreServedUntil(i64),
     /// Store these lines for [`Startup::failed_starts`](crate::Startup::failed_starts). Only a host that sets that gets this
     /// job. No result.
     StoreFailedStarts(Vec<String>),

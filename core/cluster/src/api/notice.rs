@@ -333,6 +333,10 @@ notices! {
     /// check the network between the nodes.
     "permit-lost" Warn PermitLost { addresses: Vec<IpAddr> } [addresses]
         => "releasing {}: no majority of voters reserves that for this node", summarise(addresses.iter().copied()).unwrap_or_default();
+    /// This daemon was kept from running until its lease had ended. `lease-lost` follows.
+    "stalled" Warn Stalled { length: Duration, tolerated: Duration } [length, tolerated] =>
+        "this daemon has {}. That has ended its lease, and not the network: look for a paused or overloaded machine",
+        super::timing_status::describe_stall(*length, *tolerated);
 }
 
 words! {

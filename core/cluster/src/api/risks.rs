@@ -122,7 +122,10 @@ impl Status {
         let mut risks = self.quorum_risks();
         // With one serving node by design, having no second is no news.
         if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {
-            risks.extend(self.nodes.iter().flat_map(|node| self.standby_risks(node)));
+            let groups = self.group_candidates(|one, node| {
+                [&one.eligible, &one.last_resort, &one.standby].iter().any(|nodes| nodes.contains(&node))
+            });
+            risks.extend(self.nodes.iter().flat_map(|node| self.standby_risks(node, &groups)));
         }
         risks.extend(self.flapping());
         risks.extend(self.restart_risks());
@@ -185,11 +188,17 @@ impl Status {
         (!stall).then_some(Risk::SlowLink { measured_ms, tolerated_ms })
     }
 
-    /// One risk for each check that leaves addresses of a node without a standby, and one for all other causes.
-    fn standby_risks(&self, node: &NodeStatus) -> impl Iterator<Item = Risk> {
+    /// One risk for each check that leaves addresses of a node without a standby, and one for all other causes. `groups`
+    /// has the nodes that could serve each group.
+    fn standby_risks(
+        &self,
+        node: &NodeStatus,
+        groups: &BTreeMap<&String, Vec<u32>>,
+    ) -> impl Iterator<Item = Risk> {
         let mut by_check = BTreeMap::new();
         for one in self.addresses.iter().filter(|one| one.assigned_to() == Some(node.number)) {
-            if let Some(failing) = one.lacks_standby(node.number) {
+            let of_group = one.group.as_ref().and_then(|group| groups.get(group));
+            if let Some(failing) = one.lacks_standby(node.number, of_group) {
                 let check = failing.first().map(|first| first.check.clone());
                 by_check.entry(check).or_insert((Vec::new(), failing)).0.push(one.address);
             }
@@ -224,12 +233,13 @@ const fn cut(warning: &Warning) -> Option<[(u32, u32); 2]> {
 
 impl AddressStatus {
     /// If its clients may not be served after the loss of `holder`: the checks that are to blame.
-    fn lacks_standby(&self, holder: u32) -> Option<Vec<FailingCheck>> {
+    fn lacks_standby(&self, holder: u32, of_group: Option<&Vec<u32>>) -> Option<Vec<FailingCheck>> {
         if self.nodes.as_ref().is_some_and(|nodes| *nodes == [holder]) {
             // It has no standby by design.
             return None;
         }
-        let others = |nodes: &[u32]| nodes.iter().copied().filter(|node| *node != holder).collect::<Vec<_>>();
+        let is_standby = |node: &u32| *node != holder && of_group.is_none_or(|nodes| nodes.contains(node));
+        let others = |nodes: &[u32]| nodes.iter().copied().filter(is_standby).collect::<Vec<_>>();
         let works = |node: &u32| self.failing_checks.iter().all(|one| one.node.number != *node);
         let score = |node: &u32| self.scores.iter().find(|one| one.node == *node).map(|one| one.score);
         let mut next = others(&self.eligible);

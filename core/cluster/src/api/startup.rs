@@ -50,6 +50,10 @@ pub struct Startup {
     /// since. They have passed on several nodes at once, so they mark no role.
     #[cfg_attr(feature = "serde", serde(default))]
     pub shared_checks: Option<Vec<String>>,
+    /// What the last daemon has stored by [`Job::StoreServedUntil`](crate::Job::StoreServedUntil), if it has exited in good order:
+    /// until when it knew its addresses to be served, in microseconds since 1970.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub served_until: Option<i64>,
     /// What [`Job::StoreFailedStarts`](crate::Job::StoreFailedStarts) has stored. With none, a restart forgets failed starts.
     #[cfg_attr(feature = "serde", serde(default))]
     pub failed_starts: Option<Vec<String>>,
@@ -90,6 +94,7 @@ impl Startup {
             last_servers: BTreeMap::new(),
             kept_connections: None,
             shared_checks: None,
+            served_until: None,
             failed_starts: None,
             cluster_started: None,
             lists_routes: false,

@@ -68,6 +68,22 @@ pub struct Status {
     /// This node's interfaces for floating addresses; none with `beacons = false`.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
     pub beacons: Vec<BeaconStatus>,
+    /// On the leader: the nodes that get no failback yet.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
+    pub held_back: Vec<HeldBack>,
+}
+
+/// A node that has not been eligible for `return-home-after` yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct HeldBack {
+    /// The node's number.
+    pub node: u32,
+    /// The checks that have only just come up there, if the wait concerns only the addresses that require those.
+    pub checks: Option<String>,
+    /// When the wait ends.
+    pub seconds_left: u32,
 }
 
 /// The latest node list that a host knows.
@@ -223,6 +239,12 @@ pub struct AddressStatus {
     /// The nodes to which the configuration limits it, if it does.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub nodes: Option<Vec<u32>>,
+    /// Its group, if it has one.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub group: Option<String>,
+    /// A node that it would fail back to by its `prefer` or its scores, but has not yet.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub fails_back_to: Option<u32>,
     /// The nodes that could serve it now.
     pub eligible: Vec<u32>,
     /// The nodes that would serve it if no other could.
@@ -318,6 +340,8 @@ impl AddressStatus {
             serial: None,
             moved_by_hand: false,
             nodes: None,
+            group: None,
+            fails_back_to: None,
             eligible: Vec::new(),
             last_resort: Vec::new(),
             checks: Vec::new(),
@@ -500,6 +524,45 @@ impl Status {
             .iter()
             .filter(move |one| one.assigned_to() == Some(node) && !has_other(one))
             .map(|one| one.address)
+    }
+
+    /// For each group, the nodes that `can_serve` all its addresses. An address that no node offers does not count.
+    pub(crate) fn group_candidates(
+        &self,
+        can_serve: impl Fn(&AddressStatus, u32) -> bool,
+    ) -> BTreeMap<&String, Vec<u32>> {
+        let mut groups: BTreeMap<&String, Vec<u32>> = BTreeMap::new();
+        for one in self.addresses.iter().filter(|one| !one.eligible.is_empty() || !one.last_resort.is_empty())
+        {
+            if let Some(group) = &one.group {
+                let nodes =
+                    groups.entry(group).or_insert_with(|| self.nodes.iter().map(|it| it.number).collect());
+                nodes.retain(|node| can_serve(one, *node));
+            }
+        }
+        groups
+    }
+
+    /// Why a node must not be drained unless that is forced: some address or whole group has no other node.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn drain_refusal(&self, node: u32) -> Option<String> {
+        if let Some(last) = summarise(self.only_on(node)) {
+            return Some(format!("no other node can serve {last} now"));
+        }
+        let mut groups = self
+            .group_candidates(|one, other| one.eligible.contains(&other) || one.last_resort.contains(&other));
+        // A group that is elsewhere, or is split already, is no reason.
+        for one in self.addresses.iter().filter(|one| one.assigned_to().is_some_and(|holder| holder != node))
+        {
+            one.group.iter().for_each(|group| drop(groups.remove(group)));
+        }
+        let (group, _) = groups.into_iter().find(|(_, nodes)| nodes.iter().all(|other| *other == node))?;
+        let is_held = |one: &AddressStatus| one.group.as_ref() == Some(group) && one.assigned_to().is_some();
+        self.addresses
+            .iter()
+            .any(is_held)
+            .then(|| format!("no other node can serve all addresses of group {group} now"))
     }
 
     /// Whether all addresses are served, and there is no problem or warning other than an expected reload.

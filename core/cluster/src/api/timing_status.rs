@@ -65,6 +65,12 @@ pub(crate) fn millis(span: Duration) -> u32 {
     u32::try_from(span.0 / 1_000).unwrap_or(u32::MAX)
 }
 
+/// Continues a sentence about the node that has stalled.
+pub(crate) fn describe_stall(length: Duration, tolerated: Duration) -> alloc::string::String {
+    let seconds = |time: Duration| alloc::format!("{}.{:02} s", time.as_secs(), time.0 % 1_000_000 / 10_000);
+    alloc::format!("stalled for {}; `timing` tolerates {}", seconds(length), seconds(tolerated))
+}
+
 #[cfg(test)]
 mod tests {
 

@@ -22,7 +22,6 @@ use self::manual_move::PostponedMove;
 use self::reload::Reloads;
 use crate::addresses::Addresses;
 use crate::api::control::{Request, RequestId};
-use crate::api::status::summarise;
 use crate::context::Context;
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -185,8 +184,7 @@ pub(crate) fn check_request(
 ) -> Result<(), String> {
     match *request {
         Request::Drain { node, force: false, .. } | Request::DrainPersistently { node, force: false } => {
-            let last = summarise(overview.status(now, transport).only_on(node));
-            last.map_or(Ok(()), |last| Err(format!("no other node can serve {last} now")))
+            overview.status(now, transport).drain_refusal(node).map_or(Ok(()), Err)
         }
         // Without a quorum a node that seems lost may well be running.
         Request::Move { node, .. }

@@ -13,6 +13,7 @@ use standin_leases::lists::Lists;
 use standin_leases::{Member, Plant};
 
 use super::Moves;
+use super::groups::Groups;
 use super::recent::is_failure;
 use super::records::log_and_store;
 use crate::context::Context;
@@ -31,18 +32,45 @@ const HEARTBEAT_DELAY_MAX: Duration = Duration::from_secs(1);
 struct Observer<'a> {
     overview: &'a Overview<'a>,
     manual: &'a BTreeMap<IpAddr, (Member, Instant)>,
+    groups: &'a Groups,
+    withdrawals: &'a BTreeMap<IpAddr, (Member, Obstacle, Instant)>,
     now: Instant,
 }
 
-impl Evidence for Observer<'_> {
-    fn obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle> {
+impl Observer<'_> {
+    fn own_obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle> {
         // During a pause it is the operator who moves an address off a host whose checks fail.
         let is_by_hand = |obstacle: &Obstacle| {
             matches!(obstacle, Obstacle::Unhealthy { .. } | Obstacle::CheckDown { .. })
                 && self.overview.maintenance.is_paused()
                 && self.manual_move(address).is_some()
         };
-        self.overview.obstacle(self.now, node, address).filter(|obstacle| !is_by_hand(obstacle))
+        let repaired = || {
+            let (holder, obstacle, at) = self.withdrawals.get(&address)?;
+            let is_cause =
+                *holder == node && self.now.since(*at) < REPORT_DELAY && self.manual_move(address).is_none();
+            is_cause.then(|| obstacle.clone())
+        };
+        self.overview
+            .obstacle(self.now, node, address)
+            .filter(|obstacle| !is_by_hand(obstacle))
+            .or_else(repaired)
+    }
+}
+
+impl Evidence for Observer<'_> {
+    fn obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle> {
+        self.own_obstacle(node, address)
+            .or_else(|| self.own_obstacle(node, self.groups.culprit(node, address)?))
+    }
+
+    fn culprit(&self, node: Member, address: IpAddr) -> Option<IpAddr> {
+        self.groups.culprit(node, address).filter(|_| self.own_obstacle(node, address).is_none())
+    }
+
+    fn prefers(&self, address: IpAddr, one: Member, other: Member) -> bool {
+        let host = |member| Some(self.overview.quorum.membership().list().get(member)?.address);
+        host(one).zip(host(other)).is_some_and(|(one, other)| self.groups.prefers(address, one, other))
     }
 
     /// A manual move counts while its node still asks for the address.
@@ -77,14 +105,15 @@ impl Evidence for Observer<'_> {
 impl Moves {
     /// Why an address has just arrived here, or left.
     pub(crate) fn hook_reason(
-        &self,
+        &mut self,
         now: Instant,
         address: IpAddr,
         up: bool,
         overview: &Overview<'_>,
     ) -> String {
-        let observer = Observer { overview, manual: &self.manual, now };
-        let reason = self.history.reason_now(now, (overview.quorum.me(), address), up, &observer);
+        let reason = self.with_history(now, overview, |history, evidence| {
+            history.reason_now(now, (overview.quorum.me(), address), up, evidence)
+        });
         self.describe(&reason, overview.settings, overview.host)
     }
 
@@ -98,6 +127,20 @@ impl Moves {
             None => Reason::Reloaded,
         };
         self.describe(&reason, overview.settings, overview.host)
+    }
+
+    /// A node's `lists` have changed. Notes why it holds addresses without offering them, while that can be seen.
+    pub(crate) fn note_withdrawals(
+        &mut self,
+        now: Instant,
+        node: Member,
+        lists: &Lists,
+        overview: &Overview<'_>,
+    ) {
+        for &address in difference(&lists.holds, &lists.offers) {
+            let obstacle = overview.obstacle(now, node, address);
+            self.withdrawals.extend(obstacle.map(|obstacle| (address, (node, obstacle, now))));
+        }
     }
 
     /// This node has acquired an address that no other can hold at the same time.
@@ -146,6 +189,10 @@ impl Moves {
         let is_up = overview.peers.by_member(peer).is_some_and(|(_, peer)| peer.up);
         let is_found = is_first_report && is_served(after, address);
         self.outages.set_found(address, is_found);
+        if is_found {
+            // It may move again before this node has a lease.
+            self.absence.holder_seen(now, address, true);
+        }
         if is_found && self.arrivals.get(&address).is_some_and(|(last, _)| *last != peer) {
             self.contested.insert((address, peer));
         } else {
@@ -263,7 +310,14 @@ impl Moves {
         if !is_credulous && holder != self.history.holder(address) {
             self.retract_unless_released(now, address, overview);
         }
+        let was_found = !is_local && (self.outages.was_found(address) || unheard.is_some());
+        let after_outage = holder.filter(|_| self.absence.holder_seen(now, address, was_found));
         self.with_history(now, overview, |history, evidence| {
+            // Otherwise an address that is back on its last holder would seem never to have left.
+            if let Some(holder) = after_outage {
+                history.observe(arrived, (address, None), is_local, evidence);
+                history.confirm_release(address, holder);
+            }
             history.observe(arrived, (address, holder), is_local, evidence);
         });
         if !is_local {
@@ -330,7 +384,17 @@ impl Moves {
         overview: &Overview<'_>,
         work: impl FnOnce(&mut History, &dyn Evidence) -> R,
     ) -> R {
-        work(&mut self.history, &Observer { overview, manual: &self.manual, now })
+        self.groups.follow_offers(overview);
+        work(
+            &mut self.history,
+            &Observer {
+                overview,
+                manual: &self.manual,
+                groups: &self.groups,
+                withdrawals: &self.withdrawals,
+                now,
+            },
+        )
     }
 
     /// Records the moves of a peer's shutdown at once, since an operator may ask for them as soon as it has exited.
@@ -372,7 +436,8 @@ impl Moves {
             let left = one.from.filter(|_| one.from != one.to).and_then(|from| self.host(from));
             let is_switching = left.is_some_and(|(_, node)| overview.health.roles().is_switching(now, node));
             let is_failure = is_failure(&one.reason, is_switching);
-            let entry = self.interpret(now, one, overview);
+            let mut entry = self.interpret(now, one, overview);
+            self.absence.complete(&mut entry, overview.host);
             self.recent.record(now, &entry, is_failure);
             entries.extend(self.service_gaps.complete(now, entry));
         }

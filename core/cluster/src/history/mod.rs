@@ -1,7 +1,9 @@
 //! The history of moves. `holders` finds out who serves each address, `outages` what a move meant for the clients, and
 //! `records` logs and stores the result. `recent` keeps what the status shows of it. `service_gaps` adds the times
-//! in which a holder had no service.
+//! in which a holder had no service, and `absence` those before this daemon's start. `groups` explains why a group has moved.
 
+mod absence;
+mod groups;
 mod holders;
 mod outages;
 mod recent;
@@ -17,14 +19,19 @@ use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
 use standin_leases::addresses::history::{History, Move, MoveStage};
-use standin_leases::addresses::reason::Reason;
+use standin_leases::addresses::reason::{Obstacle, Reason};
 use standin_leases::lists::{CheckResults, Lists};
 use standin_leases::node_list::NodeList;
 
+use self::absence::Absence;
+use self::groups::Groups;
 use self::outages::Outages;
 use self::recent::Recent;
 use self::service_gaps::ServiceGaps;
 use crate::api::config::Config;
+use crate::api::host::Job;
+use crate::api::startup::Startup;
+use crate::context::Context;
 use crate::host_facts::HostFacts;
 use crate::settings::Settings;
 
@@ -43,6 +50,13 @@ pub(crate) struct Moves {
     recent: Recent,
     #[cfg_attr(feature = "serde", serde(default))]
     service_gaps: ServiceGaps,
+    #[cfg_attr(feature = "serde", serde(default))]
+    absence: Absence,
+    #[cfg_attr(feature = "serde", serde(default))]
+    groups: Groups,
+    /// Why each holder has last ceased to offer an address, and when. The fault may be over by the time of the release.
+    #[cfg_attr(feature = "serde", serde(default))]
+    withdrawals: BTreeMap<IpAddr, (Member, Obstacle, Instant)>,
     /// Where an operator last moved each address, and when this node learnt of it.
     manual: BTreeMap<IpAddr, (Member, Instant)>,
     /// The last holder of each address, and until when others' claims may predate that.
@@ -56,12 +70,28 @@ pub(crate) struct Moves {
 }
 
 impl Moves {
-    pub(crate) fn resume(holders: &BTreeMap<IpAddr, Option<(u32, IpAddr)>>) -> Self {
+    pub(crate) fn resume(startup: &Startup) -> Self {
+        // An address that a reload adds again later has not moved during this daemon's absence.
+        let configured: BTreeSet<IpAddr> = startup.config.addresses.iter().map(|one| one.address).collect();
+        let mut holders = startup.last_holders.clone();
+        holders.retain(|address, _| configured.contains(address));
+        let mut absence = Absence::new(startup);
+        absence.keep_only(&configured);
         let hosts: SortedSet<(u32, IpAddr)> = holders.values().flatten().copied().collect();
         let hosts: SortedMap<_, _> = (DEPARTED..).map(Member).zip(hosts).collect();
         let member = |host| hosts.iter().find(|(_, known)| **known == host).map(|(member, _)| *member);
         let holders = holders.iter().map(|(address, holder)| (*address, holder.and_then(member))).collect();
-        Self { history: History::resume(holders), hosts, ..Self::default() }
+        let groups = Groups::new(&startup.config);
+        Self { history: History::resume(holders), hosts, absence, groups, ..Self::default() }
+    }
+
+    /// The daemon is about to exit: has the host store until when it knows all addresses to have been served.
+    pub(crate) fn store_served_until(&self, cx: &mut Context<'_>, host: &HostFacts) {
+        let doubts = self.history.unserved_since().into_iter().chain(self.outages.without_quorum_since());
+        let own = host.unix_micros(doubts.min().unwrap_or(cx.now));
+        if let Some(until) = self.absence.still_unseen().unwrap_or(Some(own)) {
+            cx.run(Job::StoreServedUntil(until));
+        }
     }
 
     /// Follows the hosts to their numbers in a new list.
@@ -77,6 +107,8 @@ impl Moves {
         }
         let new = |member: Member| numbers.get(&member).copied().unwrap_or(member);
         self.history.renumber(new);
+        self.groups.invalidate();
+        self.withdrawals.clear();
         for (member, _) in self.manual.values_mut().chain(self.arrivals.values_mut()) {
             *member = new(*member);
         }
@@ -113,6 +145,9 @@ impl Moves {
     pub(crate) fn reloaded(&mut self, now: Instant, config: &Config) {
         self.history.reloaded(now);
         let addresses = config.addresses.iter().map(|one| one.address).collect();
+        self.groups = Groups::new(config);
+        self.withdrawals.clear();
+        self.absence.keep_only(&addresses);
         self.outages.keep_only(&addresses);
         self.recent.keep_only(&addresses);
         self.service_gaps.keep_only(&addresses);
@@ -138,6 +173,7 @@ impl Moves {
             to: Some(node),
             downtime,
             reason: repair(from, to),
+            culprit: None,
             stage: MoveStage::Final,
         });
     }
@@ -148,6 +184,9 @@ impl Moves {
             self.manual_move(now, *address, peer);
         }
         self.checks_changed(now, peer, &before.checks, &after.checks);
+        if before.offers != after.offers {
+            self.groups.invalidate();
+        }
     }
 
     pub(crate) fn describe(&self, reason: &Reason, settings: &Settings, host: &HostFacts) -> String {

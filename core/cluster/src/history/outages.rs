@@ -17,15 +17,18 @@ use standin_leases::addresses::reason::{Obstacle, Reason};
 use super::Moves;
 use super::records::{Downtime, Entry, Event};
 use crate::addresses::Addresses;
+use crate::api::timing_status::describe_stall;
 use crate::quorum::{Changes, Quorum};
 use crate::reachability::verdict::{CUT_OFF, is_verdict};
 use crate::report::Overview;
 use crate::settings::Settings;
-use crate::transport::peers::Peers;
-use crate::transport::wire::FailedCheck;
+use crate::transport::peers::{Peer, Peers};
+use crate::transport::wire::{FailedCheck, Stall};
 
 /// If this node was without a lease for no longer than this, it has missed nothing that matters.
 const BRIEF: Duration = Duration::from_secs(1);
+/// For so long after two nodes have met, the one may not have believed the other's report yet.
+const DOUBTED_FOR: Duration = Duration::from_secs(2);
 /// Nodes learn of each other's changes within this time.
 const REPORTED_WITHIN: Duration = Duration::from_millis(500);
 /// An address that leaves within this time after a check went down has not been kept there on purpose.
@@ -92,6 +95,14 @@ impl Outages {
         }
     }
 
+    pub(super) fn was_found(&self, address: IpAddr) -> bool {
+        self.found.contains(&address)
+    }
+
+    pub(super) fn without_quorum_since(&self) -> Option<Instant> {
+        self.gap.as_ref().filter(|gap| gap.until == Instant::NEVER).map(|gap| gap.since)
+    }
+
     /// This node has removed an address. Returns when its lease ended, if that is why: the next may have begun already.
     pub(super) fn take_lapse(&mut self, now: Instant, address: IpAddr) -> Option<Instant> {
         let is_recent = self.gap.as_ref().is_some_and(|gap| now.since(gap.until) < PROMPT);
@@ -139,13 +150,14 @@ impl Moves {
 
     /// Adds to a move what this node knows of its downtime and its cause.
     pub(super) fn interpret(&mut self, now: Instant, one: Move, overview: &Overview<'_>) -> Entry {
-        let Move { began, address, from, to, downtime, ref reason, stage } = one;
+        let Move { began, address, from, to, downtime, ref reason, culprit, stage } = one;
         let mut entry = Entry {
             address,
             from: from.and_then(|from| self.host(from)),
             to: to.and_then(|to| self.host(to)),
             began,
             down_since: began,
+            before_start: Duration::ZERO,
             ended: began + downtime,
             downtime: Downtime::Measured,
             why: self.describe(reason, overview.settings, overview.host),
@@ -189,6 +201,9 @@ impl Moves {
         } else if *reason == Reason::Unobserved && to == Some(overview.quorum.me()) {
             entry.why = "it had no holder when the daemon on this node started".into();
         }
+        if let Some(culprit) = culprit {
+            entry.why = format!("it moved with {culprit} of its group, for which {}", entry.why);
+        }
         name_rejection(now, &mut entry, reason, overview);
         if let Some(passed) = last_passed(&entry, reason, overview) {
             (entry.down_since, entry.downtime) =
@@ -200,10 +215,16 @@ impl Moves {
         }
         let sight = self.sight(&entry, earliest, is_found, overview.peers);
         apply_sight(&mut entry, reason, sight, overview.settings, overview.peers, overview.quorum);
+        name_stall(&mut entry, reason, overview);
         let config = overview.addresses.local().configured(address);
         if config.is_some_and(|config| overview.beacons.was_isolated(config, entry.down_since)) {
             entry.downtime = Downtime::Unknown;
+            // It may itself have been the one that was cut off.
+            if matches!(reason, Reason::Ineligible(_, Obstacle::Lost { .. })) {
+                entry.why += ", while this node could not reach the gateway either";
+            }
         }
+        name_reunion(&mut entry, reason, overview);
         if from.is_some() {
             entry.began = entry.down_since;
         }
@@ -273,6 +294,45 @@ fn name_rejection(now: Instant, entry: &mut Entry, reason: &Reason, overview: &O
     entry.why =
         format!("{} was rejected: its {differs} differs from this node's", overview.settings.name_at(at));
     entry.cause = "rejected".into();
+}
+
+/// A node that yields as soon as it meets its partner again cannot know whether that has served the address meanwhile.
+fn name_reunion(entry: &mut Entry, reason: &Reason, overview: &Overview<'_>) {
+    let was_local = entry.from.is_some_and(|(_, at)| at == overview.settings.endpoint.ip());
+    let has_met =
+        |peer: &Peer| peer.up_since <= entry.began && entry.began.since(peer.up_since) < DOUBTED_FOR;
+    if matches!(reason, Reason::NotTaken(_))
+        && was_local
+        && overview.quorum.mode() == Mode::Pair
+        && overview.peers.iter().any(|(_, peer)| has_met(peer))
+    {
+        entry.why = "its partner may have served it while this node could not reach the partner".into();
+        entry.downtime = Downtime::Unknown;
+    }
+}
+
+/// A holder that has lost its lease, or has seemed lost, may have reported since that it had stalled.
+fn name_stall(entry: &mut Entry, reason: &Reason, overview: &Overview<'_>) {
+    let (Reason::Ineligible(_, Obstacle::Lost { .. } | Obstacle::NoQuorum), Some((_, at))) =
+        (reason, entry.from)
+    else {
+        return;
+    };
+    let peer = overview.peers.get(at);
+    let stall = match peer {
+        Some(peer) => peer.details.as_ref().and_then(|(details, _)| details.last_stall),
+        None => overview.pace.last_stall().filter(|_| at == overview.settings.endpoint.ip()),
+    };
+    let Some(Stall { ended, length, tolerated }) = stall else { return };
+    let Some(ended) = peer.map_or(Some(Instant(ended)), |peer| peer.local_time(ended)) else { return };
+    let (length, tolerated) = (Duration(length), Duration(tolerated));
+    if ended.since(entry.began) <= length + REPORTED_WITHIN && entry.began.since(ended) <= REPORTED_WITHIN {
+        entry.why = format!("{} {}", overview.settings.name_at(at), describe_stall(length, tolerated));
+        // Its kernel answers until the lease ends.
+        if peer.is_some() && entry.downtime == Downtime::Measured {
+            entry.downtime = Downtime::AtMost;
+        }
+    }
 }
 
 /// When the service last worked whose failing check has moved an address.

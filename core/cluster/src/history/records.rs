@@ -33,6 +33,9 @@ pub(super) struct Entry {
     pub(super) began: Instant,
     /// Earlier than `began` if an earlier entry has recorded the address as not served.
     pub(super) down_since: Instant,
+    /// For how long it may have been down before this daemon's start.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) before_start: Duration,
     pub(super) ended: Instant,
     pub(super) downtime: Downtime,
     pub(super) why: String,
@@ -92,14 +95,16 @@ pub(super) fn log_and_store(
         let Entry { address, from, to, why, event, downtime, has_left, .. } = entry;
         let at_most = !matches!(downtime, Downtime::Measured | Downtime::Unknown);
         let downtime = if downtime == Downtime::UnfinishedBound { Downtime::Unknown } else { downtime };
-        let time = (downtime != Downtime::Unknown).then(|| entry.ended.since(entry.down_since));
+        let time =
+            (downtime != Downtime::Unknown).then(|| entry.ended.since(entry.down_since) + entry.before_start);
         let (addresses, longest) =
             lines.entry(Line { from, to, why: why.clone(), event, downtime, has_left }).or_default();
         addresses.push(address);
         *longest = time.unwrap_or_default().max(*longest);
         let ((from, from_address), (to, to_address)) = (from.unzip(), to.unzip());
+        let earlier = if entry.began == Instant::START { entry.before_start } else { Duration::ZERO };
         records.push(MoveRecord {
-            unix_micros: host.unix_micros(entry.began),
+            unix_micros: host.unix_micros(entry.began).saturating_sub_unsigned(earlier.0),
             address,
             from,
             to,

@@ -180,6 +180,7 @@ impl Gap {
     fn into_entry(self, address: IpAddr) -> Entry {
         Entry {
             address,
+            before_start: Duration::ZERO,
             from: Some(self.holder),
             to: Some(self.holder),
             began: self.since,

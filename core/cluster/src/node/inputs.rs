@@ -95,7 +95,7 @@ impl Node {
             assignment: Assignment::new(startup, had_stored_list),
             own: OwnReport::new(now),
             alerts: Alerts::default(),
-            moves: Moves::resume(&startup.last_holders),
+            moves: Moves::resume(startup),
             commands: Commands::default(),
             hooks: Hooks::default(),
             shutdown: Shutdown::Running,
@@ -157,6 +157,7 @@ impl Node {
             self.clock.grace_ends = cx.now + self.pace.timing().heartbeat.times(2);
         }
         if self.quorum.leases().lease_end().is_some_and(|end| end <= cx.now) {
+            self.changes.record(self.pace.lease_lapsed(cx, cx.now.since(due)));
             self.moves_lapsed(cx);
         }
         self.transport.clear_tunneled();

@@ -170,6 +170,9 @@ impl Node {
     /// Follows a change of what a peer holds and asks for.
     fn peer_lists_changed(&mut self, cx: &mut Context<'_>, peer: Member, before: &Lists, after: &Lists) {
         self.moves.peer_reported(cx.now, peer, before, after);
+        if before.offers != after.offers {
+            self.moves.note_withdrawals(cx.now, peer, after, &overview!(self));
+        }
         self.beacons.holders_changed();
         self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
         self.addresses.peer_service_changed(self.peers.by_member(peer).map(|(at, _)| at), before, after);

@@ -261,6 +261,12 @@ impl Node {
                     shutdown: &self.shutdown,
                 },
             ));
+            self.moves.note_withdrawals(
+                cx.now,
+                self.quorum.me(),
+                &self.quorum.leases().lists(),
+                &overview!(self),
+            );
         }
         if self.own.are_details_due(cx.now) {
             self.send_details(cx);
@@ -349,6 +355,7 @@ impl Node {
         self.hooks.abandon(cx);
         self.addresses.store_sockets(cx, &self.host);
         self.moves.record_moves(cx, true, &overview!(self));
+        self.moves.store_served_until(cx, &self.host);
         self.resign(cx);
         let last_heartbeat = self.quorum.leases().spaced_heartbeat(cx.now).unwrap_or(cx.now);
         self.shutdown.linger(last_heartbeat);

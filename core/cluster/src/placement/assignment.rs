@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
-use standin_leases::addresses::failback::Failback;
+use standin_leases::addresses::failback::{Failback, Waiting};
 use standin_leases::addresses::placement::{Policy, Preference, manual_moves};
 use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::Report;
@@ -34,7 +34,7 @@ use crate::transport::wire::Details;
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Assignment {
-    preferences: Vec<Preference>,
+    pub(super) preferences: Vec<Preference>,
     failback: Failback,
     /// The revision of all offers, and the number of stable nodes; none if placement is due.
     placed: Option<(u64, usize)>,
@@ -53,6 +53,9 @@ pub(crate) struct Assignment {
     /// The host can remember the end of the start-up, and has not been told of that yet.
     #[cfg_attr(feature = "serde", serde(default))]
     must_store_start: bool,
+    /// The nodes that the last placement has held back, if this node leads.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) waiting: Vec<Waiting>,
 }
 
 impl Assignment {
@@ -149,6 +152,7 @@ impl Assignment {
         }
         if !leases.leads() {
             self.failback.forget_nodes();
+            self.waiting.clear();
             self.paused.iter_mut().for_each(PausedPlacement::forget);
             return self.invalidate();
         }
@@ -195,7 +199,7 @@ impl Assignment {
             list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
         });
         let offered = reports.clone();
-        self.failback.hold_back(now, config.return_home_after, &mut reports);
+        self.waiting = self.failback.hold_back(now, config.return_home_after, &mut reports);
         let ranking = Ranking {
             offered: &offered,
             manual: &manual,

@@ -9,3 +9,4 @@ pub(crate) mod plan;
 mod rollout;
 mod stages;
 mod stranded;
+mod waits;

@@ -1,6 +1,7 @@
 //! A dry run of the leader's placement, for `standin plan`.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -12,7 +13,7 @@ use standin_leases::message::{Lists, Report};
 
 use super::stages::{place_in_stages, placed_on};
 use crate::api::config::Config;
-use crate::api::status::{AddressStatus, CheckStatus, NodeStatus, Problem, Status};
+use crate::api::status::{AddressStatus, CheckStatus, HeldBack, NodeStatus, Problem, Status, Warning};
 use crate::health::criteria::{Criteria, Ranking};
 
 /// The node that would serve each address of `config` if all nodes of a cluster in this state switched to it at once.
@@ -52,6 +53,59 @@ pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>
     let placed = policy.place(&reports);
     let holder = |address| address_of(*placed.get(&address)?);
     config.addresses.iter().map(|one| (one.address, holder(one.address))).collect()
+}
+
+/// Why a move of a [`plan`] would not happen at once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "kebab-case"))]
+#[doc(hidden, alias = "internal")]
+pub enum PlannedWait {
+    /// The cluster is paused.
+    Resume,
+    /// Its target may not have been eligible for long enough.
+    ReturnHomeAfter,
+}
+
+/// The moves of a `plan` that would wait, or might.
+#[doc(hidden, alias = "internal")]
+#[must_use]
+pub fn planned_waits(
+    config: &Config,
+    status: &Status,
+    plan: &BTreeMap<IpAddr, Option<IpAddr>>,
+) -> BTreeMap<IpAddr, PlannedWait> {
+    let is_paused = status.warnings.iter().any(|warning| matches!(warning, Warning::Paused { .. }));
+    let criteria = Criteria::of(config);
+    let mut holders: BTreeMap<&String, BTreeSet<u32>> = BTreeMap::new();
+    for one in &config.addresses {
+        one.group
+            .iter()
+            .for_each(|group| holders.entry(group).or_default().extend(status.holder(one.address)));
+    }
+    // Only the leader knows that a node has been eligible for long enough.
+    let may_be_held_back = |target: IpAddr| {
+        let is_held_back = |one: &HeldBack| status.node(one.node).is_some_and(|node| node.address == target);
+        status.leader != Some(status.this_node) || status.held_back.iter().any(is_held_back)
+    };
+    let mut waits = BTreeMap::new();
+    for node in status.nodes.iter().filter(|node| config.nodes.contains(&node.address)) {
+        let report = report(config, &criteria, status, node);
+        for one in
+            config.addresses_for(node.address).filter(|one| report.lists().holds.contains(&one.address))
+        {
+            let Some(&target) = plan.get(&one.address).filter(|target| **target != Some(node.address)) else {
+                continue;
+            };
+            let joins_group = one.group.as_ref().is_some_and(|group| holders[group].len() > 1);
+            let is_failback = report.lists().offers.contains(&one.address) && config.return_home_after.0 > 0;
+            if is_paused && !joins_group {
+                waits.insert(one.address, PlannedWait::Resume);
+            } else if is_failback && target.is_some_and(may_be_held_back) {
+                waits.insert(one.address, PlannedWait::ReturnHomeAfter);
+            }
+        }
+    }
+    waits
 }
 
 /// What a node would report to the leader under `config`.
@@ -139,6 +193,25 @@ mod tests {
         assert_eq!(plan(&config, &status)[&floating(0)], Some(node(1)));
         status.addresses[0].moved_by_hand = true;
         assert_eq!(plan(&config, &status)[&floating(0)], Some(node(0)));
+    }
+
+    #[test]
+    fn a_move_waits_for_a_resume_or_for_the_failback_delay_unless_it_must_happen() {
+        let (mut config, mut status) = cluster();
+        (config.return_home, config.return_home_after) = (true, standin_base::time::Duration::from_secs(40));
+        config.addresses[0].prefer = vec![node(1)];
+        let wait = |config: &Config, status: &Status| {
+            planned_waits(config, status, &plan(config, status)).get(&floating(0)).copied()
+        };
+        assert_eq!(wait(&config, &status), Some(PlannedWait::ReturnHomeAfter));
+        status.leader = Some(status.this_node);
+        assert_eq!(wait(&config, &status), None);
+        status.held_back.push(HeldBack { node: 1, checks: None, seconds_left: 9 });
+        assert_eq!(wait(&config, &status), Some(PlannedWait::ReturnHomeAfter));
+        status.warnings.push(Warning::Paused { by: None, seconds_since: 1, seconds_left: None });
+        assert_eq!(wait(&config, &status), Some(PlannedWait::Resume));
+        config.addresses[0].nodes = vec![node(1), node(2)];
+        assert_eq!(wait(&config, &status), None);
     }
 
     #[test]

@@ -14,6 +14,7 @@ use super::Quorum;
 use super::grant_limit::{GrantLimit, extension};
 use super::stalls::Stalls;
 use crate::api::config::{Fence, TimingProfile};
+use crate::api::notice::Notice;
 use crate::api::startup::Startup;
 use crate::api::status::Warning;
 use crate::api::timing_status::{Misfit, TimingStatus, millis};
@@ -22,6 +23,7 @@ use crate::context::Context;
 use crate::settings::Settings;
 use crate::transport::heartbeat::Advertised;
 use crate::transport::peers::Peers;
+use crate::transport::wire::Stall;
 
 /// The state behind a node's timing.
 #[derive(Clone, Debug)]
@@ -34,6 +36,8 @@ pub(crate) struct Pace {
     /// The configured timing, or the longest that the other voters allow so far.
     active: TimingProfile,
     stalls: Stalls,
+    #[cfg_attr(feature = "serde", serde(default))]
+    last_stall: Option<Stall>,
     /// What this node reports. Only a duration as timing can cause one.
     misfit: Option<Misfit>,
 }
@@ -49,6 +53,7 @@ impl Pace {
             timing: startup.config.lease_timing(startup.address, fence),
             active: startup.config.timing,
             stalls: Stalls::default(),
+            last_stall: None,
             misfit: None,
         }
     }
@@ -137,6 +142,22 @@ impl Pace {
         let is_silent =
             |other| leases.silence(cx.now, other).is_none_or(|silence| silence >= self.timing.lease);
         quorum.mode() == Mode::Pair && leases.others().any(is_silent)
+    }
+
+    /// The lease has ended before an input that was so `late`. Reports a stall if that explains it.
+    #[inline(never)]
+    pub(crate) fn lease_lapsed(&mut self, cx: &mut Context<'_>, late: Duration) -> Changed {
+        let tolerated = self.fence.tolerated_stall(&self.timing);
+        if late <= tolerated {
+            return Changed::NOTHING;
+        }
+        self.last_stall = Some(Stall { ended: cx.now.0, length: late.0, tolerated: tolerated.0 });
+        cx.notice(Notice::Stalled { length: late, tolerated });
+        Changed::STATE
+    }
+
+    pub(crate) const fn last_stall(&self) -> Option<Stall> {
+        self.last_stall
     }
 
     /// An input was handled so much later than a heartbeat was due.

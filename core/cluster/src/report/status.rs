@@ -73,6 +73,7 @@ impl Overview<'_> {
             reload_expected: false,
             protected: None,
             beacons: Vec::new(),
+            held_back: Vec::new(),
             node_lists: self.differing_lists(now),
             waits_to_join: self.quorum.advertisement(now).abstains
                 && self.quorum.leases().lease_end().is_none(),
@@ -116,7 +117,9 @@ impl Overview<'_> {
             .config
             .addresses
             .iter()
-            .map(|one| (one.address, AddressStatus::new(one.address)))
+            .map(|one| {
+                (one.address, AddressStatus { group: one.group.clone(), ..AddressStatus::new(one.address) })
+            })
             .collect();
         for View { name: NodeName { number, .. }, leased, lists, .. } in views {
             let mut update = |address: &IpAddr, change: &dyn Fn(&mut AddressStatus)| {

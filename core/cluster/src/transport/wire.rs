@@ -99,6 +99,17 @@ pub(crate) struct Details {
     pub(crate) retries: Vec<Retry>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) remarks: Vec<Remark>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) last_stall: Option<Stall>,
+}
+
+/// A stall that has ended the reporting node's lease, in microseconds. It `ended` by the clock in that node's heartbeats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Stall {
+    pub(crate) ended: u64,
+    pub(crate) length: u64,
+    pub(crate) tolerated: u64,
 }
 
 /// A unit or holder's check that has failed on the reporting node.
@@ -297,7 +308,8 @@ layouts! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
-        + unplaced + readded + cannot_restart + withdrawn + retries + remarks }
+        + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall }
+    Stall { ended, length, tolerated }
     Retry { name, is_check, due, is_slow }
     Remark { name, is_check, kind, detail }
     FailedHook { hook, address, problem, others }

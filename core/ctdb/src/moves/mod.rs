@@ -79,6 +79,7 @@ impl MoveLog {
                 let (address, here, downtime) = (*address, machine.pnn().map(member), now.since(began));
                 let stage = history::MoveStage::Final;
                 self.history.push(history::Move {
+                    culprit: None,
                     began,
                     address,
                     from: here,

@@ -109,7 +109,7 @@ impl Reason {
             }
             shared::Reason::Manual => Self::ByHand,
             shared::Reason::Reloaded => Self::Reloaded,
-            shared::Reason::Failback(node) => Self::Back(pnn(node)),
+            shared::Reason::Failback(node) | shared::Reason::Preferred(node) => Self::Back(pnn(node)),
             shared::Reason::Rebalanced => Self::Spread,
             shared::Reason::First(node) => Self::First(pnn(node)),
             shared::Reason::NotTaken(node) => Self::NotTaken(pnn(node)),

@@ -5,6 +5,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::sorted::{SortedMap, SortedSet};
@@ -38,6 +39,19 @@ struct Set {
     addresses: Addresses,
     eligible_since: SortedMap<Member, Instant>,
 }
+
+/// Why a node gets no failback yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub enum Wait {
+    /// It has only just become eligible.
+    Returned,
+    /// The same, for the set of addresses with this name alone.
+    ForSet(String),
+}
+
+/// A node that waits, why, and until when.
+pub type Waiting = (Member, Wait, Instant);
 
 impl Failback {
     /// Whether the start-up is over: from then on addresses stay where they are, unless failback is configured.
@@ -88,24 +102,36 @@ impl Failback {
     }
 
     /// Turns the offers of nodes that are not stable yet into last resorts. Such a node keeps what it holds, and gets
-    /// what an operator moves there.
-    pub fn hold_back(&mut self, now: Instant, delay: Duration, reports: &mut [(Member, Report)]) {
+    /// what an operator moves there. Returns those nodes.
+    pub fn hold_back(
+        &mut self,
+        now: Instant,
+        delay: Duration,
+        reports: &mut [(Member, Report)],
+    ) -> Vec<Waiting> {
         let delay = if self.started { delay } else { Duration::ZERO };
         let is_plain = |address: &IpAddr| self.sets.values().all(|set| !set.addresses.contains(address));
-        hold_back((now, delay), &is_plain, &mut self.eligible_since, reports);
-        for Set { addresses, eligible_since } in self.sets.values_mut() {
-            hold_back((now, delay), &|address| addresses.contains(address), eligible_since, reports);
+        let returned = hold_back((now, delay), &is_plain, &mut self.eligible_since, reports);
+        let mut all: Vec<Waiting> =
+            returned.iter().map(|(node, until)| (*node, Wait::Returned, *until)).collect();
+        for (name, Set { addresses, eligible_since }) in &mut self.sets {
+            let waiting =
+                hold_back((now, delay), &|address| addresses.contains(address), eligible_since, reports);
+            let others = waiting.into_iter().filter(|one| !returned.contains(one));
+            all.extend(others.map(|(node, until)| (node, Wait::ForSet(name.clone()), until)));
         }
+        all
     }
 }
 
 /// Holds back the offers of the addresses that are `meant`, and notes since when each node has offered any of those.
+/// Returns the nodes that wait, and until when.
 fn hold_back(
     (now, delay): (Instant, Duration),
     meant: &dyn Fn(&IpAddr) -> bool,
     eligible_since: &mut SortedMap<Member, Instant>,
     reports: &mut [(Member, Report)],
-) {
+) -> Vec<(Member, Instant)> {
     let eligible = |(member, report): &(Member, Report)| {
         let since = eligible_since.get(member).copied().unwrap_or(now);
         (report.leased && report.lists().offers.iter().any(meant)).then_some((*member, since))
@@ -115,7 +141,7 @@ fn hold_back(
     let stable = eligible_since.iter().filter(|(_, since)| now.since(**since) >= delay || **since <= first);
     let stable: SortedSet<Member> = stable.map(|(member, _)| *member).collect();
     if stable.len() == eligible_since.len() {
-        return;
+        return Vec::new();
     }
     let offered = reports.iter().filter(|(member, _)| stable.contains(member));
     let offered: Addresses =
@@ -125,4 +151,6 @@ fn hold_back(
             offered.contains(address) && !lists.holds.contains(address) && !lists.wants.contains(address)
         });
     }
+    let waiting = eligible_since.iter().filter(|(member, _)| !stable.contains(*member));
+    waiting.map(|(member, since)| (*member, *since + delay)).collect()
 }

@@ -27,6 +27,14 @@ const RELOAD_WINDOW: Duration = Duration::from_secs(5);
 pub trait Evidence {
     /// What keeps a node from serving an address now.
     fn obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle>;
+    /// The other address of its group to which that obstacle applies, if it is not the address's own.
+    fn culprit(&self, _: Member, _: IpAddr) -> Option<IpAddr> {
+        None
+    }
+    /// Whether the configuration of an address prefers the first node to the second.
+    fn prefers(&self, _: IpAddr, _: Member, _: Member) -> bool {
+        false
+    }
     /// The node that an operator last moved an address to, and when this node learnt of that.
     fn manual_move(&self, address: IpAddr) -> Option<(Member, Instant)>;
     /// How long a node must be eligible before addresses fail back to it.
@@ -79,6 +87,9 @@ pub struct Move {
     /// For how long no node held it, as far as this node knows.
     pub downtime: Duration,
     pub reason: Reason,
+    /// The other address of its group to which the reason applies.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub culprit: Option<IpAddr>,
     pub stage: MoveStage,
 }
 
@@ -92,6 +103,9 @@ struct Pending {
     unobserved: bool,
     /// What kept the holder from serving the address when it left.
     obstacle: Option<Obstacle>,
+    /// The other address of its group to which that applied.
+    #[cfg_attr(feature = "serde", serde(default))]
+    culprit: Option<IpAddr>,
     /// Where an operator wanted it, if it went there.
     manual: Option<Member>,
     /// `from` has certainly released it, and has not only fallen silent.
@@ -111,6 +125,7 @@ impl Pending {
             from,
             unobserved,
             obstacle,
+            culprit: None,
             manual: None,
             released,
             unhindered,
@@ -126,18 +141,47 @@ impl Pending {
         (!is_manual || obstacle != Obstacle::ShuttingDown).then_some(obstacle)
     }
 
-    /// Takes the name of a failed check as soon as it is reported: it may pass again before the move is complete.
-    fn name_check(&mut self, address: IpAddr, evidence: &dyn Evidence) {
-        if matches!(self.obstacle, Some(Obstacle::Unhealthy { check: None }))
-            && let named @ Some(Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. }) =
-                self.later_obstacle(address, evidence)
-        {
-            self.obstacle = named;
-        } else if self.obstacle == Some(Obstacle::KernelRefused)
-            && let named @ Some(Obstacle::CheckDown { .. }) = self.later_obstacle(address, evidence)
-        {
-            self.obstacle = named;
+    /// What has kept `from` from serving the address. Its details may have said that only afterwards.
+    fn best_obstacle(&self, address: IpAddr, evidence: &dyn Evidence) -> Option<Obstacle> {
+        match (&self.obstacle, self.later_obstacle(address, evidence)) {
+            // It has handed its addresses over, and then exited.
+            (Some(Obstacle::Unknown), Some(Obstacle::Lost { .. })) => Some(Obstacle::ShuttingDown),
+            (Some(Obstacle::Unknown) | None, later @ Some(_))
+            | (
+                Some(Obstacle::Unhealthy { check: None }),
+                later @ Some(Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. }),
+            )
+            | (
+                Some(Obstacle::Unclaimed | Obstacle::KernelRefused),
+                later @ Some(Obstacle::ClaimRefused { .. }),
+            )
+            | (
+                Some(Obstacle::KernelRefused),
+                later @ Some(
+                    Obstacle::Unreachable { .. }
+                    | Obstacle::RoutesFailed
+                    | Obstacle::AnnouncementsDropped
+                    | Obstacle::CheckDown { .. },
+                ),
+            ) => later,
+            (earlier, _) => earlier.clone(),
         }
+    }
+
+    /// Takes the details of a fault as soon as they are reported: it may be repaired before the move is complete.
+    fn refine(&mut self, address: IpAddr, evidence: &dyn Evidence) {
+        let is_vague = matches!(
+            self.obstacle,
+            Some(Obstacle::Unknown | Obstacle::Unhealthy { check: None } | Obstacle::KernelRefused)
+        );
+        if is_vague {
+            self.obstacle = self.best_obstacle(address, evidence);
+        }
+    }
+
+    fn find_culprit(&mut self, address: IpAddr, evidence: &dyn Evidence) {
+        self.culprit =
+            self.from.filter(|_| self.obstacle.is_some()).and_then(|from| evidence.culprit(from, address));
     }
 }
 
@@ -177,6 +221,14 @@ impl History {
 
     /// Records a move that is complete already, such as a repair.
     pub fn push(&mut self, complete: Move) {
+        // A peer may have seen the end of the same repair as a release without a cause.
+        let address = complete.address;
+        let is_same = |one: &Pending| one.obstacle.is_none() && one.from == complete.to && !one.unobserved;
+        let is_back =
+            matches!(complete.reason, Reason::Restored { .. }) && self.holder(address) == complete.to;
+        if is_back && self.pending.get(&address).is_some_and(is_same) {
+            self.pending.remove(&address);
+        }
         self.complete.push(complete);
     }
 
@@ -202,7 +254,8 @@ impl History {
             self.finish(now, address, earlier, from, evidence);
         }
         let obstacle = from.and_then(|from| evidence.obstacle(from, address));
-        let new = Pending { unobserved, ..Pending::new(now, from, obstacle) };
+        let mut new = Pending { unobserved, ..Pending::new(now, from, obstacle) };
+        new.find_culprit(address, evidence);
         let new = self.parked.remove(&address).unwrap_or(new);
         // The new holder may stop asking for the address before the move is complete.
         let manual = self.account_for_manual_move(address, holder, evidence);
@@ -270,7 +323,7 @@ impl History {
     /// A node that has just released an address had stopped serving it earlier: `since` then, for this `cause`.
     pub fn backdate(&mut self, address: IpAddr, node: Member, (since, cause): (Instant, &Obstacle)) {
         if let Some(one) = self.pending.get_mut(&address).filter(|one| one.from == Some(node)) {
-            (one.began, one.obstacle) = (one.began.min(since), Some(cause.clone()));
+            (one.began, one.obstacle, one.culprit) = (one.began.min(since), Some(cause.clone()), None);
         }
     }
 
@@ -286,6 +339,12 @@ impl History {
             *node = new(*node);
         }
         self.eligible = self.eligible.iter().map(|(node, at)| (new(*node), *at)).collect();
+    }
+
+    /// Since when any address has been on no node whose move is not complete yet.
+    pub fn unserved_since(&self) -> Option<Instant> {
+        let all = self.pending.iter().chain(&self.parked);
+        all.filter(|(address, _)| self.holder(**address).is_none()).map(|(_, one)| one.began).min()
     }
 
     /// Whether [`take_complete`](Self::take_complete) may return something, now or later.
@@ -308,8 +367,9 @@ impl History {
             if one.obstacle.is_none() && !one.unhindered && now.since(one.began) >= evidence.report_delay() {
                 one.obstacle = one.later_obstacle(address, evidence);
                 one.unhindered = one.obstacle.is_none();
+                one.find_culprit(address, evidence);
             }
-            one.name_check(address, evidence);
+            one.refine(address, evidence);
             let at_rest = now.since(one.changed);
             let is_awaited =
                 || holder.is_none() && at_rest < CLAIMED_WITHIN && evidence.may_be_claimed(address);
@@ -412,6 +472,7 @@ impl History {
             from: one.from,
             to,
             downtime: end.since(began),
+            culprit: one.culprit.filter(|_| matches!(reason, Reason::Ineligible(..))),
             reason,
             stage,
         });
@@ -425,27 +486,7 @@ impl History {
         to: Option<Member>,
         evidence: &dyn Evidence,
     ) -> Reason {
-        // The holder may have said why only afterwards, or have handed its addresses over and then exited.
-        let obstacle = match (&one.obstacle, one.later_obstacle(address, evidence)) {
-            (Some(Obstacle::Unknown), Some(Obstacle::Lost { .. })) => Some(Obstacle::ShuttingDown),
-            (Some(Obstacle::Unknown) | None, later @ Some(_)) => later,
-            (
-                Some(Obstacle::Unhealthy { check: None }),
-                later @ Some(Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. }),
-            ) => later,
-            (
-                Some(Obstacle::Unclaimed | Obstacle::KernelRefused),
-                later @ Some(Obstacle::ClaimRefused { .. }),
-            ) => later,
-            (
-                Some(Obstacle::KernelRefused),
-                later @ Some(
-                    Obstacle::Unreachable { .. } | Obstacle::RoutesFailed | Obstacle::AnnouncementsDropped,
-                ),
-            ) => later,
-            (Some(Obstacle::KernelRefused), later @ Some(Obstacle::CheckDown { .. })) => later,
-            (earlier, _) => earlier.clone(),
-        };
+        let obstacle = one.best_obstacle(address, evidence);
         let window = FAILBACK_WINDOW + evidence.failback_delay();
         let has_returned = |node: Member| self.eligible.get(&node).is_some_and(|at| now.since(*at) < window);
         match (one.from, obstacle, to) {
@@ -458,6 +499,7 @@ impl History {
             (_, _, Some(_)) if one.manual == to => Reason::Manual,
             _ if self.reloaded.is_some_and(|at| now.since(at) < RELOAD_WINDOW) => Reason::Reloaded,
             (Some(_), None, Some(to)) if has_returned(to) => Reason::Failback(to),
+            (Some(from), None, Some(to)) if evidence.prefers(address, to, from) => Reason::Preferred(to),
             (Some(_), None, Some(_)) => Reason::Rebalanced,
             (None, _, Some(to)) => Reason::First(to),
             (Some(from), None, None) => Reason::NotTaken(from),

@@ -21,6 +21,8 @@ pub enum Reason {
     Reloaded,
     /// It failed back to this node.
     Failback(Member),
+    /// It failed back to this node, which its configuration prefers, although that has not been ineligible lately.
+    Preferred(Member),
     /// Addresses were rebalanced.
     Rebalanced,
     /// It was not served, and this node was the first that could.
@@ -119,7 +121,7 @@ impl Reason {
             },
             Self::Manual => "by_hand",
             Self::Reloaded => "reload",
-            Self::Failback(_) | Self::First(_) => "node_ready",
+            Self::Failback(_) | Self::Preferred(_) | Self::First(_) => "node_ready",
             Self::Rebalanced => "spread",
             Self::Restored { .. } => "put_back",
             Self::Reclaimed => "claim",
@@ -130,8 +132,11 @@ impl Reason {
 
     /// The node that it is about.
     pub(crate) const fn node_mut(&mut self) -> Option<&mut Member> {
-        if let Self::Ineligible(node, _) | Self::Failback(node) | Self::First(node) | Self::NotTaken(node) =
-            self
+        if let Self::Ineligible(node, _)
+        | Self::Failback(node)
+        | Self::Preferred(node)
+        | Self::First(node)
+        | Self::NotTaken(node) = self
         {
             Some(node)
         } else {
@@ -148,6 +153,7 @@ impl Reason {
             Self::Manual => "moved by hand".into(),
             Self::Reloaded => "the configuration was reloaded".into(),
             Self::Failback(member) => format!("{} can serve again", node(*member)),
+            Self::Preferred(member) => format!("it failed back to {}, which it prefers", node(*member)),
             Self::Rebalanced => "addresses were rebalanced".into(),
             Self::First(member) => format!("{} can serve it", node(*member)),
             Self::NotTaken(member) => format!("{} released it, and no other node took it", node(*member)),

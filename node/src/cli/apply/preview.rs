@@ -177,6 +177,9 @@ fn print_moves(plans: &[Value], hosts: &Hosts) {
         table::item(match (one["new"] == true, one["removed"] == true) {
             (true, _) => format!("{address} is new, and goes to {to}."),
             (_, true) => format!("{address} is removed from {from}."),
+            _ if one["waits_for"] == "resume" => {
+                format!("{address} moves from {from} to {to} after `standin resume`.")
+            }
             _ => format!("{address} moves from {from} to {to}."),
         });
     }

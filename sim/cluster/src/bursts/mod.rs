@@ -1,9 +1,11 @@
 //! Short runs that only the oracle judges: random bursts of faults, and every pair of faults.
 //!
 //! Both take their faults from `table`. Each finding is shrunk, and then either fails or matches one of the `exceptions`.
+//! `explanations` judges the history after each single fault.
 
 mod burst;
 mod exceptions;
+mod explanations;
 mod pairs;
 mod random;
 mod shrink;
@@ -18,6 +20,7 @@ use standin_sim_engine::panics::guarded;
 use standin_sim_engine::plan::Overrides;
 
 use self::burst::{Burst, SETTLED, settled};
+pub use self::explanations::{EXPLANATIONS, wrong_explanations};
 use self::shrink::{Shrinker, shrink_crash};
 use crate::oracle::Finding;
 

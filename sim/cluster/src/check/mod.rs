@@ -73,6 +73,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("status-matches-kernels", "status", "docs/reference/standin-command.md, `status`"),
     ("healthy-means-served", "green-light", "docs/reference/leases.md, A healthy status"),
     ("no-risk-means-redundant", "green-light", "docs/reference/leases.md, A healthy status"),
+    ("recorded-reason-is-true", "history", "docs/reference/standin-command.md, `why`"),
     ("recorded-move-happened", "history", "docs/reference/configuration.md, Files"),
     ("reported-downtime-is-true", "downtime", "docs/reference/standin-command.md, `why`"),
     ("lost-node-is-silent", "losses", "docs/guides/addresses.md, When another node is lost"),

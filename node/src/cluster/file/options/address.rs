@@ -41,7 +41,7 @@ pub(super) const ADDRESS: &[Spec] = &[
     Spec::new("group")
         .takes("a name of at most 64 letters, digits, `-`, `_` and `.`")
         .unset("no group", "\"web\"")
-        .says(&["The addresses of a group always stay together on one node."])
+        .says(&["The addresses of a group stay together on one node, unless no node can serve them all."])
         .read(|value, parsed| name(value).map(|name| parsed.address().group = Some(name))),
     Spec::new("checks")
         .takes_list("a list of names of checks")

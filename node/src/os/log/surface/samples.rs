@@ -42,7 +42,7 @@ enums! {
         FenceChosen { fence, packets_failed, required }, RunState { to }, NodeUp { node, at, up, all },
         NodeDown { node, at, up, all }, NodeUnreachable { node, at, since, why }, StrangerRefused { from },
         FrameRefused { node, at, error }, FlagsChanged { node, at, from, to, cause }, LeaderChanged { from, to, at },
-        LeaseAcquired, LeaseLost, Elected, LeaseEnded { node, at }, HeartbeatsMissing { node, at },
+        LeaseAcquired, LeaseLost, Stalled { length, tolerated }, Elected, LeaseEnded { node, at }, HeartbeatsMissing { node, at },
         ClockApart { node, at, millionths }, ObsoleteVersion { at }, ServedElsewhere { at },
         NodesChanged { count, added, removed }, NodesWait { at }, NodesNotStored { error }, LeftCluster,
         LinkDown { interface }, LinkUp { interface }, Acquiring { address, interface },

@@ -1,5 +1,8 @@
 //! Every move that a daemon records has happened: the address was in the kernel of the one node, and then in that of the
 //! other. In a calm cluster that was only moments ago. The same goes for an outage without a move.
+//!
+//! A return to a preferred node is never called rebalancing, and after one fault no member of a group is said to have moved
+//! without one if another is.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -43,7 +46,16 @@ pub(super) struct History {
     leased: SortedMap<HostId, Moment>,
     /// Each host that has had a clone, with that clone.
     clones: SortedSet<(HostId, HostId)>,
+    /// The last move of each group that each host has recorded.
+    groups: BTreeMap<(HostId, String), GroupMove>,
     looked: u64,
+}
+
+#[derive(Debug)]
+struct GroupMove {
+    at: Moment,
+    ends: (IpAddr, IpAddr),
+    blames_holder: bool,
 }
 
 impl History {
@@ -78,6 +90,37 @@ impl History {
             }
             _ => None,
         }
+    }
+
+    fn check_reason(&mut self, seen: &Observer, host: HostId, notice: &Notice) -> Verdict {
+        let Notice::Moved { addresses, from_address: Some(from), to_address: Some(to), why, text, .. } =
+            notice
+        else {
+            return Ok(());
+        };
+        let (it, now) = (seen.hosts.get(host), seen.hosts.now);
+        let is_rebalanced = why.contains("rebalanced");
+        let is_blamed = why.contains(&format!("node {from} "));
+        for one in it.file.addresses.iter().filter(|one| addresses.contains(&one.address)) {
+            let mut preferred = members_of_group(&it.file, one.address).flat_map(|member| &member.prefer);
+            let is_failback = is_rebalanced && preferred.find(|node| [from, to].contains(node)) == Some(to);
+            let record = GroupMove { at: now, ends: (*from, *to), blames_holder: is_blamed };
+            let earlier = one.group.clone().and_then(|group| self.groups.insert((host, group), record));
+            let is_contradicted = seen.steps == 1
+                && earlier.is_some_and(|GroupMove { at, ends, blames_holder }| {
+                    now.since(at) < RECORDED_WITHIN && ends == (*from, *to) && blames_holder != is_blamed
+                });
+            if is_failback && now.since(it.loaded) > RECORDED_WITHIN || is_contradicted {
+                let fact = if is_failback {
+                    "it prefers that node"
+                } else {
+                    "the rest of its group has another reason"
+                };
+                let what = format!("{host} has recorded \"{text}\", but {fact}");
+                return Err(Violation::safety("recorded-reason-is-true", what));
+            }
+        }
+        Ok(())
     }
 }
 
@@ -124,6 +167,7 @@ impl Rule for History {
         if matches!(notice, Notice::LeaseAcquired) {
             self.leased.insert(host, world.now());
         }
+        self.check_reason(seen, host, notice)?;
         let (addresses, from, to, text) =
             if let Notice::Moved { addresses, from_address, to_address, text, .. } = notice {
                 (addresses, *from_address, *to_address, text)
