@@ -41,7 +41,7 @@ pub(crate) fn drain(
     }
     let node = reachable(&before, named)?;
     let name = node.name();
-    if let Some(why) = before.drain_refusal(number).filter(|_| !force) {
+    if !force && let Some(why) = before.drain_refusal(number) {
         return Err(Failure::refused(format!(
             "node {name} is not drained: {why} (`--force` drains it anyway)"
         )));

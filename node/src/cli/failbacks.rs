@@ -13,7 +13,8 @@ pub(super) fn notes(status: &Status) -> Vec<String> {
     }
     let mut notes = Vec::new();
     let is_paused = pause::is_paused(status);
-    for one in status.held_back.iter().filter(|_| !is_paused) {
+    let delayed = if is_paused { &[] } else { status.held_back.as_slice() };
+    for one in delayed {
         by_target.remove(&one.node);
         let cause = match &one.checks {
             Some(checks) => format!("has only just passed {checks}"),

@@ -45,7 +45,8 @@ impl ShownMove {
             let node = status.nodes.iter().find(|node| node.address == host);
             node.and_then(|node| node.host_name).map_or_else(|| host.to_string(), String::from)
         };
-        let (from, to) = (name(self.from_address), name(self.to_address));
+        let from = name(self.from_address);
+        let to = name(self.to_address);
         if from == to { format!("an outage on {to}") } else { format!("from {from} to {to}") }
     }
 }

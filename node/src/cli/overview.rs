@@ -142,7 +142,7 @@ fn merged<T>(all: impl Iterator<Item = (T, Option<NodeName>, String)>) -> Vec<(T
     let mut groups: Vec<(T, Vec<NodeName>, (String, String))> = Vec::new();
     for (value, node, text) in all {
         let split = node.and_then(|node| text.split_once(&format!("node {node}")));
-        let node = node.filter(|_| split.is_some());
+        let node = split.and(node);
         let (before, after) = split.unwrap_or((&text, ""));
         let halves = (before.to_owned(), after.to_owned());
         match groups.iter_mut().find(|(_, _, known)| node.is_some() && *known == halves) {

@@ -308,7 +308,8 @@ fn print_all(cluster: Option<&Status>, moves: &[Record]) {
         let down = longest
             .filter(|one| one.down_seconds.is_some())
             .map(|one| format!("; down for {}", downtime(one)));
-        let (what, down) = (format!("{time} UTC  {addresses} from {from} to {to}"), down.unwrap_or_default());
+        let down = down.unwrap_or_default();
+        let what = format!("{time} UTC  {addresses} from {from} to {to}");
         if terminal::is_terminal() {
             table::item(what);
             table::cause(&format!("{why}{down}"));

@@ -224,6 +224,24 @@ fn the_history_names_a_stall_an_outage_of_all_hosts_and_a_preference() {
     }
 }
 
+/// A daemon starts after a long absence. Once it has heard the holder, the address moves at each stage of its start-up.
+#[test]
+fn a_returning_node_invents_no_outage() {
+    for at in (20_110..21_200).step_by(180) {
+        for (step, cause) in [("move 10.1.0.10 n1 on n0", "moved by hand"), ("crash n0", "was lost")] {
+            let steps =
+                format!("at 3s stop n4\nat 20s start n4\nat {at}ms {step}\nat 30s move 10.1.0.10 n2 on n1");
+            let outcome = play(&format!("nodes 5; set vips 1; set prefer 10.1.0.10@0+1\n{steps}\nend 34s"));
+            assert_eq!(outcome.verdict, Verdict::Passed, "{steps}");
+            let lines = outcome.lines.iter().filter(|line| line.host == Some(HostId(4)));
+            let moves = lines.filter(|line| line.kind == "moved" || line.kind == "outage");
+            let moves: Vec<_> = moves.map(ToString::to_string).collect();
+            let [_, early, late] = &moves[..] else { panic!("{steps}: {moves:#?}") };
+            assert!(early.contains(cause) && late.contains("moved by hand"), "{steps}: {moves:#?}");
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
 

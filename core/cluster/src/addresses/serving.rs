@@ -102,7 +102,9 @@ impl Addresses {
         (moved, is_paused): (&BTreeSet<IpAddr>, bool),
         peers: &Peers,
     ) -> BTreeSet<IpAddr> {
-        let (mut next, mut last, mut movable) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        let mut next = BTreeSet::new();
+        let mut last = BTreeSet::new();
+        let mut movable = BTreeSet::new();
         for (group, standing) in self.services.withheld(now, moved) {
             let is_next = match standing {
                 Standing::Waiting => false,
@@ -135,7 +137,10 @@ impl Addresses {
 
     /// Whether a peer goes before this node, whose retry has been due `since` then.
     fn precedes(&self, peer: &Peer, group: &[IpAddr], since: Instant, has_just_failed: bool) -> bool {
-        let Some(&first) = group.first().filter(|_| peer.leased) else { return false };
+        if !peer.leased {
+            return false;
+        }
+        let Some(&first) = group.first() else { return false };
         let details = peer.details.as_ref().map(|(details, _)| details);
         let retries = || details.into_iter().flat_map(|it| self.services.retries_of(first, &it.retries));
         let is_holder = group.iter().any(|one| peer.lists.holds.contains(one));

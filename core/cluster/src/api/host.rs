@@ -275,7 +275,7 @@ impl CommandEnd {
         if let Self::NotStarted(why) = self {
             return Some(why.clone());
         }
-        self.failure(output).filter(|_| matches!(self, Self::Exited(126 | 127)))
+        if matches!(self, Self::Exited(126 | 127)) { self.failure(output) } else { None }
     }
 
     /// Why the command counts as failed, followed by its `output`; none for a success.

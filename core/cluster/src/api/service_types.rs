@@ -87,7 +87,7 @@ pub enum UnitState {
         /// Its [`Remark::detail`].
         detail: String,
     },
-    /// Its last start has failed, whoever has asked for that.
+    /// Its last start has failed, whether or not the daemon requested it.
     StartFailed {
         /// How.
         why: String,

@@ -83,7 +83,8 @@ impl Trial {
             .chain(self.config.holder_checks.iter().map(|one| &one.check))
             .find(|check| check.name == name)
         {
-            let (failure, cannot_run) = (failure_of(check, end, output), end.inability(output));
+            let failure = failure_of(check, end, output);
+            let cannot_run = end.inability(output);
             self.first_runs.insert(name, FirstRun { started: self.started, failure, cannot_run });
         }
     }

@@ -24,7 +24,8 @@ pub(super) struct Groups {
 
 impl Groups {
     pub(super) fn new(config: &Config) -> Self {
-        let (mut groups, mut by_name) = (Self::default(), BTreeMap::new());
+        let mut groups = Self::default();
+        let mut by_name = BTreeMap::new();
         for one in config.preferences() {
             let first = one.group.map(|name| *by_name.entry(name).or_insert(one.address));
             groups.firsts.extend(first.map(|first| (one.address, first)));

@@ -65,7 +65,8 @@ impl Evidence for Observer<'_> {
     }
 
     fn culprit(&self, node: Member, address: IpAddr) -> Option<IpAddr> {
-        self.groups.culprit(node, address).filter(|_| self.own_obstacle(node, address).is_none())
+        let culprit = self.groups.culprit(node, address)?;
+        self.own_obstacle(node, address).is_none().then_some(culprit)
     }
 
     fn prefers(&self, address: IpAddr, one: Member, other: Member) -> bool {
@@ -311,10 +312,12 @@ impl Moves {
             self.retract_unless_released(now, address, overview);
         }
         let was_found = !is_local && (self.outages.was_found(address) || unheard.is_some());
-        let after_outage = holder.filter(|_| self.absence.holder_seen(now, address, was_found));
+        let ends_outage = holder.is_some() && self.absence.holder_seen(now, address, was_found);
         self.with_history(now, overview, |history, evidence| {
             // Otherwise an address that is back on its last holder would seem never to have left.
-            if let Some(holder) = after_outage {
+            if let Some(holder) = holder
+                && ends_outage
+            {
                 history.observe(arrived, (address, None), is_local, evidence);
                 history.confirm_release(address, holder);
             }

@@ -321,11 +321,13 @@ fn name_stall(entry: &mut Entry, reason: &Reason, overview: &Overview<'_>) {
     let peer = overview.peers.get(at);
     let stall = match peer {
         Some(peer) => peer.details.as_ref().and_then(|(details, _)| details.last_stall),
-        None => overview.pace.last_stall().filter(|_| at == overview.settings.endpoint.ip()),
+        None if at == overview.settings.endpoint.ip() => overview.pace.last_stall(),
+        None => None,
     };
     let Some(Stall { ended, length, tolerated }) = stall else { return };
     let Some(ended) = peer.map_or(Some(Instant(ended)), |peer| peer.local_time(ended)) else { return };
-    let (length, tolerated) = (Duration(length), Duration(tolerated));
+    let length = Duration(length);
+    let tolerated = Duration(tolerated);
     if ended.since(entry.began) <= length + REPORTED_WITHIN && entry.began.since(ended) <= REPORTED_WITHIN {
         entry.why = format!("{} {}", overview.settings.name_at(at), describe_stall(length, tolerated));
         // Its kernel answers until the lease ends.

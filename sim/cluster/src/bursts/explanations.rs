@@ -94,7 +94,8 @@ fn cluster(kind: &Kind, (nodes, has_witness): (u32, bool), networks: &str, is_gr
 
 /// For how long the client had no answer, each time that an address went from one host to another.
 fn gaps(history: &[Sighting]) -> Vec<(HostId, HostId, Duration)> {
-    let (mut gaps, mut last) = (Vec::new(), None);
+    let mut gaps = Vec::new();
+    let mut last = None;
     for (seen, next) in history.iter().zip(&history[1..]) {
         last = seen.by.map(|host| (host, next.at)).or(last);
         if let Some(((from, left), to)) =
@@ -153,7 +154,8 @@ fn is_true_downtime(kind: &Kind, entry: &MoveRecord, actual: Duration) -> bool {
 pub fn wrong_explanations(number: usize) -> Vec<String> {
     let kind = &KINDS[number / (4 * PLACES.len())];
     let (nodes, has_witness, victim) = PLACES[number / 4 % PLACES.len()];
-    let (networks, is_group) = (["1", "2"][number % 2], number / 2 % 2 == 1);
+    let networks = ["1", "2"][number % 2];
+    let is_group = number / 2 % 2 == 1;
     let setup = cluster(kind, (nodes, has_witness), networks, is_group);
     let mut player = settled(&setup).expect("its settings are valid");
     let mut burst = Burst { setup, faults: Vec::new(), end: SETTLED };

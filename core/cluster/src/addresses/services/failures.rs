@@ -126,7 +126,9 @@ impl Services {
 
     /// An operator moves an address here, which ends its back-off.
     pub(in crate::addresses) fn try_now(&mut self, now: Instant, address: IpAddr) {
-        if let Some(&group) = self.indices.get(&address).filter(|_| self.can_be_tried(address)) {
+        if let Some(&group) = self.indices.get(&address)
+            && self.can_be_tried(address)
+        {
             self.change_backoffs(group, |backoff| backoff.end(now));
             self.due = Some(now);
         }
@@ -196,7 +198,7 @@ impl Services {
                 is_slow: one.backoff.is_slow,
             })
         };
-        self.members().filter(|_| !self.forgets_failed_starts).filter_map(retry).collect()
+        if self.forgets_failed_starts { Vec::new() } else { self.members().filter_map(retry).collect() }
     }
 
     /// Those of a node's retries that concern an address.

@@ -45,10 +45,10 @@ impl HolderChecks {
         for config in configs {
             if self.0.iter().all(|check| check.config != *config) {
                 let (since, status, running) = Default::default();
-                let (name, probe) = (&config.check.name, &config.check.probe);
+                let check = &config.check;
                 let earlier = removed
                     .iter()
-                    .find(|it| (&it.config.check.name, &it.config.check.probe) == (name, probe));
+                    .find(|it| it.config.check.name == check.name && it.config.check.probe == check.probe);
                 let mut backoff = earlier.map(|it| it.backoff.clone()).unwrap_or_default();
                 backoff.reset(cx.now);
                 self.0.push(Check {

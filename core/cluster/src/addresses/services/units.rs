@@ -244,7 +244,7 @@ impl Unit {
             is_down: self.is_overdue || matches!(self.phase, Phase::Failed { .. }),
             cannot_start: self.stop_problem.is_some()
                 || self.is_unavailable && self.backoff.problem.is_some(),
-            remark: self.remark.as_ref().filter(|_| is_up).map(|(kind, detail)| (*kind, detail)),
+            remark: if is_up { self.remark.as_ref().map(|(kind, detail)| (*kind, detail)) } else { None },
         }
     }
 
