@@ -180,13 +180,13 @@ groups:
           summary: "A host of {{ $labels.job }} runs, but cannot join: {{ $labels.kind }}"
           description: "Its cluster key, its `nodes` or its release differ from the others'. `standin status` names the host and the remedy."
       - alert: StandinConfigurationDiffers
-        expr: max by (job, kind) (standin_problem{kind=~"config_differs|fewer_addresses|nodes_pending|former_partner|awaits_contact|not_voting|key_missing|timing_pending"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"config_differs|apply_unfinished|fewer_addresses|nodes_pending|former_partner|awaits_contact|not_voting|key_missing|timing_pending"}) > 0
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "A configuration change of {{ $labels.job }} is incomplete: {{ $labels.kind }}"
-          description: "Make the files identical on all hosts, and run `standin reload` on each. `standin status` shows what differs."
+          description: "`standin status` shows what differs. Run `standin apply` on the host that has the wanted files."
       - alert: StandinClaimFailing
         expr: max by (job) (standin_problem{kind="claim_failing"}) > 0
         for: 1m

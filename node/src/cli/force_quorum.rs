@@ -44,7 +44,7 @@ pub(crate) fn force_quorum(
             "{REFUSED}: the daemon on this host does not use a standin.toml"
         )));
     } else if client.is_read_only() {
-        return Err(Failure::no_daemon("permission denied: only root may force a quorum"));
+        return Err(Failure::no_daemon("permission denied: only root may force a quorum, so use `sudo`"));
     }
     let was_forced = before.majority == Some(true) && forced(&before).is_some();
     if !was_forced {

@@ -24,7 +24,7 @@ const CLOCKS_EQUAL: u64 = 1_000_000;
 /// So many nodes are asked at a time.
 const AT_ONCE: usize = 8;
 
-const DENIED: &str = "permission denied: only root may read recordings";
+const DENIED: &str = "permission denied: only root may read recordings, so use `sudo`";
 
 /// A node that may have recordings.
 #[derive(Debug)]

@@ -77,12 +77,12 @@ pub(crate) fn advice(status: &Status) -> Option<String> {
     let names = joined(status.nodes_lacking_key().map(NodeStatus::name), ", ");
     if !names.is_empty() {
         return Some(format!(
-            "Key: still missing on node {names}. Copy {file} there, and run `standin reload` there."
+            "Key: still missing on node {names}. Run `standin apply` here, or copy {file} there and run `standin reload`."
         ));
     }
     let mut others = status.nodes.iter().filter(|node| node.number != status.this_node);
     let all_have_it = others.all(|node| key.peers.get(&node.address) == Some(&PeerKey::This));
     (key.accept_without_key && all_have_it).then(|| {
-        "Key: all nodes have it. Remove `accept-without-key` from standin.toml, and run `standin reload` on each.".into()
+        "Key: all nodes have it. Remove `accept-without-key` from standin.toml, and run `standin apply`, or `standin reload` on each.".into()
     })
 }

@@ -77,7 +77,7 @@ fn step(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<String>
     } else if *problem == (Problem::Drained { seconds_left: None }) {
         format!("after the maintenance, run `standin undrain {}`", nodes::short(status, node.number))
     } else if *problem == Problem::FewerAddresses {
-        "copy the current standin.toml, and run `standin reload` there".into()
+        "run `standin apply` on a host that has the current standin.toml, or copy that and run `standin reload` there".into()
     } else if *problem == Problem::Starting {
         "wait for the first results of the checks".into()
     } else {

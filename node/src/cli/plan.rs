@@ -5,7 +5,9 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::json;
-use standin_core::cluster::{PlannedWait, Renumbering, Status, plan as place, planned_waits, summarise};
+use standin_core::cluster::{
+    Config, PlannedWait, Renumbering, Status, plan as place, planned_waits, summarise,
+};
 
 use super::failure::{Failure, Outcome, WELL};
 use super::preflight::{self, health};
@@ -16,7 +18,26 @@ use crate::cluster::{self, sources};
 use crate::os::instance;
 
 /// The node of each floating address, by its own address: another file may number the nodes differently.
-type Holders = BTreeMap<IpAddr, Option<IpAddr>>;
+pub(super) type Holders = BTreeMap<IpAddr, Option<IpAddr>>;
+
+pub(super) fn holders(status: &Status) -> Holders {
+    let address_of = |node: u32| status.node(node).map(|node| node.address);
+    status.addresses.iter().map(|one| (one.address, one.node.and_then(address_of))).collect()
+}
+
+/// The holders once all nodes of a cluster in this state have loaded `config`.
+pub(super) fn planned_holders(config: &Config, status: &Status) -> Holders {
+    let mut then = place(config, status);
+    // Without heartbeats, nothing is taken from a partner whose beacons hold it.
+    for node in status.nodes.iter().filter(|node| beacons::serves_unheard(status, node)) {
+        if config.beacons && config.nodes.contains(&node.address) {
+            for address in status.served_by(node.number) {
+                then.entry(address).and_modify(|holder| *holder = Some(node.address));
+            }
+        }
+    }
+    then
+}
 
 /// Compares the file with the running cluster. Nothing is changed.
 pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_json: bool) -> Outcome {
@@ -28,35 +49,29 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     let describe =
         |node: &IpAddr| name_of(node).map_or_else(|| node.to_string(), |name| format!("{name} ({node})"));
     let address_of = |node: u32| status.node(node).map(|node| node.address);
-    let now: Holders =
-        status.addresses.iter().map(|one| (one.address, one.node.and_then(address_of))).collect();
+    let now = holders(status);
     let in_file = Host::read().ok().and_then(|host| file.role_of(&host).node);
     let own = address_of(status.this_node).filter(|_| status.config_file.is_some());
     let renumbering = own.and_then(|own| Renumbering::of(own, in_file, &config));
     let serves = in_file.is_some_and(|node| !config.only_votes(node));
     let checks = if serves {
-        health::run(&file.own_part(in_file), Some(status), run_commands)
+        health::run(&file.own_part(in_file), Some(status), |_| run_commands)
     } else {
         health::skip(&file)
     };
     let mut warnings = preflight::address_warnings(path, &file, status);
     warnings.extend(sources::ignored_file_warnings(path));
     warnings.extend(checks.iter().flat_map(health::CheckResult::warnings));
-    let with_results = health::with_results(status, &checks);
-    let mut then = place(&config, &with_results);
+    let mut with_results = status.clone();
+    for check in &checks {
+        health::set_result(&mut with_results, status.this_node, &check.name, check.up);
+    }
+    let mut then = planned_holders(&config, &with_results);
     if renumbering.is_some()
         && !status.nodes.iter().any(|node| node.up && config.nodes.contains(&node.address))
     {
         // The old nodes keep serving until one has restarted at its new address.
         then.iter_mut().for_each(|(address, holder)| *holder = now.get(address).copied().flatten());
-    }
-    // Without heartbeats, nothing is taken from a partner whose beacons hold it.
-    for node in status.nodes.iter().filter(|node| beacons::serves_unheard(status, node)) {
-        for address in
-            status.served_by(node.number).filter(|_| config.beacons && config.nodes.contains(&node.address))
-        {
-            then.entry(address).and_modify(|holder| *holder = Some(node.address));
-        }
     }
     let waits = planned_waits(&config, &with_results, &then);
     let all: BTreeSet<_> = now.keys().chain(then.keys()).copied().collect();

@@ -26,7 +26,7 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
     let file = read_config(Path::new(path))?;
     let address_warnings = super::preflight::address_warnings(Path::new(path), &file, &before);
     if client.is_read_only() {
-        return Err(Failure::no_daemon("permission denied: only root may reload"));
+        return Err(Failure::no_daemon("permission denied: only root may reload, so use `sudo`"));
     }
     let request = if force { Request::ForceReload } else { Request::Reload };
     let Response::Reloaded { errors, needs_restart } = client.request(&request, "not reloaded")? else {

@@ -18,7 +18,7 @@ use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
 use super::{
     apply, check, demo, drain, examples, help, import_command, incident, init, key, move_address, pause,
-    plan, rehearse, reload, replay, status, watch, why,
+    plan, rehearse, reload, replay, status, table, watch, why,
 };
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
@@ -263,6 +263,21 @@ pub fn main() -> ExitCode {
     }
 }
 
+/// Whether nothing is lost if a command ends halfway. The demo's hosts end with it.
+const fn only_prints(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Status { .. }
+            | Command::Addresses
+            | Command::Watch
+            | Command::Why { .. }
+            | Command::Check(_)
+            | Command::Plan { .. }
+            | Command::Import { output: None, .. }
+            | Command::Demo(_)
+    )
+}
+
 fn run(arguments: &Arguments) -> Outcome {
     let json = arguments.json;
     let client = || Client::open(arguments.socket.as_deref());
@@ -271,6 +286,9 @@ fn run(arguments: &Arguments) -> Outcome {
         manual::write(command(), folder).map_err(Failure::refused)?;
     }
     let Some(command) = &arguments.command else { return Ok(WELL) };
+    if only_prints(command) {
+        table::end_with_output();
+    }
     match command {
         Command::Init(args) => init::init(args, arguments.socket.as_deref(), json),
         Command::Apply(args) => apply::apply(args, json || arguments.socket.is_some()),

@@ -4,11 +4,29 @@ use std::fmt::Display;
 use std::io::{self, Write as _};
 use std::iter::once;
 use std::process::exit;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
+use super::failure::{OUT, WELL};
 use super::terminal::{self, Colour};
 use super::wrap::{self, Break};
 use crate::os::instance;
+
+/// Whether the command has nothing to do but print.
+static ONLY_PRINTS: AtomicBool = AtomicBool::new(false);
+/// Why a line could not be written.
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
+
+/// From now on the process ends when its output fails. Any other command has to finish its work.
+pub(super) fn end_with_output() {
+    ONLY_PRINTS.store(true, Ordering::Relaxed);
+}
+
+/// Whether a line could not be written.
+pub(super) fn has_lost_output() -> bool {
+    WRITE_ERROR.get().is_some()
+}
 
 /// Rows of words below their titles, as wide as they have to be. Only a terminal gets wrapped lines.
 pub(crate) fn print<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
@@ -89,13 +107,22 @@ pub(super) fn sentence(text: impl Display) {
     if terminal::is_terminal() { item(text) } else { say(text) }
 }
 
-/// A line. Its reader may go away (`| head`): that is the end, and no error.
+/// A line. Its reader may go away (`| head`), which is no error.
 pub(crate) fn say(line: impl Display) {
     write_lines(&[instance::in_commands(line.to_string())]);
 }
 
 fn write_lines(lines: &[String]) {
-    if lines.iter().any(|line| writeln!(io::stdout(), "{line}").is_err()) {
-        exit(0);
+    if has_lost_output() {
+        return;
     }
+    let Err(error) = lines.iter().try_for_each(|line| writeln!(io::stdout(), "{line}")) else { return };
+    let has_no_reader = error.kind() == io::ErrorKind::BrokenPipe;
+    if !has_no_reader {
+        let _ = writeln!(io::stderr(), "standin: cannot write to standard output: {error}");
+    }
+    if ONLY_PRINTS.load(Ordering::Relaxed) {
+        exit(if has_no_reader { WELL } else { OUT }.into());
+    }
+    let _ = WRITE_ERROR.set(error);
 }

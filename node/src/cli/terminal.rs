@@ -45,6 +45,9 @@ pub(super) fn confirm(question: &str, refused: &str) -> Outcome<()> {
             "{refused}: there is no terminal to ask on; confirm with `--yes`"
         )));
     }
+    if super::table::has_lost_output() {
+        return Err(Failure::refused(format!("{refused}: what is to be confirmed could not be shown")));
+    }
     let _ = write!(io::stderr(), "{question} [y/N] ");
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).map_err(|error| Failure::refused(format!("{refused}: {error}")))?;

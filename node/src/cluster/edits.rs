@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::file::reader::parse_sources;
 use super::file::sources::{self, Source, Sources};
-use super::{ClusterFile, next_start};
+use super::{ClusterFile, next_start, unfinished_apply};
 use crate::os::blocking::on_file;
 use crate::os::mutex::lock;
 use crate::runtime::cluster_key::Label;
@@ -41,6 +41,7 @@ pub(super) struct Edits(Rc<State>);
 struct State {
     active: RefCell<Option<Arc<Baseline>>>,
     edit: RefCell<Option<Edit>>,
+    is_apply_abandoned: Cell<bool>,
     turn: tokio::sync::Mutex<()>,
     /// What the machine has last been told as [`Fact::CannotRestart`].
     obstacle: RefCell<Option<String>>,
@@ -52,8 +53,8 @@ struct State {
 impl Edits {
     /// Starts to poll.
     pub(super) fn start(facts: UnboundedSender<Fact>) -> Self {
-        let (active, edit, turn, obstacle, began) = Default::default();
-        let edits = Self(Rc::new(State { active, edit, turn, obstacle, facts, began }));
+        let (active, edit, is_apply_abandoned, turn, obstacle, began) = Default::default();
+        let edits = Self(Rc::new(State { active, edit, is_apply_abandoned, turn, obstacle, facts, began }));
         let polled = edits.clone();
         spawn_local(async move {
             loop {
@@ -83,6 +84,9 @@ impl Edits {
         if let Some(edit) = &*self.0.edit.borrow() {
             edit.add_to(status, SystemTime::now());
         }
+        if self.0.is_apply_abandoned.get() {
+            status.warnings.push(Warning::ApplyUnfinished);
+        }
         // The machine may not have got the fact yet.
         if let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) {
             own.cannot_restart.clone_from(&self.0.obstacle.borrow());
@@ -101,11 +105,13 @@ impl Edits {
         let Some(baseline) = self.0.active.borrow().clone() else { return };
         self.0.began.set(Some(Instant::now()));
         let moved = Arc::clone(&baseline);
-        let found = on_file(&baseline.sources.main.path, move |_| (moved.compare(), moved.obstacle())).await;
+        let read = move |_: &Path| (moved.compare(), moved.obstacle(), unfinished_apply::is_abandoned());
+        let found = on_file(&baseline.sources.main.path, read).await;
         self.0.began.set(None);
         // A reload in the meantime makes the result obsolete.
         if self.0.active.borrow().as_ref().is_some_and(|active| Arc::ptr_eq(active, &baseline)) {
-            let (edit, obstacle) = found.unwrap_or_default();
+            let (edit, obstacle, is_apply_abandoned) = found.unwrap_or_default();
+            self.0.is_apply_abandoned.set(is_apply_abandoned);
             self.0.edit.replace(edit);
             if self.0.obstacle.replace(obstacle.clone()) != obstacle {
                 let _ = self.0.facts.send(Fact::CannotRestart(obstacle));

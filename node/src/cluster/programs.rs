@@ -1,14 +1,14 @@
 //! Whether the command of a check, hook or claim could run on this host, found without running it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use standin_core::cluster::ProgramProbe;
+use standin_core::cluster::{Probe, ProgramProbe};
 
-use super::file::check_commands::of_shell;
+use super::file::check_commands::{of_probe, of_shell};
 use super::{ClusterFile, Commands};
 
 /// The shell knows its keywords, builtins and `PATH`, but accepts any path that exists.
@@ -38,15 +38,68 @@ pub(super) fn defect(command: &ProgramProbe) -> Option<String> {
         true => command.words.first()?.split_whitespace().collect(),
         false => command.words.iter().map(String::as_str).collect(),
     };
-    let launches = |word: &str| {
-        LAUNCHERS.iter().any(|name| Path::new(word).ends_with(name)) || word.starts_with(char::is_numeric)
-    };
     let script = words.into_iter().find(|word| !launches(word))?;
     (script.starts_with('/') && script.chars().all(is_plain) && !Path::new(script).exists())
         .then(|| format!("{script} is missing here (expected the path of a program or script)"))
 }
 
+/// The paths below a directory that a command names. Each comes with whether the command certainly runs it.
+fn named_paths(command: &ProgramProbe, directory: &Path) -> Vec<(String, bool)> {
+    let mut lists: Vec<Vec<&str>> = Vec::new();
+    if !command.shell {
+        lists.push(command.words.iter().map(String::as_str).collect());
+    }
+    // An argument may be a text for a shell too.
+    for text in command.words.iter().filter(|word| command.shell || !word.starts_with('/')) {
+        let simple_commands = text.split(['|', '&', ';', '(', '`', '\n']);
+        lists.extend(
+            simple_commands
+                .map(|one| one.split(|letter| !is_plain(letter)).filter(|word| !word.is_empty()).collect()),
+        );
+    }
+    let mut paths = Vec::new();
+    for (number, words) in lists.iter().enumerate() {
+        let is_command = command.shell || number == 0;
+        let program = words.iter().position(|word| !launches(word) && ![".", "source"].contains(word));
+        for (at, word) in words.iter().enumerate() {
+            let is_below = Path::new(word).parent().is_some_and(|parent| parent.starts_with(directory));
+            if is_below && word.split('/').skip(1).all(|part| !["", ".", ".."].contains(&part)) {
+                paths.push(((*word).to_owned(), is_command && program == Some(at)));
+            }
+        }
+    }
+    paths
+}
+
+/// The paths below a directory that a check's command names.
+pub(crate) fn paths_of_probe(probe: &Probe, directory: &Path) -> Vec<String> {
+    let paths = of_probe(probe).map(|command| named_paths(&command, directory)).unwrap_or_default();
+    paths.into_iter().map(|(path, _)| path).collect()
+}
+
+fn launches(word: &str) -> bool {
+    LAUNCHERS.iter().any(|name| Path::new(word).ends_with(name)) || word.starts_with(char::is_numeric)
+}
+
 impl ClusterFile {
+    /// The paths below a directory that checks, hooks and claims name. Each comes with whether one certainly runs it.
+    pub(crate) fn named_paths(&self, directory: &Path) -> BTreeMap<String, bool> {
+        let Commands { address_up, address_down, start, unfit, fit, node_lost, own_up, own_down, .. } =
+            &self.commands;
+        let general = [address_up, address_down, start, unfit, fit, node_lost].into_iter().flatten();
+        let hooks: BTreeSet<_> = general.chain(own_up.values()).chain(own_down.values()).collect();
+        let config = self.to_config();
+        let checks = config.checks.iter().chain(config.holder_checks.iter().map(|one| &one.check));
+        let mut commands: Vec<_> = hooks.into_iter().map(|hook| of_shell(hook.clone())).collect();
+        commands.extend(checks.filter_map(|check| of_probe(&check.probe)));
+        commands.extend(self.claims.values().cloned());
+        let mut paths = BTreeMap::new();
+        for (path, is_run) in commands.iter().flat_map(|command| named_paths(command, directory)) {
+            *paths.entry(path).or_default() |= is_run;
+        }
+        paths
+    }
+
     /// The hooks that cannot run on this host. A witness runs only those that concern no address. Blocks.
     pub(crate) fn hook_warnings(&self, is_witness: bool) -> Vec<String> {
         let Commands { address_up, address_down, start, unfit, fit, node_lost, own_up, own_down, .. } =
@@ -86,7 +139,7 @@ pub(super) fn is_runnable(program: &str) -> bool {
     shell_accepts(&["-c", FIND_PROGRAM, "sh", program])
 }
 
-fn is_plain(letter: char) -> bool {
+pub(crate) fn is_plain(letter: char) -> bool {
     letter.is_alphanumeric() || "/._-+".contains(letter)
 }
 
@@ -104,4 +157,31 @@ pub(super) fn shell_accepts(arguments: &[&str]) -> bool {
     // As under systemd.
     shell.args(arguments).current_dir("/").stdin(Stdio::null());
     shell.output().map_or(true, |output| output.status.success())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_names_the_scripts_that_it_runs_and_other_files() {
+        let named = |command: &ProgramProbe| {
+            let paths = named_paths(command, Path::new("/s")).into_iter();
+            paths
+                .map(|(path, is_run)| if is_run { format!("run {path}") } else { path })
+                .collect::<Vec<_>>()
+                .join(", ")
+        };
+        for (text, expected) in [
+            ("/s/check.sh --password-file=/s/password", "run /s/check.sh, /s/password"),
+            ("test ! -e /s/off && timeout 2 sh '/s/d/check'", "/s/off, run /s/d/check"),
+            (". /s/library; x=$(/s/role)", "run /s/library, run /s/role"),
+            ("/s/../etc/shadow /s /s/ /st/a /opt/s/a", ""),
+        ] {
+            assert_eq!(named(&of_shell(text.into())), expected, "{text}");
+        }
+        let mut program = ProgramProbe::default();
+        program.words = vec!["/s/my check".into(), "--list=/s/list".into()];
+        assert_eq!(named(&program), "run /s/my check, /s/list");
+    }
 }

@@ -103,7 +103,7 @@ fn programs_read_watch_and_command_a_cluster_through_its_sockets() {
         assert_eq!(
             watcher.ask(request)["reason"],
             "permission denied: this socket is read-only, and only root may \
-            change the cluster"
+            change the cluster, so use `sudo`"
         );
     }
     assert_eq!(watcher.ask(json!({ "command": "watch" }))["status"]["nodes"][1]["problems"], json!([]));

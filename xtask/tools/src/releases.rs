@@ -14,13 +14,21 @@ const BUILDS: &str = "STANDIN_RELEASES";
 
 /// Builds the releases that are missing.
 pub fn run(root: &Path) -> i32 {
-    let builds = env::var_os(BUILDS).map_or_else(|| crate::target(root).join("releases"), PathBuf::from);
-    for commit in RELEASES.into_iter().filter(|commit| !builds.join(commit).join("standind").exists()) {
-        if let Err(why) = build_release(root, commit, &builds) {
-            return Failure::cannot_run(format!("release {commit}: {why}")).print();
+    for commit in RELEASES {
+        if let Err(why) = programs(root, commit) {
+            return Failure::cannot_run(why).print();
         }
     }
     0
+}
+
+/// The directory with the programs of a release. Builds them if they are missing.
+pub(crate) fn programs(root: &Path, commit: &str) -> Result<PathBuf, String> {
+    let builds = env::var_os(BUILDS).map_or_else(|| crate::target(root).join("releases"), PathBuf::from);
+    if !builds.join(commit).join("standind").exists() {
+        build_release(root, commit, &builds).map_err(|why| format!("release {commit}: {why}"))?;
+    }
+    Ok(builds.join(commit))
 }
 
 fn build_release(root: &Path, commit: &str, builds: &Path) -> Result<(), String> {

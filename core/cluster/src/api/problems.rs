@@ -109,8 +109,8 @@ problems! {
             node: NodeName,
         } => "another device, {mac}, answers for {address}, which node {node} serves: find it, and remove the address there";
         /// The cluster has not committed the `nodes` of this node's file.
-        "nodes_pending" NodesPending => "the `nodes` of standin.toml are not active yet: run `standin reload` on every host that \
-            has the file";
+        "nodes_pending" NodesPending => "the `nodes` of standin.toml are not active yet: run `standin apply` here, or \
+            `standin reload` on every host that has the file";
         /// The addresses of a group are on several nodes.
         "group_split" GroupSplit {
             /// The group.
@@ -125,8 +125,8 @@ problems! {
             node: NodeName,
             /// The sections that differ.
             sections: Vec<String>,
-        } => "node {node} uses a different standin.toml from this host ({}): make the files identical, then run \
-            `standin reload` on both",
+        } => "node {node} uses a different standin.toml from this host ({}): run `standin apply` on the host where it was \
+            edited last, or copy it by hand and run `standin reload`",
             sections.join(", ");
         /// This node's configuration on disk differs from the active one, in more than comments and layout. The driver
         /// adds this to a status, since the machine reads no files.
@@ -136,7 +136,7 @@ problems! {
             /// Whether the configuration on disk can be read, and has no errors.
             valid: bool,
         } => "{file} has changed on this host and was not reloaded: {}",
-            if *valid { "run `standin reload`" } else { "a reload would fail, and `standin check` shows why" };
+            if *valid { "run `standin apply` here, or `standin reload`" } else { "a reload would fail, and `standin check` shows why" };
         /// A node that is being added has no vote yet.
         "not_voting" NotVoting {
             /// That node.
@@ -405,5 +405,8 @@ problems! {
         /// This node has started without beacons, and its file adds nodes to the pair that it has stored. It has heard none of them.
         "awaits_contact" AwaitsContact => "this node serves nothing until it hears another, because its file adds nodes to its \
             stored pair, and without beacons it cannot see whether they serve: let their heartbeats pass";
+        /// `standin apply` has begun on this host, and has ended before its last step. The driver adds this to a status.
+        "apply_unfinished" ApplyUnfinished => "`standin apply` has not finished on this host, so the hosts may have different \
+            files or an old key: run the same command here again";
     }
 }

@@ -1,26 +1,25 @@
 //! A host's configuration and key on disk, as `apply` replaces them.
 
-use std::fs::{self, DirBuilder, File, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{
-    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
-};
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use nix::fcntl::Flock;
 use standin_core::text::decode;
 
-use super::files::Files;
-use super::protocol::{SILENCE_MAX, Secret};
-use crate::cluster::sources;
+use super::extras::{Access, Extras, own_directory, path_of};
+use super::files::{Files, MAIN};
+use super::previous::{self, Previous};
+use super::protocol::{SILENCE_MAX, Secret, label};
+use super::script_store::ScriptStore;
+use super::staging::{Staging, at, create_directory, narrow};
+use crate::cluster::sources::{self, IN_FORCE};
 use crate::os::{instance, lockfile};
-use crate::runtime::cluster_key::key_file;
+use crate::runtime::cluster_key::{Label, key_file};
 use crate::runtime::jobs::files::read_now;
 
-/// In the state directory: a directory for each run, with the files that it has replaced.
-pub(super) const PREVIOUS: &str = "previous";
 /// An interrupted run may still be finishing its last step.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -31,17 +30,17 @@ pub(super) struct Disk {
     /// As they were read or written last.
     files: Files,
     active: Option<Files>,
-    /// Where the previous files are, once they have been saved.
-    backup: Option<PathBuf>,
-}
-
-pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> String {
-    move |error| format!("{}: {error}", path.display())
+    /// All keys that this host has had during this run.
+    secrets: Vec<Secret>,
+    previous: Previous,
+    /// Whether this run has replaced anything.
+    has_changed: bool,
+    pub(super) scripts: ScriptStore,
 }
 
 /// Keeps other runs of `apply` and `init` away from this host.
 pub(super) fn lock() -> Result<Flock<File>, String> {
-    let directory = Path::new(instance::CONFIG).parent().expect("the path is absolute");
+    let directory = own_directory();
     create_directory(directory, 0o755)?;
     let start = Instant::now();
     loop {
@@ -59,11 +58,6 @@ pub(super) fn lock() -> Result<Flock<File>, String> {
     }
 }
 
-/// Whether any of the files is hidden from other users, as one with a password in a command should be.
-pub(super) fn is_private(files: &Files, main: &Path) -> bool {
-    files.at(main).any(|(path, _)| path.metadata().is_ok_and(|file| file.mode() & 0o004 == 0))
-}
-
 impl Disk {
     /// `active_key` is the key file of the running daemon.
     pub(super) fn open(
@@ -79,7 +73,20 @@ impl Disk {
             .and_then(|file| file.key_file)
             .filter(|path| key_file::read(path).is_ok());
         let key_file = named.unwrap_or_else(|| active_key.unwrap_or(instance::key_file()).into());
-        Ok(Self { _lock: lock, config_file, key_file, files, active, backup: None })
+        // Even if their file has a wrong mode or owner.
+        let bytes = if key_file.is_file() { read_now(&key_file).unwrap_or_default() } else { Vec::new() };
+        let secrets = key_file::parse(&decode(&bytes)).unwrap_or_default();
+        Ok(Self {
+            _lock: lock,
+            config_file,
+            key_file,
+            files,
+            active,
+            secrets,
+            previous: Previous::new(),
+            has_changed: false,
+            scripts: ScriptStore::default(),
+        })
     }
 
     pub(super) fn config_file(&self) -> &Path {
@@ -90,11 +97,28 @@ impl Disk {
         &self.files
     }
 
-    /// The keys, even if their file has a wrong mode or owner, and whether a daemon would accept it.
-    pub(super) fn keys(&self) -> (Vec<Secret>, bool) {
-        let bytes = self.key_file.is_file().then(|| read_now(&self.key_file).ok()).flatten();
-        let keys = key_file::parse(&decode(&bytes.unwrap_or_default())).unwrap_or_default();
-        (keys, key_file::read(&self.key_file).is_ok())
+    /// When one of the files was last written, in seconds since 1970.
+    pub(super) fn modified(&self) -> Option<i64> {
+        self.files.at(&self.config_file).filter_map(|(path, _)| Some(fs::metadata(path).ok()?.mtime())).max()
+    }
+
+    /// At first these are the keys on disk.
+    pub(super) fn secrets(&self) -> &[Secret] {
+        &self.secrets
+    }
+
+    pub(super) fn secret(&self, wanted: Label) -> Result<Secret, String> {
+        let found = self.secrets.iter().find(|secret| label(secret) == wanted);
+        found.copied().ok_or_else(|| "it lacks a key that it should have".into())
+    }
+
+    pub(super) fn learn(&mut self, secrets: &[Secret]) {
+        self.secrets.extend(secrets);
+    }
+
+    /// Whether a daemon would accept the key file.
+    pub(super) fn is_key_usable(&self) -> bool {
+        key_file::read(&self.key_file).is_ok()
     }
 
     /// Fails if `key-file` names a file that exists, and is not known to be this daemon's key.
@@ -108,139 +132,99 @@ impl Disk {
         Ok(())
     }
 
-    /// Replaces what differs. Without `keys`, the key file stays.
-    pub(super) fn install(&mut self, files: &Files, is_private: bool, keys: &[Secret]) -> Result<(), String> {
+    /// Replaces what differs: all of it, or nothing if a file cannot be written. Without `keys`, the key file stays.
+    pub(super) fn install(
+        &mut self,
+        files: &Files,
+        extras: &Extras,
+        is_private: bool,
+        keys: &[Label],
+    ) -> Result<(), String> {
         if Files::read(&self.config_file)? != self.files {
             return Err("its configuration has just been edited, and was left as it is".into());
         }
-        self.save_previous()?;
-        if !keys.is_empty() {
-            if let Some(path) = files.parse(&self.config_file).ok().and_then(|file| file.key_file) {
-                self.check_key_file(&path)?;
-                self.key_file = path;
+        let staging = self.stage(files, extras, is_private, keys).map_err(|why| {
+            if !self.has_changed {
+                self.previous.discard();
             }
-            if key_file::secrets(&self.key_file).ok().as_deref() != Some(keys) {
-                self.save_key()?;
-                key_file::store(&resolved(&self.key_file), keys)?;
-            }
-        }
-        let written = self.write_changes(files, is_private);
+            format!("{why}; no file was replaced there")
+        })?;
+        self.has_changed = true;
+        let committed = staging.commit();
         self.files = Files::read(&self.config_file)?;
-        written
-    }
-
-    fn write_changes(&self, files: &Files, is_private: bool) -> Result<(), String> {
-        let before: Vec<_> = self.files.at(&self.config_file).collect();
-        for (path, text) in files.at(&self.config_file).filter(|one| !before.contains(one)) {
-            replace(&resolved(&path), text, is_private)?;
-        }
-        for name in self.files.fragments.keys().filter(|name| !files.fragments.contains_key(*name)) {
-            let path = sources::directory(&self.config_file).join(name);
-            fs::remove_file(&path).map_err(at(&path))?;
-        }
+        committed?;
+        self.previous.prune();
         Ok(())
     }
 
-    /// Copies the files, once. If they have been edited since the last reload, the active ones go into `active`.
-    fn save_previous(&mut self) -> Result<PathBuf, String> {
-        if let Some(directory) = &self.backup {
-            return Ok(directory.clone());
+    fn stage(
+        &mut self,
+        files: &Files,
+        extras: &Extras,
+        is_private: bool,
+        keys: &[Label],
+    ) -> Result<Staging, String> {
+        if !self.has_changed {
+            self.save_configuration()?;
         }
-        let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
-        let directory = instance::state_directory().join(PREVIOUS).join(time);
-        create_directory(instance::state_directory(), 0o755)?;
-        create_directory(&directory, 0o700)?;
-        write_all(&self.files, &directory.join("standin.toml"))?;
-        if let Some(active) = self.active.as_ref().filter(|active| **active != self.files) {
-            write_all(active, &directory.join("active/standin.toml"))?;
+        let mut staging = Staging::default();
+        // Modes come first, because a directory may be what protects a new file. A parent sorts before its content.
+        for (name, access) in &extras.access {
+            let Some(path) = path_of(name, &self.config_file) else { continue };
+            if path.exists() {
+                narrow(&path, access)?;
+            } else if access.is_directory {
+                staging.directory(&path, access)?;
+            }
         }
-        Ok(self.backup.insert(directory).clone())
+        self.scripts.stage(&mut staging, extras, &self.previous)?;
+        if !keys.is_empty() {
+            self.stage_keys(&mut staging, files, keys)?;
+        }
+        for ((name, text), (path, _)) in files.named().zip(files.at(&self.config_file)) {
+            let bytes = extras.bytes(&name, text);
+            if read_now(&path).is_ok_and(|on_disk| on_disk == bytes) {
+                continue;
+            }
+            let existing = fs::metadata(&path).map_or(0o644, |file| file.mode() & 0o777);
+            let fallback = Access::with_mode(if is_private { existing & 0o770 } else { existing });
+            staging.file(&path, bytes, extras.access.get(&name).unwrap_or(&fallback))?;
+        }
+        for name in self.files.fragments.keys().filter(|name| !files.fragments.contains_key(*name)) {
+            staging.remove(sources::directory(&self.config_file).join(name));
+        }
+        Ok(staging)
     }
 
-    fn save_key(&mut self) -> Result<(), String> {
-        let copy = self.save_previous()?.join("key");
-        if self.key_file.is_file() && !copy.exists() {
-            fs::copy(&self.key_file, &copy).map_err(at(&copy))?;
+    fn stage_keys(&mut self, staging: &mut Staging, files: &Files, keys: &[Label]) -> Result<(), String> {
+        if let Some(path) = files.parse(&self.config_file).ok().and_then(|file| file.key_file) {
+            self.check_key_file(&path)?;
+            self.key_file = path;
+        }
+        let secrets = keys.iter().map(|key| self.secret(*key)).collect::<Result<Vec<_>, _>>()?;
+        if key_file::secrets(&self.key_file).is_ok_and(|on_disk| on_disk == secrets) {
+            return Ok(());
+        }
+        self.previous.save(&self.key_file, previous::KEY)?;
+        staging.secret(&self.key_file, key_file::to_text(&secrets).as_bytes())
+    }
+
+    /// If the files have been edited since the last reload, the active ones go into `active`.
+    fn save_configuration(&self) -> Result<(), String> {
+        let save = |files: &Files, main: &Path, copy: &Path| {
+            let mut paths = files.at(main).zip(files.at(copy));
+            paths.try_for_each(|((path, _), (name, _))| self.previous.save(&path, name))
+        };
+        save(&self.files, &self.config_file, Path::new(MAIN))?;
+        if let Some(active) = self.active.as_ref().filter(|active| **active != self.files) {
+            save(active, &instance::run_directory().join(IN_FORCE), &Path::new("active").join(MAIN))?;
         }
         Ok(())
     }
 
     /// Moves a file of the state directory to the previous ones.
     pub(super) fn put_aside(&mut self, path: &Path) -> Result<(), String> {
-        fs::rename(path, self.save_previous()?.join(path.file_name().unwrap_or_default())).map_err(at(path))
-    }
-}
-
-/// A symbolic link stays, and its target is replaced.
-fn resolved(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| path.into())
-}
-
-fn create_directory(path: &Path, mode: u32) -> Result<(), String> {
-    DirBuilder::new().recursive(true).mode(mode).create(path).map_err(at(path))
-}
-
-fn write_all(files: &Files, main: &Path) -> Result<(), String> {
-    files.at(main).try_for_each(|(path, text)| replace(&path, text, true))
-}
-
-/// Replaces a file atomically and durably. It keeps its owner and mode, except that other users cannot read a private one.
-pub(super) fn replace(path: &Path, text: &str, is_private: bool) -> Result<(), String> {
-    let directory = path.with_file_name("");
-    let new = path.with_file_name(".standin-apply");
-    create_directory(&directory, 0o755)?;
-    let before = path.metadata().ok();
-    let mode =
-        before.as_ref().map_or(0o644, |file| file.mode() & 0o777) & if is_private { 0o770 } else { 0o777 };
-    let _ = fs::remove_file(&new);
-    let write = || {
-        let mut file = File::options().write(true).create_new(true).mode(0o600).open(&new)?;
-        file.write_all(text.as_bytes())?;
-        if let Some(before) = &before {
-            fchown(&file, Some(before.uid()), Some(before.gid()))?;
-        }
-        file.set_permissions(Permissions::from_mode(mode))?;
-        file.sync_all()?;
-        fs::rename(&new, path)
-    };
-    write().inspect_err(|_| drop(fs::remove_file(&new))).map_err(at(path))?;
-    // Not every file system can synchronise a directory.
-    let _ = File::open(directory).and_then(|directory| directory.sync_all());
-    Ok(())
-}
-
-/// Files in a private directory, for as long as they are checked.
-pub(super) struct Copy {
-    directory: PathBuf,
-    main: PathBuf,
-}
-
-impl Copy {
-    pub(super) fn new(files: &Files) -> Result<Self, String> {
-        let directory = PathBuf::from(format!("/run/standin-apply.{}", std::process::id()));
-        let _ = fs::remove_dir_all(&directory);
-        create_directory(&directory, 0o700)?;
-        let copy = Self { main: directory.join("standin.toml"), directory };
-        write_all(files, &copy.main)?;
-        Ok(copy)
-    }
-
-    pub(super) fn main(&self) -> &Path {
-        &self.main
-    }
-
-    /// Replaces its paths in a message by those beside the real main file.
-    pub(super) fn in_message(&self, text: &str, real: &Path) -> String {
-        let text = text.replace(&*self.main.to_string_lossy(), &real.to_string_lossy());
-        text.replace(
-            &*sources::directory(&self.main).to_string_lossy(),
-            &sources::directory(real).to_string_lossy(),
-        )
-    }
-}
-
-impl Drop for Copy {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.directory);
+        self.has_changed = true;
+        fs::rename(path, self.previous.place(path.file_name().unwrap_or_default())?).map_err(at(path))
     }
 }

@@ -6,9 +6,12 @@ use std::time::{Duration, Instant};
 
 use standin_core::cluster::{PeerKey, Status};
 
+use super::copies::Copies;
+use super::extras::Extras;
+use super::forecast::Forecast;
 use super::hosts::Hosts;
-use super::plan::{Goal, Plan, Step};
-use super::preview::{Forecast, describe};
+use super::plan::{Content, Goal, Plan, Step};
+use super::preview::describe;
 use super::protocol::{Reload, Request};
 use super::session::catch_interruptions;
 use crate::cli::failure::{Failure, Outcome};
@@ -23,7 +26,7 @@ pub(super) struct Execution<'a> {
     pub(super) plan: &'a Plan,
     pub(super) forecast: &'a Forecast,
     pub(super) hosts: &'a mut Hosts,
-    pub(super) is_private: bool,
+    pub(super) copies: &'a Copies,
     pub(super) is_forced: bool,
 }
 
@@ -34,6 +37,23 @@ enum Stop {
     Failed(String),
 }
 
+/// Lets hosts record the scripts that they have in common already.
+pub(super) fn record_scripts(copies: &Copies, hosts: &mut Hosts) -> Result<(), String> {
+    copies
+        .unrecorded
+        .iter()
+        .try_for_each(|(node, paths)| hosts.ask(*node, &Request::RecordScripts(paths.clone())))
+}
+
+/// Removes what is needed only until all hosts have all files.
+pub(super) fn finish(hosts: &mut Hosts, has_changed_key: bool) -> Result<(), String> {
+    let current = hosts.survey.hosts.iter().filter(|(_, host)| host.extras.is_some());
+    for node in Vec::from_iter(current.map(|(node, _)| *node)) {
+        hosts.ask::<()>(node, &Request::Finish { has_changed_key })?;
+    }
+    hosts.ask(hosts.survey.local, &Request::Store(None))
+}
+
 impl Execution<'_> {
     pub(super) fn run(&mut self) -> Outcome<()> {
         let steps = &self.plan.steps;
@@ -41,7 +61,8 @@ impl Execution<'_> {
         let store =
             |hosts: &mut Hosts, unfinished| hosts.session(local).ask::<()>(&Request::Store(unfinished));
         let earlier = self.hosts.survey.own().unfinished.clone();
-        store(self.hosts, self.plan.unfinished.clone())
+        record_scripts(self.copies, self.hosts)
+            .and_then(|()| store(self.hosts, Some(self.plan.unfinished.clone())))
             .map_err(|why| Failure::refused(format!("{why}\nNothing was changed.")))?;
         catch_interruptions();
         for (done, step) in steps.iter().enumerate() {
@@ -66,7 +87,26 @@ impl Execution<'_> {
                 "{why}\nStopped at {line}.\nThe steps before it are done. Run the same command again to continue."
             )));
         }
-        store(self.hosts, None).map_err(Failure::refused)
+        let has_changed_key = self.plan.changes_key || self.plan.unfinished.new_key.is_some();
+        finish(self.hosts, has_changed_key).map_err(|why| {
+            Failure::refused(format!("{why}\nAll steps are done. Run the same command again to finish."))
+        })
+    }
+
+    /// Returns why the daemon has refused its reload, if it has.
+    fn install(
+        &mut self,
+        node: IpAddr,
+        content: &Content,
+        (extras, is_private): (Extras, bool),
+        reload: Reload,
+    ) -> Result<Option<String>, String> {
+        let secrets = self.hosts.secrets_for(node, &content.keys)?;
+        let labels = Some(content.keys.clone());
+        self.hosts.ask(
+            node,
+            &Request::Install { files: content.files.clone(), is_private, secrets, labels, extras, reload },
+        )
     }
 
     fn take(&mut self, step: &Step) -> Result<(), Stop> {
@@ -77,10 +117,9 @@ impl Execution<'_> {
                     (true, false) => Reload::Yes,
                     (true, true) => Reload::Forced,
                 };
-                let files = content.files.clone();
-                let keys = content.keys.clone();
-                let refusal: Option<String> = self
-                    .ask(*node, &Request::Install { files, is_private: self.is_private, keys, reload })
+                let extras = self.copies.extras.get(node).cloned().unwrap_or_default();
+                let refusal = self
+                    .install(*node, content, (extras, self.copies.is_private), reload)
                     .map_err(Stop::Failed)?;
                 let with_flag =
                     |why: String| why.replace("`standin reload --force`", "`standin apply --force`");
@@ -89,9 +128,9 @@ impl Execution<'_> {
                 });
             }
             Step::Start { node, forgets_list } => {
-                self.ask(*node, &Request::Start { forget_list: *forgets_list })
+                self.hosts.ask(*node, &Request::Start { forget_list: *forgets_list })
             }
-            Step::Stop(node) => self.ask(*node, &Request::Stop),
+            Step::Stop(node) => self.hosts.ask(*node, &Request::Stop),
             Step::AwaitNodes(running) => {
                 let wanted = &self.goal.file.nodes;
                 self.await_all(running, |status| {
@@ -116,14 +155,11 @@ impl Execution<'_> {
         .map_err(Stop::Failed)
     }
 
-    fn ask<T: serde::de::DeserializeOwned>(&mut self, node: IpAddr, request: &Request) -> Result<T, String> {
-        self.hosts.session(node).ask(request).map_err(|why| format!("{}: {why}", self.hosts.name(node)))
-    }
-
     fn await_all(&mut self, nodes: &[IpAddr], condition: impl Fn(&Status) -> bool) -> Result<(), String> {
         let start = Instant::now();
         for node in nodes {
             while !self
+                .hosts
                 .ask::<Option<Status>>(*node, &Request::Status)?
                 .is_some_and(|status| condition(&status))
             {
@@ -144,7 +180,8 @@ impl Execution<'_> {
     fn can_restore(&self, done: &[Step]) -> bool {
         let has_loaded =
             done.iter().any(|step| matches!(step, Step::Install { reloads: true, .. } | Step::Start { .. }));
-        self.hosts.survey.own().unfinished.is_none() && (self.plan.unfinished.is_none() || !has_loaded)
+        let earlier = self.hosts.survey.own().unfinished.as_ref();
+        earlier.is_none_or(|it| it.is_reversible) && (self.plan.unfinished.is_reversible || !has_loaded)
     }
 
     /// Undoes steps, of which the last was refused.
@@ -153,7 +190,7 @@ impl Execution<'_> {
         for (at, step) in steps.iter().enumerate().rev() {
             if let Step::Stop(node) = step {
                 table::sentence(format_args!("Starting {} again", self.hosts.name(*node)));
-                self.ask::<()>(*node, &Request::Start { forget_list: false })?;
+                self.hosts.ask::<()>(*node, &Request::Start { forget_list: false })?;
             } else if let Step::Install { node, reloads, .. } = step {
                 table::sentence(format_args!("Restoring {}", self.hosts.name(*node)));
                 let host = self.hosts.survey.hosts[node].clone();
@@ -162,13 +199,12 @@ impl Execution<'_> {
                     if has_reloaded { host.active.map(|files| (files, Reload::Forced)) } else { None };
                 // The disk may have had an edit that was not loaded.
                 for (files, reload) in active.into_iter().chain([(host.on_disk, Reload::No)]) {
-                    let request = Request::Install {
-                        files,
-                        is_private: host.is_private,
-                        keys: host.keys.clone(),
-                        reload,
-                    };
-                    self.ask::<Option<String>>(*node, &request)?.map_or(Ok(()), Err)?;
+                    let content = Content { files, keys: host.keys.clone() };
+                    let extras = (host.extras.clone().unwrap_or_default(), host.is_private);
+                    self.install(*node, &content, extras, reload)?.map_or(Ok(()), Err)?;
+                }
+                if host.extras.is_some() {
+                    self.hosts.ask::<()>(*node, &Request::RestoreScripts)?;
                 }
                 reloaded.extend(has_reloaded.then_some(*node));
             }
@@ -180,7 +216,7 @@ impl Execution<'_> {
                 units.join(", "),
                 self.hosts.name(*node)
             ));
-            failures.extend(self.ask::<()>(*node, &Request::RestartUnits(units.clone())).err());
+            failures.extend(self.hosts.ask::<()>(*node, &Request::RestartUnits(units.clone())).err());
         }
         if failures.is_empty() { Ok(()) } else { Err(failures.join("\n")) }
     }

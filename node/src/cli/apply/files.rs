@@ -16,6 +16,13 @@ const TEMPORARY: &str = " # until `standin apply` has finished";
 /// Begins a line of the operator's that a temporary option replaces.
 const SUSPENDED: &str = "# suspended by `standin apply`: ";
 
+/// The name of the main file.
+pub(super) const MAIN: &str = "standin.toml";
+
+pub(super) fn text_of(bytes: &[u8]) -> String {
+    decode(bytes).trim_start_matches('\u{feff}').to_owned()
+}
+
 /// `standin.toml`, and the files of `standin.d` by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Files {
@@ -27,7 +34,7 @@ impl Files {
     /// Reads the main file, which counts as empty if it is missing, and its fragments.
     pub(super) fn read(main: &Path) -> Result<Self, String> {
         let text = |path: &Path| match read_now(path) {
-            Ok(bytes) => Ok(decode(&bytes).trim_start_matches('\u{feff}').to_owned()),
+            Ok(bytes) => Ok(text_of(&bytes)),
             Err(error) if error.kind() == ErrorKind::NotFound && path == main => Ok(String::new()),
             Err(error) => Err(format!("{}: {error}", path.display())),
         };
@@ -49,6 +56,11 @@ impl Files {
         let directory = sources::directory(main);
         let fragments = self.fragments.iter().map(move |(name, text)| (directory.join(name), text.as_str()));
         [(main.to_owned(), self.main.as_str())].into_iter().chain(fragments)
+    }
+
+    /// Each text with its path from the configuration's directory.
+    pub(super) fn named(&self) -> impl Iterator<Item = (String, &str)> {
+        self.at(Path::new(MAIN)).map(|(path, text)| (path.to_string_lossy().into(), text))
     }
 
     pub(super) fn parse(&self, main: &Path) -> Result<ClusterFile, String> {
@@ -80,7 +92,7 @@ impl Files {
         })
     }
 
-    fn map_lines(&self, change: impl Fn(&str) -> String) -> Self {
+    pub(super) fn map_lines(&self, change: impl Fn(&str) -> String) -> Self {
         let mut files = self.clone();
         for text in files.fragments.values_mut().chain([&mut files.main]) {
             *text = text.split_inclusive('\n').map(&change).collect();

@@ -16,22 +16,23 @@ use serde_json::{Value, json};
 use standin_core::cluster::{self as machine, Response, Status};
 use standin_core::leases::node_list_file;
 
-use super::disk::{self, Disk, at};
+use super::disk::{self, Disk};
+use super::extras::Extras;
 use super::files::Files;
-use super::protocol::{Findings, GREETING, HostState, Reload, Request, SILENCE_MAX};
+use super::protocol::{GREETING, HostState, Reload, Request, SILENCE_MAX, Unfinished, label};
+use super::staging::{Staging, at};
+use super::{previous, trial};
 use crate::cli::client::Client;
 use crate::cli::failure::{Failure, OUT, Outcome, WELL};
-use crate::cli::preflight::{self, Scope};
 use crate::cli::services;
 use crate::cluster::control::SOCKET;
 use crate::cluster::host::Host;
-use crate::cluster::last_reload::{IN_FORCE, LastReload, planned_restarts};
-use crate::cluster::{self, effective_port};
+use crate::cluster::last_reload::IN_FORCE;
+use crate::cluster::{self, effective_port, unfinished_apply};
 use crate::os::instance::{self, Instance};
 use crate::os::{lockfile, privileges};
 use crate::runtime::jobs::files::read_json;
 
-const UNFINISHED: &str = "apply.json";
 /// How long a daemon may take to answer after its start.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a daemon may lack a quorum just after a start, or while the nodes change.
@@ -64,17 +65,24 @@ pub(crate) fn serve() -> Outcome {
 
 fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String> {
     match (request, disk) {
-        (Request::Open { addresses, instance, port }, disk @ None) => {
+        (Request::Open { addresses, instance, port, hides_keys }, disk @ None) => {
             require_address(&addresses)?;
             select_instance(instance.as_deref(), port)?;
-            let (opened, state) = open()?;
+            let (opened, state) = open(hides_keys)?;
             *disk = Some(opened);
             serde_json::to_value(state).map_err(|error| error.to_string())
         }
         (Request::Open { .. }, Some(_)) | (_, None) => Err("the requests are out of order".into()),
-        (Request::Check { files, with_moves }, Some(disk)) => Ok(json!(check(disk, &files, with_moves)?)),
-        (Request::Install { files, is_private, keys, reload: how }, Some(disk)) => {
-            disk.install(&files, is_private, &keys)?;
+        (Request::Check { files, with_moves, trial }, Some(disk)) => Ok(json!(trial::check(
+            disk,
+            &files,
+            (with_moves, trial.as_ref()),
+            (&socket(), status()?.as_ref())
+        )?)),
+        (Request::Install { files, is_private, secrets, labels, extras, reload: how }, Some(disk)) => {
+            disk.learn(&secrets);
+            let keys = labels.unwrap_or_else(|| secrets.iter().map(label).collect());
+            disk.install(&files, &extras, is_private, &keys)?;
             Ok(json!(reload(how)?))
         }
         (Request::Start { forget_list }, Some(disk)) => {
@@ -86,15 +94,35 @@ fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String>
         (Request::Stop, Some(_)) => stop().map(|()| Value::Null),
         (Request::RestartUnits(units), Some(_)) => restart_units(&units).map(|()| Value::Null),
         (Request::Status, Some(_)) => Ok(json!(status()?)),
-        (Request::Store(unfinished), Some(_)) => {
-            let path = instance::state_directory().join(UNFINISHED);
-            match unfinished {
-                Some(unfinished) => disk::replace(&path, &json!(unfinished).to_string(), true)?,
-                None => drop(fs::remove_file(path)),
-            }
-            Ok(Value::Null)
-        }
+        (Request::Store(unfinished), Some(_)) => store(unfinished.as_ref()).map(|()| Value::Null),
+        (Request::ReadKey(key), Some(disk)) => Ok(json!(disk.secret(key)?)),
+        (Request::ReadScripts(paths), Some(disk)) => Ok(json!(disk.scripts.read(&paths))),
+        (Request::RecordScripts(paths), Some(disk)) => disk.scripts.record(&paths).map(|()| Value::Null),
+        (Request::RestoreScripts, Some(disk)) => disk.scripts.restore().map(|()| Value::Null),
+        (Request::Finish { has_changed_key }, Some(_)) => finish(has_changed_key).map(|()| Value::Null),
     }
+}
+
+fn store(unfinished: Option<&Unfinished>) -> Result<(), String> {
+    let path = unfinished_apply::path();
+    let mut staging = Staging::default();
+    match unfinished {
+        Some(unfinished) => staging.secret(&path, json!(unfinished).to_string().as_bytes())?,
+        None if path.exists() => staging.remove(path),
+        None => {}
+    }
+    staging.commit()
+}
+
+fn finish(has_changed_key: bool) -> Result<(), String> {
+    if has_changed_key {
+        previous::remove_keys()?;
+    }
+    // A run that began on this host has been completed from another.
+    if read_json(&unfinished_apply::path()).is_ok_and(|it: Unfinished| it.is_reversible) {
+        store(None)?;
+    }
+    Ok(())
 }
 
 fn require_address(addresses: &[IpAddr]) -> Result<(), String> {
@@ -149,7 +177,7 @@ fn await_status(
     }
 }
 
-fn open() -> Result<(Disk, HostState), String> {
+fn open(hides_keys: bool) -> Result<(Disk, HostState), String> {
     let lock = disk::lock()?;
     let status = await_status(SETTLE_TIMEOUT, |now| now.is_none_or(|now| now.majority == Some(true)))?;
     let config_file = status.as_ref().and_then(|now| now.config_file.as_ref()).map(PathBuf::from);
@@ -157,20 +185,25 @@ fn open() -> Result<(Disk, HostState), String> {
     let active = status.as_ref().and_then(|_| Files::read(&instance::run_directory().join(IN_FORCE)).ok());
     let active_key = status.as_ref().and_then(|now| now.key.as_ref()?.file.as_ref()).map(Path::new);
     let disk = Disk::open(lock, config_file, active.clone(), active_key)?;
-    let (keys, is_key_usable) = disk.keys();
+    let extras = Extras::read(disk.files(), disk.config_file());
     let paths = env::var_os("PATH").unwrap_or_default();
     let state = HostState {
         config_file: disk.config_file().into(),
         on_disk: disk.files().clone(),
-        is_private: disk::is_private(disk.files(), disk.config_file()),
+        is_private: extras.is_private(),
         active,
         status,
         node_list: committed_list()?,
-        keys,
-        is_key_usable,
+        keys: disk.secrets().iter().map(label).collect(),
+        secrets: if hides_keys { Vec::new() } else { disk.secrets().into() },
+        is_key_usable: disk.is_key_usable(),
         has_systemctl: env::split_paths(&paths).any(|directory| directory.join("systemctl").exists()),
-        unfinished: read_json(&instance::state_directory().join(UNFINISHED)).ok(),
+        unfinished: read_json(&unfinished_apply::path()).ok(),
+        extras: Some(extras),
+        modified: disk.modified(),
+        is_instance: instance::name().is_some(),
     };
+    trial::adopt_environment(state.runs());
     Ok((disk, state))
 }
 
@@ -187,52 +220,6 @@ fn committed_list() -> Result<Option<String>, String> {
         )
     };
     Ok(node_list_file::parse(&text).map_err(damaged)?.is_committed().then_some(text))
-}
-
-/// Runs `standin check` and `standin plan` on a copy.
-fn check(disk: &Disk, files: &Files, with_moves: bool) -> Result<Findings, String> {
-    let file = files.parse(disk.config_file())?;
-    let copy = disk::Copy::new(files)?;
-    file.key_file.iter().try_for_each(|path| disk.check_key_file(path))?;
-    let examine =
-        |main: &Path| preflight::run(main, Scope::Host { socket: Some(&socket()), run_commands: false });
-    let found = examine(copy.main());
-    let in_place = |text: String| copy.in_message(&text, disk.config_file());
-    let mut findings = Findings {
-        // The key arrives with the files.
-        errors: found
-            .wrong
-            .into_iter()
-            .filter(|error| Some(error) != file.keys().err().as_ref())
-            .map(in_place)
-            .collect(),
-        warnings: found.warnings.into_iter().map(in_place).collect(),
-        ..Findings::default()
-    };
-    let Some(status) = status()? else {
-        // The other nodes may serve the addresses already.
-        findings.warnings.retain(|warning| !with_moves || !warning.starts_with("another machine "));
-        return Ok(findings);
-    };
-    if !findings.errors.is_empty() {
-        // A daemon tolerates what is wrong already, such as a masked unit. The place in the file may differ.
-        let cause = |error: &str| error.split_once(": ").map_or(error, |(_, cause)| cause).to_owned();
-        let known: Vec<_> = examine(&instance::run_directory().join(IN_FORCE))
-            .wrong
-            .iter()
-            .map(|error| cause(error))
-            .collect();
-        findings.warnings.extend(findings.errors.extract_if(.., |error| known.contains(&cause(error))));
-    }
-    findings.restarts = planned_restarts(&status, LastReload::read().ok().as_ref(), &file);
-    findings.running_units = services::running_new_units(&status, &file.to_config());
-    if with_moves {
-        let mut plan = Command::new("/proc/self/exe");
-        plan.args(instance::name().map(|name| format!("--instance={name}"))).arg("--socket").arg(socket());
-        let output = plan.args(["--json", "plan"]).arg(copy.main()).stdin(Stdio::null()).output();
-        findings.plan = output.ok().and_then(|output| serde_json::from_slice(&output.stdout).ok());
-    }
-    Ok(findings)
 }
 
 /// Returns why the daemon has refused, if it has. An error leaves that open.

@@ -1,23 +1,33 @@
 //! The logins to all hosts of a run, and the flags that name hosts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::env;
 use std::net::IpAddr;
 
+use serde::de::DeserializeOwned;
+
 use super::Apply;
-use super::protocol::{HostState, Request};
+use super::destinations::{self, Remembered};
+use super::protocol::{HostState, Request, Secret, label};
 use super::session::Session;
 use super::survey::Survey;
 use crate::cli::failure::{Failure, Outcome};
+use crate::cli::table;
 use crate::cluster::host::Host;
 use crate::cluster::{ClusterFile, effective_port};
 use crate::config::words::joined;
 use crate::os::instance;
+use crate::runtime::cluster_key::Label;
 
 pub(super) struct Hosts {
     pub(super) survey: Survey,
     pub(super) sessions: BTreeMap<IpAddr, Session>,
     /// The names of the nodes that have one: in the new file, or else so far.
     names: BTreeMap<IpAddr, String>,
+    /// The keys that have had to travel, and a new one.
+    secrets: BTreeMap<Label, Secret>,
+    /// The keys that each host has been sent.
+    sent: BTreeSet<(IpAddr, Label)>,
 }
 
 /// This host, before the configuration is known.
@@ -32,8 +42,12 @@ impl Local {
         let failed = |why| Failure::refused(format!("this host: {why}"));
         let mut password = None;
         let mut session = Session::open(None, &mut password).map_err(failed)?;
-        let open =
-            Request::Open { addresses: Vec::new(), instance: instance::name().map(String::from), port: None };
+        let open = Request::Open {
+            addresses: Vec::new(),
+            instance: instance::name().map(String::from),
+            port: None,
+            hides_keys: true,
+        };
         let state = session.ask(&open).map_err(failed)?;
         Ok(Self { session, state, password })
     }
@@ -58,7 +72,12 @@ impl Local {
 
 impl Hosts {
     /// Logs in to the file's nodes and to those that leave, except for the ones that a flag names.
-    pub(super) fn open(arguments: &Apply, file: &ClusterFile, local: Local) -> Outcome<Self> {
+    pub(super) fn open(
+        arguments: &Apply,
+        file: &ClusterFile,
+        local: Local,
+        fresh_key: Secret,
+    ) -> Outcome<Self> {
         let own = local.node(file)?;
         let Local { session, state, mut password } = local;
         let stored = state
@@ -76,7 +95,19 @@ impl Hosts {
             .chain(file.names.iter().map(|(node, name)| (*node, String::from(*name))))
             .collect();
         let survey = Survey { local: own, hosts: [(own, state)].into() };
-        let mut hosts = Self { survey, sessions: [(own, session)].into(), names };
+        let secrets = [(label(&fresh_key), fresh_key)].into();
+        let mut hosts =
+            Self { survey, sessions: [(own, session)].into(), names, secrets, sent: BTreeSet::new() };
+        // Root's ssh may ask for a password before it fails.
+        if env::var_os("SUDO_USER").is_some()
+            && arguments.user.is_none()
+            && arguments.ssh.is_empty()
+            && file.nodes.len() > 1
+        {
+            table::item(
+                "Note: under sudo, ssh logs in as root. To use your own login, run `standin apply` without sudo.",
+            );
+        }
         let ignored = hosts.ignored(arguments, file)?;
         let mut failures = Vec::new();
         for node in file.nodes.iter().filter(|node| !ignored.contains(node)) {
@@ -167,22 +198,76 @@ impl Hosts {
         if self.sessions.contains_key(&node) {
             return Ok(None);
         }
-        let destination = given.unwrap_or_else(|| match &arguments.user {
-            Some(user) => format!("{user}@{node}"),
-            None => node.to_string(),
-        });
-        let addresses = file.addresses_of_node(node).collect();
-        let open = Request::Open { addresses, instance, port: Some(effective_port(file.port)) };
-        match Session::open(Some(&destination), password)
-            .and_then(|mut session| Ok((session.ask(&open)?, session)))
-        {
-            Ok((state, session)) => {
-                self.survey.hosts.insert(node, state);
-                self.sessions.insert(node, session);
-                Ok(None)
+        let mut remembered = Remembered::read();
+        let usual = || destinations::hosts(node, self.names.get(&node).map(String::as_str));
+        let candidates = match (given, &arguments.user) {
+            (Some(given), _) => vec![given],
+            (None, Some(user)) => usual().iter().map(|host| format!("{user}@{host}")).collect(),
+            (None, None) => {
+                let known = remembered.get(node);
+                known
+                    .clone()
+                    .into_iter()
+                    .chain(usual().into_iter().filter(|host| Some(host) != known.as_ref()))
+                    .collect()
             }
-            Err(why) => Ok(Some(format!("{}: {why}", self.name(node)))),
+        };
+        let addresses = file.addresses_of_node(node).collect();
+        let open =
+            Request::Open { addresses, instance, port: Some(effective_port(file.port)), hides_keys: true };
+        let mut failure = None;
+        for destination in &candidates {
+            match Session::open(Some(destination), password)
+                .and_then(|mut session| Ok((session.ask(&open)?, session)))
+            {
+                Ok((state, session)) => {
+                    remembered.set(node, Some(destination.as_str()).filter(|it| *it != node.to_string()));
+                    self.add(node, state, session);
+                    return Ok(None);
+                }
+                Err(why) => drop(failure.get_or_insert(why)),
+            }
         }
+        Ok(failure.map(|why| format!("{}: {why}", self.name(node))))
+    }
+
+    fn add(&mut self, node: IpAddr, mut state: HostState, session: Session) {
+        // 0.5.0 reports the keys themselves.
+        for secret in std::mem::take(&mut state.secrets) {
+            state.keys.push(label(&secret));
+            self.secrets.insert(label(&secret), secret);
+        }
+        self.survey.hosts.insert(node, state);
+        self.sessions.insert(node, session);
+    }
+
+    /// What a host has to be sent to write these keys: those that it lacks, or all if it runs 0.5.0.
+    pub(super) fn secrets_for(&mut self, node: IpAddr, keys: &[Label]) -> Result<Vec<Secret>, String> {
+        let mut secrets = Vec::new();
+        for key in keys {
+            let host = &self.survey.hosts[&node];
+            if host.extras.is_none() || !host.keys.contains(key) && self.sent.insert((node, *key)) {
+                secrets.push(self.secret(*key)?);
+            }
+        }
+        Ok(secrets)
+    }
+
+    fn secret(&mut self, key: Label) -> Result<Secret, String> {
+        if let Some(secret) = self.secrets.get(&key) {
+            return Ok(*secret);
+        }
+        let owners =
+            self.survey.hosts.iter().filter(|(_, host)| host.keys.contains(&key)).map(|(node, _)| *node);
+        let owner = owners.min_by_key(|node| *node != self.survey.local).ok_or("no host has the key")?;
+        let secret = self.ask(owner, &Request::ReadKey(key))?;
+        self.secrets.insert(key, secret);
+        Ok(secret)
+    }
+
+    /// An error names the host.
+    pub(super) fn ask<T: DeserializeOwned>(&mut self, node: IpAddr, request: &Request) -> Result<T, String> {
+        self.session(node).ask(request).map_err(|why| format!("{}: {why}", self.name(node)))
     }
 
     /// `web2 (10.0.0.2)`, or only the address.

@@ -3,39 +3,53 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `hosts`, `session`, `protocol` | logging in, and talking to each host |
-//! | `host`, `disk` | the other end, which runs as root |
-//! | `survey`, `plan` | what the hosts have, and the steps that follow from it; both pure |
+//! | `hosts`, `destinations`, `session`, `protocol` | logging in, and talking to each host |
+//! | `files`, `extras` | a configuration's text; its bytes, modes and scripts |
+//! | `host`, `trial`, `disk`, `script_store`, `staging`, `previous` | the other end, which runs as root |
+//! | `survey`, `copies`, `plan`, `forecast` | what the hosts have, and the steps and moves that follow from it; all pure |
 //! | `preview`, `execute` | showing the steps, and taking them |
 
+mod copies;
+mod destinations;
 mod disk;
 mod execute;
+mod extras;
 mod files;
+mod forecast;
 mod host;
 mod hosts;
 mod plan;
 mod preview;
+mod previous;
 mod protocol;
+mod script_store;
 mod session;
+mod staging;
 mod survey;
+mod trial;
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use standin_core::cluster::Status;
 
+use self::copies::Copies;
 use self::execute::Execution;
+use self::extras::{Extras, own_directory};
 use self::files::Files;
+use self::forecast::Forecast;
 pub(crate) use self::host::serve;
 use self::hosts::{Hosts, Local};
 use self::plan::{Goal, Plan, Step};
-use self::preview::Forecast;
-use self::protocol::Request;
+use self::protocol::{Request, Scripts, label};
 use self::session::parse_destination;
 use super::failure::{Failure, Outcome, well_if};
 use super::verdict::{self, Level};
 use super::{table, terminal};
+use crate::cluster::ClusterFile;
 use crate::config::words::joined;
 use crate::os::instance::Instance;
 use crate::os::privileges;
@@ -65,10 +79,13 @@ pub(crate) struct Apply {
     /// Only check, and show the steps
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
+    /// Also run new and changed checks that are commands before the preview. Otherwise they run after the confirmation
+    #[arg(long)]
+    run_checks: bool,
     /// Replace the cluster key by a new one
     #[arg(long)]
     rotate_key: bool,
-    /// Log in to a node at this ssh destination [default: its address]
+    /// Log in to a node at this ssh destination, now and later [default: its name if ssh has an entry for that, else its address]
     #[arg(long, value_name = "NODE=DESTINATION", value_parser = |text: &str| pair(text, parse_destination))]
     ssh: Vec<(String, String)>,
     /// Log in as this user where `--ssh` is not given
@@ -108,16 +125,28 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
     };
     let unchanged =
         |failure: Failure| printable(Failure { what: failure.what + "\nNothing was changed.", ..failure });
-    let (goal, is_private, mut hosts) = gather(arguments).map_err(unchanged)?;
+    let (goal, copies, mut hosts) = gather(arguments).map_err(unchanged)?;
     let plan = plan::plan(&goal, &hosts.survey).map_err(Failure::refused).map_err(unchanged)?;
     let mut level = None;
     if plan.steps.is_empty() {
+        preview::print_copies(&copies, &hosts);
+        if !arguments.dry_run {
+            execute::record_scripts(&copies, &mut hosts).map_err(Failure::refused).map_err(printable)?;
+            execute::finish(&mut hosts, false).map_err(Failure::refused).map_err(printable)?;
+        }
         table::item(format_args!("Nothing to do on {}.", hosts.names(hosts.survey.hosts.keys())));
-    } else if let Some(forecast) = review(arguments, &goal, &plan, &mut hosts).map_err(unchanged)? {
+    } else if let Some(forecast) = review(arguments, &goal, &plan, &copies, &mut hosts).map_err(unchanged)? {
         let is_forced = arguments.force;
-        Execution { goal: &goal, plan: &plan, forecast: &forecast, hosts: &mut hosts, is_private, is_forced }
-            .run()
-            .map_err(printable)?;
+        Execution {
+            goal: &goal,
+            plan: &plan,
+            forecast: &forecast,
+            hosts: &mut hosts,
+            copies: &copies,
+            is_forced,
+        }
+        .run()
+        .map_err(printable)?;
         table::say("Done.");
         level = print_verdict(&goal, &mut hosts);
     }
@@ -125,49 +154,125 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
     Ok(well_if(level != Some(Level::Outage)))
 }
 
-/// Reads the configuration, and logs in to the hosts. Also returns whether the files are private.
-fn gather(arguments: &Apply) -> Outcome<(Goal, bool, Hosts)> {
+/// Reads the configuration, and logs in to the hosts.
+fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
     let given = arguments.file.as_deref().map(|path| {
         crate::cluster::read(path)?;
-        Files::read(path).map(|files| (path.to_owned(), disk::is_private(&files, path), files))
+        Files::read(path).map(|files| (path.to_owned(), Extras::read_draft(&files, path), files))
     });
-    let given = given.transpose().map_err(Failure::config)?;
+    let mut given = given.transpose().map_err(Failure::config)?;
     let local = Local::open()?;
-    let own = || (local.state.config_file.clone(), local.state.is_private, local.state.on_disk.clone());
-    let (path, is_private, files) = given.unwrap_or_else(own);
+    let own = &local.state;
+    given.take_if(|(path, ..)| {
+        path.canonicalize().is_ok_and(|path| own.config_file.canonicalize().is_ok_and(|own| own == path))
+    });
+    let (path, extras, files) = given.unwrap_or_else(|| {
+        (own.config_file.clone(), own.extras.clone().unwrap_or_default(), own.on_disk.clone())
+    });
     let files = files.without_temporary();
     let file = files.parse(&path).map_err(Failure::config)?;
-    let hosts = Hosts::open(arguments, &file, local)?;
     let fresh_key = key_file::generate().map_err(Failure::refused)?;
-    Ok((Goal { files, file, rotates_key: arguments.rotate_key, fresh_key }, is_private, hosts))
+    let mut hosts = Hosts::open(arguments, &file, local, fresh_key)?;
+    let scripts = read_scripts(&file, &mut hosts).map_err(Failure::refused)?;
+    let copies = Copies::new((&files, &extras), &hosts.survey, &scripts);
+    let goal = Goal {
+        files,
+        file,
+        rotates_key: arguments.rotate_key,
+        fresh_key: label(&fresh_key),
+        outdated: copies.outdated(),
+    };
+    Ok((goal, copies, hosts))
+}
+
+/// Each node's copies of the scripts that the file names and this host has.
+fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr, Scripts>, String> {
+    let mut all = BTreeMap::new();
+    let local = hosts.survey.local;
+    // Beside an instance, `/etc/standin` has the scripts of another cluster.
+    let takes_part = |node: &IpAddr| {
+        hosts.survey.hosts.get(node).is_some_and(|host| host.extras.is_some() && !host.is_instance)
+    };
+    if !takes_part(&local) {
+        return Ok(all);
+    }
+    let others: Vec<_> =
+        file.nodes.iter().copied().filter(|node| *node != local && takes_part(node)).collect();
+    let own: Scripts = hosts.ask(local, &Request::ReadScripts(file.named_paths(own_directory())))?;
+    let request = Request::ReadScripts(own.found.keys().map(|path| (path.clone(), true)).collect());
+    all.insert(local, own);
+    for node in others {
+        all.insert(node, hosts.ask(node, &request)?);
+    }
+    Ok(all)
+}
+
+/// Fails if the change would cost an address.
+fn guard(arguments: &Apply, plan: &Plan, forecast: &Forecast) -> Outcome<()> {
+    if arguments.force {
+        return Ok(());
+    }
+    if let Some((address, checks)) = &forecast.lost_to_checks {
+        return Err(Failure::config(format!(
+            "no node could serve {address} afterwards, because of the check {}: correct that, or add `--force`",
+            joined(checks, " or ")
+        )));
+    }
+    match forecast.lost {
+        // The forecast knows nothing of the nodes that join.
+        Some(address) if plan.added.is_empty() => Err(Failure::refused(format!(
+            "no node could serve {address} afterwards: undrain or repair one first, or add `--force`"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Checks and shows the plan. Returns none if it is not to be carried out.
-fn review(arguments: &Apply, goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Option<Forecast>> {
-    let forecast = preview::check(goal, plan, hosts)?;
-    preview::print(goal, plan, hosts, &forecast);
-    // The forecast knows nothing of the nodes that join.
-    if !arguments.force
-        && plan.added.is_empty()
-        && let Some(address) = hosts.survey.statuses().next().and_then(|now| forecast.lost_address(now))
-    {
-        return Err(Failure::refused(format!(
-            "no node could serve {address} afterwards: undrain or repair one first, or add `--force`"
-        )));
+fn review(
+    arguments: &Apply,
+    goal: &Goal,
+    plan: &Plan,
+    copies: &Copies,
+    hosts: &mut Hosts,
+) -> Outcome<Option<Forecast>> {
+    // A command may have side effects, so it needs consent.
+    let runs_commands = arguments.yes || arguments.run_checks;
+    let (forecast, warnings) = preview::check(goal, plan, copies, hosts, runs_commands)?;
+    preview::print_warnings(&warnings, hosts);
+    preview::print(goal, plan, copies, hosts);
+    preview::print_forecast(&forecast, hosts);
+    let has_commands_left = !runs_commands && !forecast.untried.is_empty();
+    if has_commands_left {
+        table::item(
+            "Commands are tried after the confirmation, before anything changes; or now with `--run-checks`.",
+        );
     }
+    guard(arguments, plan, &forecast)?;
     if !arguments.yes {
         table::say("\nSteps:");
         for (at, step) in plan.steps.iter().enumerate() {
             table::sentence(format_args!("{:3}. {}", at + 1, preview::describe(step, hosts)));
         }
     }
-    if !arguments.dry_run {
-        table::say("");
-        if !arguments.yes {
-            terminal::confirm("Apply this?", "not applied")?;
-        }
+    if arguments.dry_run {
+        return Ok(None);
     }
-    Ok((!arguments.dry_run).then_some(forecast))
+    table::say("");
+    if !arguments.yes {
+        terminal::confirm("Apply this?", "not applied")?;
+    }
+    if !has_commands_left {
+        return Ok(Some(forecast));
+    }
+    let (second, mut new_warnings) = preview::check(goal, plan, copies, hosts, true)?;
+    new_warnings.retain(|warning, _| !warnings.contains_key(warning));
+    preview::print_warnings(&new_warnings, hosts);
+    guard(arguments, plan, &second)?;
+    if second.moves != forecast.moves {
+        preview::print_forecast(&second, hosts);
+        terminal::confirm("The checks have changed the moves. Apply this?", "not applied")?;
+    }
+    Ok(Some(second))
 }
 
 /// Returns none if no daemon answers.

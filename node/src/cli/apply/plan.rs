@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use standin_core::leases::node_list::NodeList;
 
 use super::files::Files;
-use super::protocol::{HostState, Secret, Unfinished};
+use super::protocol::{HostState, Unfinished};
 use super::survey::Survey;
 use crate::cluster::{ClusterFile, next_start};
-use crate::runtime::cluster_key::{KEYS_MAX, Key};
+use crate::runtime::cluster_key::{KEYS_MAX, Label};
 
 /// What the operator wants.
 pub(super) struct Goal {
@@ -18,14 +18,16 @@ pub(super) struct Goal {
     pub(super) file: ClusterFile,
     pub(super) rotates_key: bool,
     /// Becomes the key if a new one is needed.
-    pub(super) fresh_key: Secret,
+    pub(super) fresh_key: Label,
+    /// The hosts that have other bytes, modes or scripts than they should.
+    pub(super) outdated: BTreeSet<IpAddr>,
 }
 
 /// A host's files and keys. Without keys, its key file stays.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Content {
     pub(super) files: Files,
-    pub(super) keys: Vec<Secret>,
+    pub(super) keys: Vec<Label>,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -56,7 +58,7 @@ pub(super) struct Plan {
     pub(super) leaving: BTreeSet<IpAddr>,
     pub(super) changes_key: bool,
     /// To be stored until the last step is done.
-    pub(super) unfinished: Option<Unfinished>,
+    pub(super) unfinished: Unfinished,
 }
 
 /// The hosts that have answered, by their part in the change.
@@ -70,8 +72,8 @@ struct Parts {
 /// The cluster key during a change and after it. Both are empty without `key-file`.
 #[derive(Default)]
 struct Keys {
-    during: Vec<Secret>,
-    after: Vec<Secret>,
+    during: Vec<Label>,
+    after: Vec<Label>,
     /// A running node has none so far.
     is_introduced: bool,
     changes: bool,
@@ -79,7 +81,7 @@ struct Keys {
 
 impl Keys {
     /// What a host that leaves needs for its last reload. That is not the new key, unless there is no other.
-    fn for_leaving(&self) -> Vec<Secret> {
+    fn for_leaving(&self) -> Vec<Label> {
         let old: Vec<_> = self.during.iter().copied().filter(|key| !self.after.contains(key)).collect();
         if old.is_empty() { self.during.clone() } else { old }
     }
@@ -110,17 +112,29 @@ pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
         Some(_) => {}
     }
     let keys = keys(goal, survey, &parts)?;
-    let is_unfinished = survey.own().unfinished.is_some();
-    let mut steps = Steps { survey, all: Vec::new(), reloads_all: keys.changes || is_unfinished };
+    let is_unfinished = survey.own().unfinished.as_ref().is_some_and(|it| !it.is_reversible);
+    let mut steps = Steps {
+        survey,
+        outdated: &goal.outdated,
+        all: Vec::new(),
+        reloads_all: keys.changes || is_unfinished,
+    };
     steps.add(goal, &parts, &keys, current.as_ref(), changes_nodes || is_unfinished);
     let name = |node: &IpAddr| {
         let stored = || survey.own().unfinished.as_ref()?.leaving.get(node)?.clone();
         survey.own().sees(*node).and_then(|it| it.host_name).map(String::from).or_else(stored)
     };
-    let unfinished = (keys.changes || changes_nodes || is_unfinished).then(|| Unfinished {
+    let unfinished = Unfinished {
         leaving: leaving.iter().map(|node| (*node, name(node))).collect(),
-        new_key: keys.after.first().filter(|_| keys.changes && keys.after.len() == 1).map(label),
-    });
+        new_key: if let [key] = keys.after[..]
+            && keys.changes
+        {
+            Some(key)
+        } else {
+            begun_key(survey)
+        },
+        is_reversible: !keys.changes && !changes_nodes && !is_unfinished,
+    };
     Ok(Plan {
         steps: steps.all,
         founds: current.is_none(),
@@ -131,8 +145,9 @@ pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
     })
 }
 
-fn label(secret: &Secret) -> [u8; 4] {
-    Key::new(secret).label
+/// The key that an interrupted run was introducing.
+fn begun_key(survey: &Survey) -> Option<Label> {
+    survey.own().unfinished.as_ref()?.new_key
 }
 
 fn check_hosts(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<(), String> {
@@ -142,7 +157,8 @@ fn check_hosts(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<(), String
             return Err(match goal.file.nodes.contains(node) {
                 true => format!(
                     "{name} is a node of another cluster than this host. Remove it from that one first, or run this \
-                     command there. To make it a witness of both, use `--witness-instance {node}=NAME`"
+                     command there. To make it a witness of both, use `--witness-instance {node}=NAME`. If it has \
+                     been reinstalled and started with a key of its own, stop its daemon first"
                 ),
                 false => {
                     format!("{name} belongs to another cluster by now: leave it alone with `--remove {node}`")
@@ -266,13 +282,13 @@ fn keys(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<Keys, String> {
     // The key of a host that has been out of the cluster may have been retired since.
     let is_trusted = |host: &&HostState| host.runs() || keyed.is_empty();
     let own = Some(survey.own()).filter(is_trusted);
-    let known: Vec<Secret> = own
+    let known: Vec<Label> = own
         .into_iter()
         .chain(members.iter().copied().filter(is_trusted))
         .flat_map(|host| host.keys.clone())
         .collect();
-    let begun = survey.own().unfinished.as_ref().and_then(|it| it.new_key);
-    let after = match known.iter().find(|key| Some(label(key)) == begun) {
+    let begun = begun_key(survey);
+    let after = match known.iter().find(|key| Some(**key) == begun) {
         Some(key) => vec![*key],
         None if goal.rotates_key || known.is_empty() => vec![goal.fresh_key],
         None => {
@@ -308,6 +324,7 @@ fn require_all_hosts(goal: &Goal, survey: &Survey, changes_key: bool) -> Result<
 
 struct Steps<'a> {
     survey: &'a Survey,
+    outdated: &'a BTreeSet<IpAddr>,
     all: Vec<Step>,
     /// A daemon does not tell which keys it has loaded.
     reloads_all: bool,
@@ -383,6 +400,13 @@ impl Steps<'_> {
         let has_loaded = !host.runs() || !self.reloads_all && host.active.as_ref() == Some(&content.files);
         if !(host.on_disk == content.files && has_keys && has_loaded) {
             self.all.push(Step::Install { node, content: content.clone(), reloads: host.runs(), what });
+        } else if self.outdated.contains(&node) {
+            self.all.push(Step::Install {
+                node,
+                content: content.clone(),
+                reloads: false,
+                what: "the changed files",
+            });
         }
     }
 }

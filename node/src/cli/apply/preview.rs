@@ -5,15 +5,16 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use serde_json::Value;
 use similar::TextDiff;
-use standin_core::cluster::Status;
 
-use super::disk::PREVIOUS;
-use super::files::Files;
+use super::copies::{Copies, Difference};
+use super::files::{Files, text_of};
+use super::forecast::{Forecast, Move, Report, changed_checks};
 use super::hosts::Hosts;
 use super::plan::{Goal, Plan, Step};
-use super::protocol::{Findings, Request};
+use super::previous::PREVIOUS;
+use super::protocol::{Findings, Request, Trial};
+use super::script_store::SIZE_MAX;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::table;
 use crate::cli::terminal::{Colour, paint};
@@ -21,56 +22,54 @@ use crate::cli::terminal::{Colour, paint};
 /// The most moves that are listed.
 const MOVES_SHOWN: usize = 20;
 
-/// What the hosts expect of the new files.
-#[derive(Default)]
-pub(super) struct Forecast {
-    /// Each host's output of `standin plan`.
-    plans: Vec<Value>,
-    /// The units that run on each host, and that the files hand to its daemon.
-    pub(super) running_units: BTreeMap<IpAddr, Vec<String>>,
-}
+/// Each warning, and the hosts that have it.
+pub(super) type Warnings = BTreeMap<String, Vec<IpAddr>>;
 
-impl Forecast {
-    /// An address that is available now, and that no node could serve.
-    pub(super) fn lost_address(&self, status: &Status) -> Option<IpAddr> {
-        let moves = self.plans.first().into_iter().flat_map(|plan| items(plan, "moves"));
-        let lost =
-            moves.filter(|one| !one["from"].is_null() && one["to"].is_null() && one["removed"] != true);
-        let mut lost = lost.filter_map(|one| one["address"].as_str()?.parse().ok());
-        lost.find(|address| status.unavailable().all(|one| one != *address))
-    }
-}
-
-fn items<'a>(plan: &'a Value, name: &str) -> &'a [Value] {
-    plan[name].as_array().map_or(&[], Vec::as_slice)
-}
-
-/// Checks the files on each host that is to load or start them, all at once.
-pub(super) fn check(goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Forecast> {
+/// Checks the files on each host that is to load or start them, all at once. `runs_commands`: changed checks that are
+/// commands run too.
+pub(super) fn check(
+    goal: &Goal,
+    plan: &Plan,
+    copies: &Copies,
+    hosts: &mut Hosts,
+    runs_commands: bool,
+) -> Outcome<(Forecast, Warnings)> {
+    let gets_scripts =
+        |node: &IpAddr| copies.extras.get(node).is_some_and(|extras| !extras.scripts.is_empty());
     let is_news = |node: &IpAddr| {
         hosts.survey.hosts.get(node).is_some_and(|host| match &host.active {
-            Some(active) => active.without_temporary() != goal.files,
+            Some(active) => active.without_temporary() != goal.files || gets_scripts(node),
             None => plan.steps.iter().any(|step| matches!(step, Step::Install { node: it, .. } | Step::Start { node: it, .. } if it == node)),
         })
     };
     let nodes: Vec<_> = goal.file.nodes.iter().copied().filter(is_news).collect();
-    let request = Request::Check { files: goal.files.clone(), with_moves: !plan.founds };
-    nodes.iter().for_each(|node| hosts.session(*node).send(&request));
+    let config = goal.file.to_config();
+    let mut asked = Vec::new();
+    for node in nodes {
+        let host = &hosts.survey.hosts[&node];
+        let extras = copies.extras.get(&node).cloned().unwrap_or_default();
+        let changed = changed_checks(&config, host, &extras);
+        let commands = if runs_commands && host.runs() { changed.clone() } else { Vec::new() };
+        let trial = Some(Trial { extras, commands });
+        hosts.session(node).send(&Request::Check {
+            files: goal.files.clone(),
+            with_moves: !plan.founds,
+            trial,
+        });
+        asked.push((node, changed));
+    }
     let mut errors = Vec::new();
     let mut restarts = BTreeSet::new();
-    let mut forecast = Forecast::default();
-    let mut warnings: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
-    for node in nodes {
+    let mut reports = BTreeMap::new();
+    let mut warnings = Warnings::new();
+    for (node, changed) in asked {
         let name = hosts.name(node);
         let found: Findings =
             hosts.session(node).receive().map_err(|why| Failure::refused(format!("{name}: {why}")))?;
         errors.extend(found.errors.iter().map(|error| format!("{name}: {error}")));
-        found.warnings.into_iter().for_each(|warning| warnings.entry(warning).or_default().push(node));
-        restarts.extend(found.restarts);
-        forecast.plans.extend(found.plan);
-        if !found.running_units.is_empty() {
-            forecast.running_units.insert(node, found.running_units);
-        }
+        found.warnings.iter().for_each(|warning| warnings.entry(warning.clone()).or_default().push(node));
+        restarts.extend(found.restarts.clone());
+        reports.insert(node, Report { findings: found, changed });
     }
     errors.extend(restarts.iter().map(|change| {
         format!("{change}, which this command does not do: see \"Restart the daemons\" in docs/guides/maintenance.md")
@@ -78,21 +77,25 @@ pub(super) fn check(goal: &Goal, plan: &Plan, hosts: &mut Hosts) -> Outcome<Fore
     if !errors.is_empty() {
         return Err(Failure::config(errors.join("\n")));
     }
+    Ok((Forecast::new(&config, &hosts.survey, &reports), warnings))
+}
+
+pub(super) fn print_warnings(warnings: &Warnings, hosts: &Hosts) {
     for (warning, nodes) in warnings {
         // Further lines are commands, which wrapping would break.
         let mut lines = warning.lines();
         table::labelled(
             "Warning",
             Colour::Yellow,
-            format_args!("on {}: {}", hosts.names(&nodes), lines.next().unwrap_or_default()),
+            format_args!("on {}: {}", hosts.names(nodes), printable(lines.next().unwrap_or_default())),
         );
         lines.for_each(|line| table::say(printable(line)));
     }
-    Ok(forecast)
 }
 
-pub(super) fn print(goal: &Goal, plan: &Plan, hosts: &Hosts, forecast: &Forecast) {
+pub(super) fn print(goal: &Goal, plan: &Plan, copies: &Copies, hosts: &Hosts) {
     print_differences(goal, hosts);
+    print_copies(copies, hosts);
     if plan.founds {
         table::item(format_args!("This founds a new cluster of {}.", hosts.names(&plan.added)));
     } else if !plan.added.is_empty() {
@@ -104,7 +107,6 @@ pub(super) fn print(goal: &Goal, plan: &Plan, hosts: &Hosts, forecast: &Forecast
     if plan.changes_key {
         table::item("The cluster key changes.");
     }
-    print_moves(&forecast.plans, hosts);
 }
 
 /// Shows the change from the active files, and whatever else a host has on disk.
@@ -123,6 +125,7 @@ fn print_differences(goal: &Goal, hosts: &Hosts) {
             edits.entry(files).or_default().push(*node);
         }
     }
+    print_newer(goal, hosts);
     for (files, nodes) in edits {
         let names = hosts.names(&nodes);
         let text = format!(
@@ -133,24 +136,93 @@ fn print_differences(goal: &Goal, hosts: &Hosts) {
     }
 }
 
+/// A host that was skipped would undo what it has missed.
+fn print_newer(goal: &Goal, hosts: &Hosts) {
+    let own = hosts.survey.own();
+    if own.on_disk.without_temporary() != goal.files {
+        return;
+    }
+    let mut newer = Vec::new();
+    for (node, host) in hosts.survey.hosts.iter().filter(|(_, host)| host.modified > own.modified) {
+        let files = host.on_disk.without_temporary();
+        if !files.are_blank() && files != goal.files {
+            newer.push(node);
+        }
+    }
+    if !newer.is_empty() {
+        let text = format!(
+            "{} has newer files than this host. To keep those, run `standin apply` there instead.",
+            hosts.names(newer)
+        );
+        table::labelled("Warning", Colour::Yellow, text);
+    }
+}
+
+/// Shows what becomes of bytes, modes and scripts.
+pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
+    let warn = |text: String| table::labelled("Warning", Colour::Yellow, printable(&text));
+    let item = |text: String| table::item(printable(&text));
+    let shown =
+        |name: &str| if name == "." { "the configuration's directory".to_owned() } else { name.into() };
+    for (difference, nodes) in &copies.differences {
+        let on = hosts.names(nodes);
+        match difference {
+            Difference::Encoding { name } => item(format!("The encoding of {name} changes on {on}.")),
+            Difference::Mode { name, from, to } => {
+                item(format!("The mode of {} changes from {from:o} to {to:o} on {on}.", shown(name)));
+            }
+            Difference::NewScript { name } => item(format!("The script {name} is copied to {on}.")),
+            Difference::ReplacedScript { name, before, after } => {
+                item(format!("The script {name} is replaced on {on}:"));
+                print_script_diff(name, before, after);
+            }
+            Difference::KeptScript { name, theirs, ours } => {
+                warn(format!(
+                    "{name} differs on {on}, perhaps on purpose, and is kept. To have it replaced, remove it there."
+                ));
+                theirs.iter().for_each(|theirs| print_script_diff(name, theirs, ours));
+            }
+            Difference::UncopiedScript { name } => warn(format!(
+                "{name} is missing on {on}, and is not copied (expected a regular file of at most {} MiB here).",
+                SIZE_MAX >> 20
+            )),
+            Difference::KeptMode { name, mode, wanted } => item(format!(
+                "Note: {} keeps the mode {mode:o} on {on}. If you want {wanted:o}, run `chmod` there.",
+                shown(name)
+            )),
+            Difference::EarlierRelease => {
+                warn(format!("scripts are not copied to {on}: that takes a later release than 0.5.0."));
+            }
+        }
+    }
+}
+
+fn print_script_diff(name: &str, before: &[u8], after: &[u8]) {
+    if before.contains(&0) || after.contains(&0) {
+        table::say("(a binary file)");
+    } else {
+        print_text_diff(name, &text_of(before), &text_of(after));
+    }
+    table::say("");
+}
+
+fn print_text_diff(name: &str, old: &str, new: &str) {
+    let diff = TextDiff::configure().timeout(Duration::from_secs(1)).diff_lines(old, new);
+    for line in diff.unified_diff().context_radius(2).header(name, name).to_string().lines().map(printable) {
+        table::say(match line.chars().next() {
+            Some('+') => paint(&line, Colour::Green),
+            Some('-') => paint(&line, Colour::Red),
+            _ => line,
+        });
+    }
+}
+
 fn print_diff(before: &Files, after: &Files) {
     let [before, after] =
         [before, after].map(|files| files.at(Path::new("standin.toml")).collect::<BTreeMap<_, _>>());
     for path in before.keys().chain(after.keys()).collect::<BTreeSet<_>>().into_iter().rev() {
         let [old, new] = [&before, &after].map(|files| files.get(path).copied().unwrap_or_default());
-        let (name, diff) = (
-            path.to_string_lossy(),
-            TextDiff::configure().timeout(Duration::from_secs(1)).diff_lines(old, new),
-        );
-        for line in
-            diff.unified_diff().context_radius(2).header(&name, &name).to_string().lines().map(printable)
-        {
-            table::say(match line.chars().next() {
-                Some('+') => paint(&line, Colour::Green),
-                Some('-') => paint(&line, Colour::Red),
-                _ => line,
-            });
-        }
+        print_text_diff(&path.to_string_lossy(), old, new);
     }
     table::say("");
 }
@@ -160,27 +232,24 @@ pub(super) fn printable(line: &str) -> String {
     line.replace(|letter: char| letter.is_control() && letter != '\t', "\u{fffd}")
 }
 
-fn print_moves(plans: &[Value], hosts: &Hosts) {
-    let Some(moves) = plans.first().map(|plan| items(plan, "moves")) else { return };
-    let name = |node: &Value| {
-        node.as_str().and_then(|node| node.parse().ok()).map_or("no node".into(), |node| hosts.name(node))
-    };
-    // Only a host itself knows of the units that its daemon does not control yet.
-    let stopped = plans.iter().flat_map(|plan| items(plan, "units_stopped"));
-    let stopped = stopped.map(|one| (one["unit"].as_str().unwrap_or_default(), name(&one["node"])));
-    for (unit, node) in BTreeSet::from_iter(stopped) {
-        table::item(format_args!("Unit {unit} stops on {node}."));
+pub(super) fn print_forecast(forecast: &Forecast, hosts: &Hosts) {
+    let Some(moves) = &forecast.moves else { return };
+    let name = |node: Option<IpAddr>| node.map_or("no node".into(), |node| hosts.name(node));
+    for (check, nodes) in &forecast.untried {
+        table::item(format_args!(
+            "Not tried: check {check} on {}. What follows assumes that it passes.",
+            hosts.names(nodes)
+        ));
     }
-    for one in moves.iter().take(MOVES_SHOWN) {
-        let (address, from, to) =
-            (one["address"].as_str().unwrap_or_default(), name(&one["from"]), name(&one["to"]));
-        table::item(match (one["new"] == true, one["removed"] == true) {
-            (true, _) => format!("{address} is new, and goes to {to}."),
-            (_, true) => format!("{address} is removed from {from}."),
-            _ if one["waits_for"] == "resume" => {
-                format!("{address} moves from {from} to {to} after `standin resume`.")
-            }
-            _ => format!("{address} moves from {from} to {to}."),
+    for (node, unit) in &forecast.stopping {
+        table::item(format_args!("Unit {unit} stops on {}.", hosts.name(*node)));
+    }
+    for Move { address, from, to, waits_for_resume } in moves.iter().take(MOVES_SHOWN) {
+        let wait = if *waits_for_resume { " after `standin resume`" } else { "" };
+        table::item(match (*from, *to) {
+            (None, to) => format!("{address} is new, and goes to {}.", name(to.flatten())),
+            (Some(from), None) => format!("{address} is removed from {}.", name(from)),
+            (Some(from), Some(to)) => format!("{address} moves from {} to {}{wait}.", name(from), name(to)),
         });
     }
     match moves.len() {

@@ -1,6 +1,8 @@
 //! What `standin apply` and `standin apply-host` exchange: one line of JSON for each request, and one for its reply.
 //!
 //! Everything that an operator has typed travels here, and never in a command line. Types with a key do not implement `Debug`.
+//!
+//! Either side may be 0.5.0, which ignores unknown fields. It gets only the requests that it knows.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,9 +12,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use standin_core::cluster::Status;
 
+use super::extras::{Access, Extras};
 use super::files::Files;
+use crate::runtime::cluster_key::{Key, Label};
 
-/// The first line that a host prints. It changes with this protocol.
+/// The first line that a host prints. It changes if this protocol does so incompatibly.
 pub(super) const GREETING: &str = "standin apply-host 1";
 
 /// `apply` sends an empty line this often. A host gives its lock up after a longer silence, since the other may have lost power.
@@ -20,6 +24,11 @@ pub(super) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 pub(super) type Secret = [u8; 32];
+
+/// The public name of a key.
+pub(super) fn label(secret: &Secret) -> Label {
+    Key::new(secret).label
+}
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Request {
@@ -31,11 +40,31 @@ pub(super) enum Request {
         instance: Option<String>,
         /// Otherwise selects the instance that has this port, if there is one.
         port: Option<u16>,
+        /// Labels suffice, instead of the keys themselves.
+        #[serde(default)]
+        hides_keys: bool,
     },
     /// Answers with the [`Findings`] about these files.
-    Check { files: Files, with_moves: bool },
+    Check {
+        files: Files,
+        with_moves: bool,
+        #[serde(default)]
+        trial: Option<Trial>,
+    },
     /// Writes the files and the keys, if there are any, and answers with why a reload was refused, or with none.
-    Install { files: Files, is_private: bool, keys: Vec<Secret>, reload: Reload },
+    Install {
+        files: Files,
+        /// For the files whose mode `extras` does not have.
+        is_private: bool,
+        /// With `labels`, only the keys that the host lacks. Otherwise the whole key file.
+        #[serde(rename = "keys")]
+        secrets: Vec<Secret>,
+        #[serde(default)]
+        labels: Option<Vec<Label>>,
+        #[serde(default)]
+        extras: Extras,
+        reload: Reload,
+    },
     /// Enables and starts the service.
     Start { forget_list: bool },
     /// Stops and disables it.
@@ -46,6 +75,18 @@ pub(super) enum Request {
     Status,
     /// Stores what a later run has to finish, or removes that.
     Store(Option<Unfinished>),
+
+    // The rest is unknown to 0.5.0.
+    /// Answers with a key that the host has had during this run.
+    ReadKey(Label),
+    /// Answers with the [`Scripts`] among these paths. Each comes with whether a command is known to run it.
+    ReadScripts(BTreeMap<String, bool>),
+    /// Records that these scripts, as they were read, are shared with other hosts.
+    RecordScripts(Vec<String>),
+    /// Puts back the scripts that were read, and removes those that were installed since.
+    RestoreScripts,
+    /// All hosts have all files.
+    Finish { has_changed_key: bool },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,11 +110,58 @@ pub(super) struct HostState {
     /// The text of the stored node list, if a cluster has committed it.
     pub(super) node_list: Option<String>,
     /// The keys on disk.
-    pub(super) keys: Vec<Secret>,
+    #[serde(rename = "labels", default)]
+    pub(super) keys: Vec<Label>,
+    /// The keys themselves, if either side is 0.5.0.
+    #[serde(rename = "keys")]
+    pub(super) secrets: Vec<Secret>,
     /// Whether a daemon would accept that file.
     pub(super) is_key_usable: bool,
     pub(super) has_systemctl: bool,
     pub(super) unfinished: Option<Unfinished>,
+    /// The bytes and modes of `on_disk`. None if the host runs 0.5.0.
+    #[serde(default)]
+    pub(super) extras: Option<Extras>,
+    /// When one of its files was last written, in seconds since 1970.
+    #[serde(default)]
+    pub(super) modified: Option<i64>,
+    #[serde(default)]
+    pub(super) is_instance: bool,
+}
+
+/// The scripts that a host has, by their paths.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Scripts {
+    pub(super) found: BTreeMap<String, Script>,
+    /// Also of their directories.
+    pub(super) access: BTreeMap<String, Access>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Script {
+    /// None for a symbolic link, or a file that is too large.
+    pub(super) bytes: Option<Vec<u8>>,
+    pub(super) record: Record,
+}
+
+/// What a host has recorded of a script.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Record {
+    /// It has never been shared.
+    None,
+    /// It is as `apply` has installed or found it.
+    Unchanged,
+    /// It has been edited since.
+    Edited,
+}
+
+/// How checks are tried before anything is installed.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Trial {
+    /// They use these scripts instead of the installed ones.
+    pub(super) extras: Extras,
+    /// The checks that run although they are commands.
+    pub(super) commands: Vec<String>,
 }
 
 /// `apply.json` in the state directory: what the hosts may no longer show of an interrupted run.
@@ -83,7 +171,9 @@ pub(super) struct Unfinished {
     /// The nodes that are being removed, with their names.
     pub(super) leaving: BTreeMap<IpAddr, Option<String>>,
     /// The public label of the key that is being introduced.
-    pub(super) new_key: Option<[u8; 4]>,
+    pub(super) new_key: Option<Label>,
+    /// Neither the nodes nor the key change, so the hosts show all that is left to do.
+    pub(super) is_reversible: bool,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -94,6 +184,17 @@ pub(super) struct Findings {
     pub(super) restarts: Vec<String>,
     /// The units that run already, and that the files hand to the daemon.
     pub(super) running_units: Vec<String>,
-    /// The output of `standin plan --json`.
+    /// The output of `standin plan --json`, unless there was a [`Trial`].
     pub(super) plan: Option<serde_json::Value>,
+    /// The results of the [`Trial`].
+    #[serde(default)]
+    pub(super) checks: Vec<Tried>,
+}
+
+/// One run of a check. An element of `checks` in `standin plan --json` has the same form.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Tried {
+    pub(super) name: String,
+    /// None if it has not run.
+    pub(super) up: Option<bool>,
 }

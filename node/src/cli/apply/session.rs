@@ -11,14 +11,15 @@ use std::{env, thread};
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use serde::de::DeserializeOwned;
 
+use super::destinations::has_remote_command;
 use super::protocol::{GREETING, KEEPALIVE_INTERVAL, Request};
 
 /// The only command that a shell sees. `$0` is the program. sudo's prompt is a line of its own, and its messages come with it.
-const BECOME_ROOT: &str = r#"exec 2>&1; p=$(command -v "$0") || exit 127
-[ "$(id -u)" = 0 ] && exec "$p" apply-host
-exec sudo -S -p "
-standin needs a password
-" -- "$p" apply-host"#;
+/// The login shell may be tcsh, which takes neither a line break nor `!` between quotes.
+const BECOME_ROOT: &str = concat!(
+    r#"exec 2>&1; p=$(command -v "$0") || exit 127; [ "$(id -u)" = 0 ] && exec "$p" apply-host; "#,
+    r#"n=$(echo; echo .); n=${n%.}; exec sudo -S -p "${n}standin needs a password${n}" -- "$p" apply-host"#
+);
 const PASSWORD_PROMPT: &str = "standin needs a password";
 /// Reads a line from the terminal without showing it. `$0` is the prompt.
 const READ_PASSWORD: &str = r#"exec </dev/tty 3>/dev/tty; trap 'stty echo; echo >&3' EXIT; trap 'exit 1' INT
@@ -63,9 +64,13 @@ impl Session {
     pub(super) fn open(destination: Option<&str>, password: &mut Option<String>) -> Result<Self, String> {
         let mut command = Command::new(if destination.is_some() { "ssh" } else { "sh" });
         match destination {
-            Some(destination) => command
-                .args(["-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5", "--", destination])
-                .arg(format!("sh -c '{BECOME_ROOT}' standin")),
+            Some(destination) => {
+                command.args(["-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5"]);
+                if has_remote_command(destination) {
+                    command.args(["-o", "RemoteCommand=none"]);
+                }
+                command.args(["--", destination]).arg(format!("sh -c '{BECOME_ROOT}' standin"))
+            }
             None => {
                 command.args(["-c", BECOME_ROOT]).arg(env::current_exe().map_err(|error| error.to_string())?)
             }
@@ -119,9 +124,15 @@ impl Session {
                 "root's ssh cannot log in (without sudo, this command uses yours, and calls sudo itself)"
                     .into()
             }
-            Some(255) => "ssh cannot log in".into(),
+            Some(255) => format!(
+                "ssh cannot log in at {place} (`--ssh NODE=DESTINATION` or `--user NAME` chooses another login)"
+            ),
             Some(127) if last.is_empty() => "Standin is not installed there".into(),
             Some(64) => "it has an earlier release, without `standin apply`: upgrade it first".into(),
+            _ if last.contains("tty") || last.contains("terminal") => format!(
+                "sudo wants a terminal there ({last}): add `Defaults!/usr/bin/standin !requiretty` to its sudoers, or \
+                 log in with `--user root`"
+            ),
             _ => format!("cannot run standin as root there: {last}"),
         })
     }
@@ -172,7 +183,11 @@ fn write_line(input: &Mutex<ChildStdin>, line: &str) -> bool {
 
 fn ask_password(place: &str) -> Result<String, String> {
     let mut read = Command::new("sh");
-    read.args(["-c", READ_PASSWORD, &format!("Password for sudo on {place}: ")]);
+    read.args([
+        "-c",
+        READ_PASSWORD,
+        &format!("Password for sudo on {place} (sent to all hosts that ask for one): "),
+    ]);
     let output = read.output().ok().filter(|output| output.status.success());
     let output = output.ok_or("sudo needs a password there, and none was typed on a terminal")?;
     Ok(String::from_utf8_lossy(&output.stdout).into())
@@ -181,6 +196,11 @@ fn ask_password(place: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_remote_command_suits_every_login_shell() {
+        assert!(!BECOME_ROOT.contains(['\n', '!', '\'', '\\']));
+    }
 
     #[test]
     fn a_destination_is_neither_an_option_nor_shell_syntax() {

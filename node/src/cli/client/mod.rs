@@ -75,9 +75,9 @@ impl Client {
                     // A daemon that was killed has left both behind.
                     Err(twin) if twin.kind() == ErrorKind::ConnectionRefused => {}
                     Err(_) => {
-                        let who = "permission denied: only root and the members of `status-group` in standin.toml may \
-                             query the daemon";
-                        return Err(unreachable(&socket, format_args!("{error}: {who}")));
+                        let who = "permission denied: run this command with `sudo`. Only root and the members of \
+                            `status-group` in standin.toml may query the daemon";
+                        return Err(unreachable(&socket, who));
                     }
                 }
             }

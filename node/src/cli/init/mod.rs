@@ -58,7 +58,8 @@ pub(crate) fn init(arguments: &Init, socket: Option<&Path>, as_json: bool) -> Ou
             what.lines().flat_map(|line| wrap::within(line, COLUMNS - "standin: ".len(), 2, Break::Clause));
         Failure { status, what: joined(lines, "\n") + "\nNothing was changed." }
     })?;
-    let mut findings = preflight::run(instance::config_file(), Scope::Host { socket, run_commands: false });
+    let mut findings =
+        preflight::run(instance::config_file(), Scope::Host { socket, run_commands: false, also_run: &[] });
     if arguments.key_stdin {
         // The first host has checked that the addresses were unused, and may serve them by now.
         findings.expected.extend(findings.warnings.extract_if(.., |it| it.starts_with("another machine ")));

@@ -15,9 +15,12 @@ use crate::cluster::{ClusterFile, Trial, TrialEnd};
 /// What is known about one check. Prints as a line.
 #[derive(Debug, Serialize)]
 pub(crate) struct CheckResult {
-    name: String,
+    pub(crate) name: String,
     /// None if that is unknown.
-    up: Option<bool>,
+    pub(crate) up: Option<bool>,
+    /// The same, also for a check that counts only on the holder.
+    #[serde(skip)]
+    pub(crate) passed: Option<bool>,
     /// Continues a sentence about the check.
     result: String,
     #[serde(skip)]
@@ -38,11 +41,16 @@ impl fmt::Display for CheckResult {
     }
 }
 
-/// Runs the built-in checks, and commands too if `run_commands`.
-pub(crate) fn run(file: &ClusterFile, running: Option<&Status>, run_commands: bool) -> Vec<CheckResult> {
+/// Runs the built-in checks, and the commands that `may_run`.
+pub(crate) fn run(
+    file: &ClusterFile,
+    running: Option<&Status>,
+    may_run: impl Fn(&CheckConfig) -> bool,
+) -> Vec<CheckResult> {
     let config = file.to_config();
     let judge = |(check, Trial { end, target_warning }): (&CheckConfig, Trial)| {
         let is_for_holder = !config.checks.contains(check);
+        let has_failed = matches!(end, TrialEnd::Failed(_) | TrialEnd::Unrunnable(_));
         let (up, is_warning, result) = match end {
             TrialEnd::Failed(why) if is_for_holder => {
                 (None, false, format!("down here, and counts only on the holder: {why}"))
@@ -71,35 +79,40 @@ pub(crate) fn run(file: &ClusterFile, running: Option<&Status>, run_commands: bo
             TrialEnd::Unknown(why) => (None, true, format!("not run: {why}")),
         };
         let result = result + holder_advice(&config, check);
-        CheckResult { name: check.name.clone(), up, result, is_warning, target_warning }
+        let passed = if has_failed { Some(false) } else { up };
+        CheckResult { name: check.name.clone(), up, passed, result, is_warning, target_warning }
     };
     let all: Vec<_> =
         config.checks.iter().chain(config.holder_checks.iter().map(|one| &one.check)).cloned().collect();
-    all.iter().zip(file.try_checks(&all, run_commands)).map(judge).collect()
+    all.iter().zip(file.try_checks(&all, may_run)).map(judge).collect()
 }
 
 /// The results on a host that runs no checks.
 pub(crate) fn skip(file: &ClusterFile) -> Vec<CheckResult> {
     let result = "not run, because this host would serve no address";
-    let skipped =
-        |name| CheckResult { name, up: None, result: result.into(), is_warning: false, target_warning: None };
+    let skipped = |name| CheckResult {
+        name,
+        up: None,
+        passed: None,
+        result: result.into(),
+        is_warning: false,
+        target_warning: None,
+    };
     file.checks.iter().map(|check| skipped(check.name.clone())).collect()
 }
 
-/// The status with these results for this node.
-pub(crate) fn with_results(status: &Status, results: &[CheckResult]) -> Status {
-    let mut status = status.clone();
-    let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) else {
-        return status;
-    };
-    for result in results.iter().filter(|result| result.up.is_some()) {
-        // The old result stays, like that of a removed check: it explains why the node is unhealthy now.
-        own.checks.iter_mut().filter(|old| old.name == result.name).for_each(|old| old.name.clear());
-        let mut check = CheckStatus::default();
-        (check.name, check.up) = (result.name.clone(), result.up);
-        own.checks.push(check);
+/// Gives a node's check a new result.
+pub(crate) fn set_result(status: &mut Status, node: u32, name: &str, up: Option<bool>) {
+    let Some(node) = status.nodes.iter_mut().find(|one| one.number == node) else { return };
+    if up.is_none() {
+        return;
     }
-    status
+    // The old result stays, like that of a removed check: it explains why the node is unhealthy now.
+    node.checks.iter_mut().filter(|old| old.name == name).for_each(|old| old.name.clear());
+    let mut check = CheckStatus::default();
+    check.name = name.into();
+    check.up = up;
+    node.checks.push(check);
 }
 
 fn is_for_addresses(config: &Config, name: &String) -> bool {

@@ -28,7 +28,7 @@ use crate::os::instance;
 use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
 use serde::Serialize;
-use standin_core::cluster::{HostName, Status, summarise};
+use standin_core::cluster::{CheckConfig, HostName, Status, summarise};
 
 use self::health::CheckResult;
 use super::client::Client;
@@ -96,6 +96,8 @@ pub(crate) enum Scope<'a> {
         socket: Option<&'a Path>,
         /// Whether checks that are commands run too.
         run_commands: bool,
+        /// The names of those that run in any case.
+        also_run: &'a [String],
     },
 }
 
@@ -103,8 +105,9 @@ pub(crate) enum Scope<'a> {
 pub(crate) fn run(path: &Path, scope: Scope<'_>) -> Findings {
     let mut findings = match (cluster::read_with_sources(path), scope) {
         (Ok((file, _)), Scope::File) => Findings::of(&file).with_timing(&file),
-        (Ok((file, sources)), Scope::Host { socket, run_commands }) => {
-            on_this_host(path, &file, &sources, running(socket).as_ref(), run_commands).with_timing(&file)
+        (Ok((file, sources)), Scope::Host { socket, run_commands, also_run }) => {
+            let may_run = |check: &CheckConfig| run_commands || also_run.contains(&check.name);
+            on_this_host(path, &file, &sources, running(socket).as_ref(), may_run).with_timing(&file)
         }
         (Err(why), _) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
     };
@@ -126,7 +129,7 @@ fn on_this_host(
     file: &ClusterFile,
     sources: &Sources,
     running: Option<&Status>,
-    run_commands: bool,
+    may_run: impl Fn(&CheckConfig) -> bool,
 ) -> Findings {
     let mut findings = Findings::of(file);
     // Another user cannot read the key, and need not.
@@ -147,7 +150,7 @@ fn on_this_host(
     };
     let file = &with_interfaces(path, file, &host, running, &mut findings);
     if !may_change_addresses() {
-        let why = "cannot check the permission to change addresses: run this command as root";
+        let why = "cannot check the permission to change addresses: run this command as root, or with `sudo`";
         findings.warnings.push(why.to_owned());
     } else {
         findings.fence = Some(fence_here(file, &host, running));
@@ -188,7 +191,7 @@ fn on_this_host(
         look_for_links(file, &host, &role, &mut findings);
         findings.warnings.extend(file.network_warnings());
         findings.warnings.extend(subnet_warnings(file, &host, running));
-        findings.checks = health::run(file, running, run_commands);
+        findings.checks = health::run(file, running, may_run);
         findings.warnings.extend(findings.checks.iter().flat_map(CheckResult::warnings));
         findings.warnings.extend(other_holders::warnings(file, &host, running));
         if running.is_none() {

@@ -123,7 +123,7 @@ impl Server {
                 }
                 Ok(Command::Request(_)) => refusal(
                     "permission denied: this socket is read-only, and only root may \
-                    change the cluster"
+                    change the cluster, so use `sudo`"
                         .into(),
                 ),
                 Err(reason) => refusal(reason),

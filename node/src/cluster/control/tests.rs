@@ -162,7 +162,7 @@ fn a_full_read_only_socket_changes_nothing_and_leaves_the_other_free() {
         assert_eq!(
             clients[0].ask(DRAIN)["reason"],
             "permission denied: this socket is read-only, and only root may \
-            change the cluster"
+            change the cluster, so use `sudo`"
         );
         let status = Client::connect(run_dir, SOCKET).ask(STATUS);
         assert_eq!((&status["result"], &status["status"]["leader"]), (&json!("status"), &Value::Null));

@@ -36,8 +36,12 @@ pub(crate) enum TrialEnd {
 }
 
 impl ClusterFile {
-    /// Runs this file's `checks` at the same time, and returns their results in order. Blocks.
-    pub(crate) fn try_checks(&self, checks: &[CheckConfig], run_commands: bool) -> Vec<Trial> {
+    /// Runs this file's `checks` at the same time, and returns their results in order. Commands need `may_run`. Blocks.
+    pub(crate) fn try_checks(
+        &self,
+        checks: &[CheckConfig],
+        may_run: impl Fn(&CheckConfig) -> bool,
+    ) -> Vec<Trial> {
         let unknown = |why: String| Trial { end: TrialEnd::Unknown(why), target_warning: None };
         let runtime = match Builder::new_current_thread().enable_all().build_local(LocalOptions::default()) {
             Ok(runtime) => runtime,
@@ -51,7 +55,7 @@ impl ClusterFile {
         let probes = Rc::new(probes);
         // No task runs before `block_on`, so inspecting a command counts against no timeout.
         let start = |check: &CheckConfig| {
-            let (known, probes, check) = (inspect(check, run_commands), Rc::clone(&probes), check.clone());
+            let (known, probes, check) = (inspect(check, may_run(check)), Rc::clone(&probes), check.clone());
             runtime.spawn_local(async move {
                 match known {
                     Some(end) => (end, Vec::new()),

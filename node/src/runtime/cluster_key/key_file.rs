@@ -138,11 +138,15 @@ pub(crate) fn generate() -> Result<[u8; 32], String> {
     Ok(secret)
 }
 
+/// The content of a file that has these keys.
+pub(crate) fn to_text(secrets: &[[u8; 32]]) -> String {
+    let line = |secret: &[u8; 32]| secret.iter().map(|byte| format!("{byte:02x}")).collect::<String>() + "\n";
+    secrets.iter().map(line).collect()
+}
+
 /// Replaces the file with one that has these keys.
 pub(crate) fn store(path: &Path, secrets: &[[u8; 32]]) -> Result<(), String> {
-    let line = |secret: &[u8; 32]| secret.iter().map(|byte| format!("{byte:02x}")).collect::<String>() + "\n";
-    let text: String = secrets.iter().map(line).collect();
-    write(path, &text).map_err(|error| format!("{}: {error}", path.display()))
+    write(path, &to_text(secrets)).map_err(|error| format!("{}: {error}", path.display()))
 }
 
 /// Writes it beside the old one first: a full disk costs no key.
@@ -155,7 +159,10 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     let _ = std::fs::remove_file(&name);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&name)?;
     let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
-    written.and_then(|()| std::fs::rename(&name, path)).inspect_err(|_| drop(std::fs::remove_file(&name)))
+    written.and_then(|()| std::fs::rename(&name, path)).inspect_err(|_| drop(std::fs::remove_file(&name)))?;
+    // Not every file system can synchronise a directory.
+    let _ = File::open(path.with_file_name(".")).and_then(|directory| directory.sync_all());
+    Ok(())
 }
 
 #[cfg(test)]

@@ -80,16 +80,16 @@ impl Peers {
         match (has, file) {
             (Has::Other, Some(file)) => Some(format!(
                 "has a different key from this node, and is ignored: copy {file} from a node that serves to the one that \
-                 does not, and run `standin reload` there"
+                 does not, and run `standin reload` there; or stop that daemon, and run `standin apply` on one that serves"
             )),
             (Has::Other, None) => Some(
                 "has a key, and this node has none: copy the key file from there, set `key-file` in standin.toml, \
-                 and run `standin reload` here"
+                 and run `standin reload` here; or run `standin apply` there"
                     .into(),
             ),
             (Has::None, Some(file)) if !self.or_none => Some(format!(
                 "has no key, and is ignored: copy {file} there, set `key-file` in its standin.toml, and run \
-                 `standin reload` there"
+                 `standin reload` there; or run `standin apply` here"
             )),
             _ => None,
         }

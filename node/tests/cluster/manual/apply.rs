@@ -11,7 +11,8 @@ while True:
         subprocess.Popen(["sh", "-c", command], stdin=client, stdout=client)
 "#;
 
-const CLIENT: &str = r#"exec python3 -c 'import os, select, socket, sys
+const CLIENT: &str = r#"[ "$1" != -G ] || exit 0
+exec python3 -c 'import os, select, socket, sys
 try:
     server = socket.create_connection((sys.argv[-2], 22))
 except OSError:
@@ -60,6 +61,10 @@ fn one_command_founds_and_changes_a_cluster() {
             "cp {FILE} new.toml; printf '[[check]]\\nname = \"web\"\\ncommand = \"false\"\\n' >>new.toml"
         ),
     );
+    assert!(reader.on(0, "standin apply --dry-run new.toml").contains("Not tried: check web"));
+    fails("standin apply --yes new.toml", 78, "because of the check web");
+    // This check passes only its trial.
+    reader.on(0, "sed -i 's|\"false\"|\"mkdir /run/once\"|' new.toml");
     fails("standin apply --yes new.toml", 78, "previous configuration again");
     reader.on(0, &format!("standin drain b; sed '1a witnesses = [\"10.0.0.1\"]' {FILE} >new.toml"));
     fails("standin apply --yes new.toml", 1, "no node could serve 192.0.2.10");
@@ -89,6 +94,58 @@ fn one_command_founds_and_changes_a_cluster() {
     assert!(moves.trim_end().lines().next_back().unwrap().contains("was drained"), "{moves}");
 }
 
+#[test]
+fn scripts_and_modes_are_copied_and_no_run_ends_silently() {
+    const SCRIPT: &str = "/etc/standin/checks/web";
+    let Some(reader) = Reader::new("apply-files", 2) else { return };
+    let files = |host| {
+        reader.on(
+            host,
+            "cd /etc/standin; find . -printf '%m %p\\n' | sort; find . -type f | sort | xargs sha256sum",
+        )
+    };
+    let apply = || reader.on(0, "standin apply --yes").split_whitespace().collect::<Vec<_>>().join(" ");
+    reader.start_sshd([1]);
+    reader.on(0, "standin init --nodes a=10.0.0.1,b=10.0.0.2 --address 192.0.2.10/24; standin apply --yes");
+    reader.on(0, "until standin move 192.0.2.10 b; do sleep 0.1; done");
+
+    // The new script fails on the holder. The file that it tests belongs to one host.
+    reader.on(0, &format!(
+        "cd /etc/standin; mkdir -p checks standin.d; chmod 700 standin.d; echo yes >ready
+         printf '#!/bin/sh\\ntest -e $1 # \\366\\n' >{SCRIPT}; chmod 750 {SCRIPT}
+         printf '\\357\\273\\277[[check]]\\nname = \"web\"\\ncommand = \"{SCRIPT} /etc/standin/ready\"\\n' >standin.d/web.toml"
+    ));
+    let output = apply();
+    assert!(output.contains("192.0.2.10 moves from b (10.0.0.2) to a (10.0.0.1)."), "{output}");
+    reader.on(1, "test ! -e /etc/standin/ready; echo yes >/etc/standin/ready");
+    assert_eq!(files(0), files(1));
+
+    reader.on(0, &format!("echo '# edited' >>{SCRIPT}; chmod 600 {FILE}"));
+    apply();
+    assert_eq!(files(0), files(1));
+    reader.on(1, &format!("echo '# its own' >>{SCRIPT}"));
+    reader.on(0, &format!("echo '# edited again' >>{SCRIPT}; chmod 644 {FILE}"));
+    let before = files(1);
+    let output = apply();
+    assert!(output.contains("-# its own") && output.contains("keeps the mode 600"), "{output}");
+    assert_eq!(files(1), before);
+
+    let old_key = reader.on(0, "cat /etc/standin/key");
+    reader.on(0, "standin apply --yes --rotate-key >/dev/full");
+    for host in 0..2 {
+        reader.on(host, &format!("! grep -r {} /etc/standin /var/lib/standin", old_key.trim()));
+    }
+    assert_eq!(reader.execute(0, "standin addresses >/dev/full").status, 1);
+
+    // Its step on the other host fails.
+    reader.on(1, "cd /var/lib/standin; rm -r previous; touch previous");
+    assert_eq!(reader.execute(0, &format!("echo '# an edit' >>{FILE}; standin apply --yes")).status, 1);
+    reader.on(0, "until standin status --json | grep apply_unfinished; do sleep 0.1; done");
+    reader.on(1, "rm /var/lib/standin/previous");
+    apply();
+    reader.on(0, "until standin status; do sleep 0.1; done");
+}
+
 /// The command was killed after web3 had left the node list, while both keys were valid.
 #[test]
 fn a_run_that_6d48baaa_left_unfinished_is_completed() {
@@ -102,7 +159,8 @@ fn a_run_that_6d48baaa_left_unfinished_is_completed() {
         reader.on(host, &format!("cd '{sample}'; cp -r etc/. /etc/standin; cp -r state/. /var/lib/standin"));
         reader.on(host, "chmod 600 /etc/standin/key; systemctl start standin");
     }
-    reader.on(0, "until standin status; do sleep 0.1; done");
+    reader.on(0, "until standin status --json | grep apply_unfinished; do sleep 0.1; done");
+    reader.on(0, "until standin status | grep '2 of 2 nodes are up'; do sleep 0.1; done");
     let new_key = reader.on(0, "head -n 1 /etc/standin/key");
     let backups = reader.on(0, "find /var/lib/standin/previous -name '*.toml' | xargs sha256sum");
     reader.start_sshd([1, 2]);

@@ -7,7 +7,7 @@ use standin_core::cluster::{AddressStatus, KeyStatus, NodeStatus, Status};
 
 use super::*;
 
-const OLD: Secret = [1; 32];
+const OLD: Label = [1; 4];
 
 fn node(number: u8) -> IpAddr {
     [10, 0, 0, number].into()
@@ -17,7 +17,7 @@ fn goal(nodes: &[u8], has_key: bool) -> Goal {
     let nodes: Vec<_> = nodes.iter().map(|number| format!("'{}'", node(*number))).collect();
     let key = if has_key { "key-file = '/etc/standin/key'\n" } else { "" };
     let files = Files { main: format!("nodes = [{}]\n{key}", nodes.join(", ")), ..Files::default() };
-    Goal { file: parse(&files), files, rotates_key: false, fresh_key: [2; 32] }
+    Goal { file: parse(&files), files, rotates_key: false, fresh_key: [2; 4], outdated: BTreeSet::new() }
 }
 
 fn parse(files: &Files) -> ClusterFile {
@@ -98,7 +98,7 @@ impl Model {
             self.assert_all_can_talk(goal);
         }
         let is_done = count > plan.steps.len();
-        self.hosts.get_mut(&node(1)).unwrap().unfinished = plan.unfinished.filter(|_| !is_done);
+        self.hosts.get_mut(&node(1)).unwrap().unfinished = (!is_done).then_some(plan.unfinished);
         is_done
     }
 
@@ -173,7 +173,7 @@ fn every_change_is_safe_after_each_step_and_a_second_run_completes_it() {
                 let is_done = model.apply(&first, dead, count);
                 if !is_done {
                     model.apply(
-                        &Goal { rotates_key, fresh_key: [3; 32], ..goal(after, true) },
+                        &Goal { rotates_key, fresh_key: [3; 4], ..goal(after, true) },
                         dead,
                         usize::MAX,
                     );
@@ -198,6 +198,14 @@ fn every_change_is_safe_after_each_step_and_a_second_run_completes_it() {
             }
         }
     }
+}
+
+#[test]
+fn another_script_or_mode_is_installed_without_a_reload() {
+    let wanted = Goal { outdated: [node(2)].into(), ..goal(&[1, 2], true) };
+    let plan = plan(&wanted, &Model::new(&[1, 2], true).survey(&wanted, &[])).unwrap();
+    assert!(matches!(plan.steps[..], [Step::Install { node: at, reloads: false, .. }] if at == node(2)));
+    assert!(plan.unfinished.is_reversible);
 }
 
 #[track_caller]
@@ -256,7 +264,7 @@ fn a_node_of_another_cluster_is_not_taken_over() {
 
 #[test]
 fn a_host_that_is_out_of_the_cluster_neither_gets_the_new_key_nor_brings_an_old_one_back() {
-    let gets = |plan: &Plan, key: Secret, hosts: &[u8]| {
+    let gets = |plan: &Plan, key: Label, hosts: &[u8]| {
         plan.steps.iter().any(|step| {
             matches!(step, Step::Install { node: at, content, .. }
                 if content.keys.contains(&key) && hosts.iter().any(|number| node(*number) == *at))

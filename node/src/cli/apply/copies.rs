@@ -1,0 +1,229 @@
+//! Which bytes, modes and scripts each host gets. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use super::extras::{Access, Extras};
+use super::files::Files;
+use super::protocol::{Record, Script, Scripts};
+use super::survey::Survey;
+
+/// A difference between a host and the wanted files that their text does not show.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Difference {
+    /// A file has the same text in other bytes.
+    Encoding {
+        name: String,
+    },
+    Mode {
+        name: String,
+        from: u32,
+        to: u32,
+    },
+    NewScript {
+        name: String,
+    },
+    ReplacedScript {
+        name: String,
+        before: Vec<u8>,
+        after: Vec<u8>,
+    },
+    /// It may differ on purpose. The bytes are none if it is a link, or too large.
+    KeptScript {
+        name: String,
+        theirs: Option<Vec<u8>>,
+        ours: Vec<u8>,
+    },
+    /// This host has it as a link, or it is too large.
+    UncopiedScript {
+        name: String,
+    },
+    /// A file stays less readable than the wanted one.
+    KeptMode {
+        name: String,
+        mode: u32,
+        wanted: u32,
+    },
+    /// The host gets no scripts, because it runs 0.5.0.
+    EarlierRelease,
+}
+
+impl Difference {
+    const fn is_corrected(&self) -> bool {
+        matches!(
+            self,
+            Self::Encoding { .. } | Self::Mode { .. } | Self::NewScript { .. } | Self::ReplacedScript { .. }
+        )
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Copies {
+    /// What goes to each host with the text.
+    pub(super) extras: BTreeMap<IpAddr, Extras>,
+    /// Whether 0.5.0, which knows no modes, is to hide all files.
+    pub(super) is_private: bool,
+    pub(super) differences: BTreeMap<Difference, Vec<IpAddr>>,
+    /// The scripts that a host has already, and has yet to record.
+    pub(super) unrecorded: BTreeMap<IpAddr, Vec<String>>,
+}
+
+impl Copies {
+    /// `scripts` has those of each host that takes part in them. The local ones are the wanted ones.
+    pub(super) fn new(
+        (files, wanted): (&Files, &Extras),
+        survey: &Survey,
+        scripts: &BTreeMap<IpAddr, Scripts>,
+    ) -> Self {
+        let mut copies = Self { is_private: wanted.is_private(), ..Self::default() };
+        for (node, host) in &survey.hosts {
+            let Some(existing) = &host.extras else {
+                if scripts.get(&survey.local).is_some_and(|own| !own.found.is_empty()) {
+                    copies.note(*node, Difference::EarlierRelease);
+                }
+                continue;
+            };
+            copies.extras.insert(*node, wanted.clone());
+            copies.compare_modes(*node, &wanted.access, &existing.access);
+            let texts: BTreeMap<_, _> = host.on_disk.named().collect();
+            for (name, text) in files.named() {
+                if texts.get(&name) == Some(&text) && existing.bytes(&name, text) != wanted.bytes(&name, text)
+                {
+                    copies.note(*node, Difference::Encoding { name });
+                }
+            }
+        }
+        if let Some(own) = scripts.get(&survey.local) {
+            for (name, script) in &own.found {
+                copies.add_script((name, script), survey.local, scripts);
+            }
+        }
+        copies
+    }
+
+    /// The hosts on which something is to be written, whatever their text is.
+    pub(super) fn outdated(&self) -> BTreeSet<IpAddr> {
+        let corrected = self.differences.iter().filter(|(difference, _)| difference.is_corrected());
+        corrected.flat_map(|(_, nodes)| nodes).copied().collect()
+    }
+
+    fn note(&mut self, node: IpAddr, difference: Difference) {
+        let nodes = self.differences.entry(difference).or_default();
+        if !nodes.contains(&node) {
+            nodes.push(node);
+        }
+    }
+
+    fn compare_modes(
+        &mut self,
+        node: IpAddr,
+        wanted: &BTreeMap<String, Access>,
+        existing: &BTreeMap<String, Access>,
+    ) {
+        for (name, access) in wanted {
+            let Some(from) = existing.get(name).map(|it| it.mode) else { continue };
+            let to = access.narrowed(from);
+            if to != from {
+                self.note(node, Difference::Mode { name: name.clone(), from, to });
+            } else if to != access.mode {
+                self.note(node, Difference::KeptMode { name: name.clone(), mode: to, wanted: access.mode });
+            }
+        }
+    }
+
+    fn add_script(
+        &mut self,
+        (name, own): (&String, &Script),
+        local: IpAddr,
+        scripts: &BTreeMap<IpAddr, Scripts>,
+    ) {
+        // The script's own, and those of its directories.
+        let mut access = scripts[&local].access.clone();
+        access.retain(|path, _| std::path::Path::new(name).starts_with(path));
+        let mut is_shared = false;
+        for (node, host) in scripts.iter().filter(|(node, _)| **node != local) {
+            let theirs = host.found.get(name);
+            let name = name.clone();
+            let Some(ours) = own.bytes.clone() else {
+                if theirs.is_none() {
+                    self.note(*node, Difference::UncopiedScript { name });
+                }
+                continue;
+            };
+            let difference = match theirs {
+                None => Some(Difference::NewScript { name: name.clone() }),
+                Some(theirs) if theirs.bytes == own.bytes => None,
+                // A script that has never been shared may be this host's own variant.
+                Some(Script { bytes: Some(before), record: Record::Unchanged })
+                    if own.record != Record::None =>
+                {
+                    Some(Difference::ReplacedScript {
+                        name: name.clone(),
+                        before: before.clone(),
+                        after: ours.clone(),
+                    })
+                }
+                Some(theirs) => {
+                    self.note(*node, Difference::KeptScript { name, theirs: theirs.bytes.clone(), ours });
+                    continue;
+                }
+            };
+            is_shared = true;
+            self.compare_modes(*node, &access, &host.access);
+            let extras = self.extras.entry(*node).or_default();
+            extras.access.extend(access.clone());
+            if let Some(difference) = difference {
+                extras.scripts.insert(name, ours);
+                self.note(*node, difference);
+            } else if theirs.is_some_and(|theirs| theirs.record != Record::Unchanged) {
+                self.unrecorded.entry(*node).or_default().push(name);
+            }
+        }
+        if is_shared && own.record != Record::Unchanged {
+            self.unrecorded.entry(local).or_default().push(name.clone());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::protocol::HostState;
+    use super::*;
+
+    const NAME: &str = "/etc/standin/check";
+
+    /// What the second host gets, and which hosts record the script as they have it.
+    fn decide(own: Record, theirs: Option<(&str, Record)>) -> (bool, Vec<u8>) {
+        let nodes = [1, 2].map(|number| IpAddr::from([10, 0, 0, number]));
+        let host = HostState { extras: Some(Extras::default()), ..HostState::default() };
+        let survey = Survey { local: nodes[0], hosts: nodes.map(|node| (node, host.clone())).into() };
+        let scripts = |script: Option<(&str, Record)>| {
+            let found =
+                script.map(|(text, record)| (NAME.into(), Script { bytes: Some(text.into()), record }));
+            Scripts { found: found.into_iter().collect(), access: BTreeMap::new() }
+        };
+        let all = [(nodes[0], scripts(Some(("new", own)))), (nodes[1], scripts(theirs))].into();
+        let copies = Copies::new((&Files::default(), &Extras::default()), &survey, &all);
+        let is_written = copies.extras[&nodes[1]].scripts.contains_key(NAME);
+        assert_eq!(copies.outdated().contains(&nodes[1]), is_written);
+        (
+            is_written,
+            (1..)
+                .zip(nodes)
+                .filter(|(_, node)| copies.unrecorded.contains_key(node))
+                .map(|(at, _)| at)
+                .collect(),
+        )
+    }
+
+    #[test]
+    fn only_a_recorded_copy_of_a_shared_script_is_replaced() {
+        assert_eq!(decide(Record::None, None), (true, vec![1]));
+        assert_eq!(decide(Record::None, Some(("new", Record::None))), (false, vec![1, 2]));
+        assert_eq!(decide(Record::Unchanged, Some(("new", Record::Unchanged))), (false, vec![]));
+        assert_eq!(decide(Record::Edited, Some(("old", Record::Unchanged))), (true, vec![1]));
+        assert_eq!(decide(Record::Edited, Some(("theirs", Record::Edited))), (false, vec![]));
+        assert_eq!(decide(Record::Edited, Some(("theirs", Record::None))), (false, vec![]));
+        assert_eq!(decide(Record::None, Some(("shared by others", Record::Unchanged))), (false, vec![]));
+    }
+}

@@ -1,0 +1,193 @@
+//! What the text of a configuration omits: the bytes and modes of its files, and its scripts.
+//!
+//! A file is named by its path from the configuration's directory, in which the main file always is `standin.toml`. A script
+//! is named by its absolute path.
+
+use std::collections::BTreeMap;
+use std::fs::{self, Metadata};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use nix::unistd::{Group, User};
+use serde::{Deserialize, Serialize};
+
+use super::files::{Files, MAIN, text_of};
+use crate::os::instance;
+use crate::runtime::jobs::files::read_now;
+
+/// The name of the configuration's directory.
+const TOP: &str = ".";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Extras {
+    /// The files that are not plain UTF-8.
+    pub(super) encoded: BTreeMap<String, Vec<u8>>,
+    /// Of files, scripts and their directories.
+    pub(super) access: BTreeMap<String, Access>,
+    /// The scripts to be written.
+    pub(super) scripts: BTreeMap<String, Vec<u8>>,
+}
+
+/// Who may use a file or directory. Hosts number their users differently, so owners have names.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Access {
+    pub(super) mode: u32,
+    pub(super) is_directory: bool,
+    pub(super) user: Option<String>,
+    pub(super) group: Option<String>,
+}
+
+impl Access {
+    /// That of a file which belongs to root.
+    pub(super) fn with_mode(mode: u32) -> Self {
+        Self { mode, ..Self::default() }
+    }
+
+    pub(super) fn of(file: &Metadata) -> Self {
+        Self {
+            mode: file.mode() & 0o777,
+            is_directory: file.is_dir(),
+            user: User::from_uid(file.uid().into()).ok().flatten().map(|user| user.name),
+            group: Group::from_gid(file.gid().into()).ok().flatten().map(|group| group.name),
+        }
+    }
+
+    /// The mode for a file that has the mode `existing`: only its owner may gain the right to read or write.
+    pub(super) const fn narrowed(&self, existing: u32) -> u32 {
+        // Whoever can read a script could run a copy of it.
+        let runnable = if self.is_directory { 0 } else { (existing & 0o044) >> 2 };
+        self.mode & (existing | 0o700 | runnable)
+    }
+
+    /// Whether other users cannot read the file, or enter the directory.
+    pub(super) const fn is_private(&self) -> bool {
+        self.mode & if self.is_directory { 0o001 } else { 0o004 } == 0
+    }
+}
+
+/// The directory that holds scripts, and whose mode is Standin's business.
+pub(super) fn own_directory() -> &'static Path {
+    Path::new(instance::CONFIG).parent().expect("the path is absolute")
+}
+
+/// Where a named file or directory is, beside this main file. None for a directory that is not Standin's own.
+pub(super) fn path_of(name: &str, main: &Path) -> Option<PathBuf> {
+    match name {
+        MAIN => Some(main.into()),
+        TOP => main.parent().filter(|directory| directory.starts_with(own_directory())).map(PathBuf::from),
+        _ => Some(main.with_file_name("").join(name)),
+    }
+}
+
+impl Extras {
+    /// Those of a daemon's files.
+    pub(super) fn read(files: &Files, main: &Path) -> Self {
+        let mut extras = Self::read_plain(files, main);
+        let directories = extras.access.iter().filter(|(_, access)| access.is_directory);
+        let copied: Vec<_> =
+            directories.filter_map(|(name, _)| path_of(name, main)?.canonicalize().ok()).collect();
+        let hides = |directory: &Path| {
+            !copied.iter().any(|one| one == directory)
+                && fs::metadata(directory).is_ok_and(|it| it.mode() & 0o001 == 0)
+        };
+        // A directory that the other hosts do not get may protect a file, such as the target of a link.
+        for (name, access) in &mut extras.access {
+            let real = path_of(name, main).and_then(|path| path.canonicalize().ok());
+            if real.is_some_and(|real| real.ancestors().skip(1).any(hides)) {
+                access.mode &= 0o770;
+            }
+        }
+        extras
+    }
+
+    /// Those of files elsewhere. They are to become root's, and nobody else may change them then.
+    pub(super) fn read_draft(files: &Files, main: &Path) -> Self {
+        let mut extras = Self::read_plain(files, main);
+        extras.access.remove(TOP);
+        for access in extras.access.values_mut() {
+            *access =
+                Access { mode: access.mode & 0o755, is_directory: access.is_directory, ..Access::default() };
+        }
+        extras
+    }
+
+    fn read_plain(files: &Files, main: &Path) -> Self {
+        let mut extras = Self::default();
+        for (name, text) in files.named() {
+            let Some(path) = path_of(&name, main) else { continue };
+            if let Ok(bytes) = read_now(&path)
+                && bytes != text.as_bytes()
+            {
+                extras.encoded.insert(name.clone(), bytes);
+            }
+            let directory = name.rsplit_once('/').map_or(TOP, |(directory, _)| directory);
+            for name in [name.as_str(), directory] {
+                let file = path_of(name, main).and_then(|path| fs::metadata(path).ok());
+                // A pipe has no mode worth copying.
+                if let Some(file) = file.filter(|file| file.is_file() || file.is_dir()) {
+                    extras.access.entry(name.into()).or_insert_with(|| Access::of(&file));
+                }
+            }
+        }
+        extras
+    }
+
+    /// The bytes of a file with this text.
+    pub(super) fn bytes<'a>(&'a self, name: &str, text: &'a str) -> &'a [u8] {
+        // A temporary option changes the text.
+        let original = self.encoded.get(name).filter(|bytes| text_of(bytes) == text);
+        original.map_or(text.as_bytes(), Vec::as_slice)
+    }
+
+    /// Whether anything is hidden from other users, as a file with a password in a command should be.
+    pub(super) fn is_private(&self) -> bool {
+        self.access.values().any(Access::is_private)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    use super::*;
+
+    #[test]
+    fn an_existing_file_never_becomes_more_readable() {
+        for (wanted, existing, is_directory, expected) in [
+            (0o600, 0o644, false, 0o600),
+            (0o644, 0o600, false, 0o600),
+            (0o666, 0o644, false, 0o644),
+            (0o755, 0o644, false, 0o755),
+            (0o755, 0o640, false, 0o750),
+            (0o755, 0o744, true, 0o744),
+            (0o700, 0o755, true, 0o700),
+        ] {
+            let access = Access { is_directory, ..Access::with_mode(wanted) };
+            assert_eq!(access.narrowed(existing), expected, "{wanted:o} over {existing:o}");
+        }
+    }
+
+    #[test]
+    fn bytes_are_kept_and_a_directory_that_is_not_copied_protects_its_file() {
+        let root = tempfile::tempdir().unwrap();
+        let main = root.path().join("standin.toml");
+        let hidden = root.path().join("hidden");
+        fs::create_dir(&hidden).unwrap();
+        fs::create_dir(root.path().join("standin.d")).unwrap();
+        fs::write(&main, b"# gr\xf6\xdfer\n").unwrap();
+        fs::write(hidden.join("db.toml"), "# a password").unwrap();
+        symlink(hidden.join("db.toml"), root.path().join("standin.d/db.toml")).unwrap();
+        for (path, mode) in
+            [(root.path(), 0o755), (&hidden, 0o700), (&main, 0o666), (&hidden.join("db.toml"), 0o644)]
+        {
+            fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+        }
+        let files = Files::read(&main).unwrap();
+        let extras = Extras::read(&files, &main);
+        assert_eq!(extras.bytes(MAIN, &files.main), b"# gr\xf6\xdfer\n");
+        assert_eq!(extras.bytes(MAIN, "# another text"), b"# another text");
+        assert_eq!(extras.access["standin.d/db.toml"].mode, 0o640);
+        assert!(!extras.access.contains_key(TOP), "the mode of any directory but Standin's own stays");
+        assert_eq!(Extras::read_draft(&files, &main).access[MAIN], Access::with_mode(0o644));
+    }
+}

@@ -1,0 +1,154 @@
+//! A host's scripts under `/etc/standin`, and its record of those that it shares with other hosts.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Read as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
+
+use super::extras::{Access, Extras, own_directory};
+use super::previous::Previous;
+use super::protocol::{Record, Script, Scripts};
+use super::staging::Staging;
+use crate::os::instance;
+use crate::runtime::jobs::files::read_json;
+
+/// The largest script in bytes.
+pub(super) const SIZE_MAX: u64 = 1 << 20;
+
+/// `scripts.json` in the state directory.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Records {
+    /// The SHA-256 of each script that `apply` has installed or found identical.
+    sha256: BTreeMap<String, String>,
+}
+
+#[derive(Default)]
+pub(super) struct ScriptStore {
+    /// Each script that has been read, as it was then.
+    originals: BTreeMap<String, Vec<u8>>,
+    /// Those that this run has written, or tried to.
+    written: BTreeMap<String, Vec<u8>>,
+}
+
+fn records_file() -> PathBuf {
+    instance::state_directory().join("scripts.json")
+}
+
+/// Without a readable record, no script is replaced.
+fn read_records() -> Records {
+    read_json(&records_file()).unwrap_or_default()
+}
+
+fn hash(bytes: &[u8]) -> String {
+    digest(&SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Other files, such as one whose presence takes a host out of service, belong to their host.
+fn looks_like_a_script(path: &Path) -> bool {
+    let Some(file) = fs::metadata(path).ok().filter(fs::Metadata::is_file) else { return false };
+    let mut start = [0; 2];
+    let has_text = fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok();
+    has_text && (file.mode() & 0o100 != 0 || start == *b"#!")
+}
+
+/// Adds scripts to the record, or removes them.
+fn stage_records<'a>(
+    staging: &mut Staging,
+    scripts: impl Iterator<Item = (&'a String, Option<&'a Vec<u8>>)>,
+) -> Result<(), String> {
+    let before = read_records();
+    let mut records = before.clone();
+    for (path, bytes) in scripts {
+        match bytes {
+            Some(bytes) => records.sha256.insert(path.clone(), hash(bytes)),
+            None => records.sha256.remove(path),
+        };
+    }
+    if records == before {
+        return Ok(());
+    }
+    staging.secret(&records_file(), serde_json::json!(records).to_string().as_bytes())
+}
+
+impl ScriptStore {
+    /// Each path comes with whether it is known to be a script.
+    pub(super) fn read(&mut self, paths: &BTreeMap<String, bool>) -> Scripts {
+        let records = read_records();
+        let mut scripts = Scripts::default();
+        for (name, is_script) in paths {
+            let path = Path::new(name);
+            for directory in path.ancestors().skip(1).take_while(|directory| *directory != own_directory()) {
+                if let Ok(found) = fs::metadata(directory) {
+                    scripts.access.insert(directory.to_string_lossy().into(), Access::of(&found));
+                }
+            }
+            let Ok(file) = fs::symlink_metadata(path) else { continue };
+            if !is_script && !looks_like_a_script(path) {
+                continue;
+            }
+            let bytes = if file.is_file() && file.len() <= SIZE_MAX { fs::read(path).ok() } else { None };
+            let record = match (records.sha256.get(name), &bytes) {
+                (None, _) => Record::None,
+                (Some(recorded), Some(bytes)) if *recorded == hash(bytes) => Record::Unchanged,
+                (Some(_), _) => Record::Edited,
+            };
+            self.originals.extend(bytes.clone().map(|bytes| (name.clone(), bytes)));
+            scripts.access.insert(name.clone(), Access::of(&file));
+            scripts.found.insert(name.clone(), Script { bytes, record });
+        }
+        scripts
+    }
+
+    /// Records scripts as they were read.
+    pub(super) fn record(&self, paths: &[String]) -> Result<(), String> {
+        let mut staging = Staging::default();
+        stage_records(&mut staging, paths.iter().map(|path| (path, self.originals.get(path))))?;
+        staging.commit()
+    }
+
+    /// Stages the scripts that the disk does not have yet, and their records.
+    pub(super) fn stage(
+        &mut self,
+        staging: &mut Staging,
+        extras: &Extras,
+        previous: &Previous,
+    ) -> Result<(), String> {
+        for (name, bytes) in &extras.scripts {
+            let path = Path::new(name);
+            let on_disk = fs::read(path).ok();
+            if on_disk.as_ref() == Some(bytes) {
+                continue;
+            }
+            if on_disk.as_ref() != self.originals.get(name) {
+                return Err(format!("{name} has just been edited, and was left as it is"));
+            }
+            let below =
+                path.strip_prefix(own_directory()).map_err(|_| format!("{name} is in another directory"))?;
+            previous.save(path, Path::new("scripts").join(below))?;
+            staging.file(path, bytes, extras.access.get(name).unwrap_or(&Access::with_mode(0o700)))?;
+            self.written.insert(name.clone(), bytes.clone());
+        }
+        stage_records(staging, extras.scripts.iter().map(|(path, bytes)| (path, Some(bytes))))
+    }
+
+    /// Undoes what this run has written.
+    pub(super) fn restore(&mut self) -> Result<(), String> {
+        let mut written = std::mem::take(&mut self.written);
+        written.retain(|name, bytes| fs::read(name).is_ok_and(|on_disk| on_disk == *bytes));
+        let mut staging = Staging::default();
+        for name in written.keys() {
+            match (self.originals.get(name), fs::metadata(name)) {
+                (Some(original), Ok(file)) => {
+                    drop(staging.file(Path::new(name), original, &Access::of(&file))?);
+                }
+                _ => staging.remove(name.into()),
+            }
+        }
+        stage_records(&mut staging, written.keys().map(|name| (name, self.originals.get(name))))?;
+        staging.commit()
+    }
+}
