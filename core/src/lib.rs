@@ -39,16 +39,17 @@ pub mod leases {
 #[cfg(feature = "protocols")]
 pub mod cluster {
     pub use standin_cluster::{
-        AddressConfig, AddressStatus, Alarm, BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon,
-        BeaconStatus, CONNECTIONS_MAX, CheckConfig, CheckStatus, ClaimAction, ClaimOptions, ClaimResult,
-        ClaimState, ClaimStatus, Cluster, CommandEnd, Config, Connection, ConnectionCounts, Done, Fact,
-        FailingCheck, Fence, FileProbe, FlagsCause, GatewayProbe, HeldBack, HolderCheckConfig, HookConfig,
-        HostList, HostName, HttpProbe, InterfaceStatus, Job, KeyStatus, LastMove, LinkConfig, LinkRoutes,
-        Maintenance, MoveRecord, MoveStage, NodeFlags, NodeName, NodeStatus, Notice, Order, OtherHolder,
-        PATHS_MAX, PEER_PORT, PORT, PRIORITY_DEFAULT, PathStatus, PeerKey, Probe, Problem, ProgramProbe,
-        Redactor, Remark, RemarkKind, Request, RequestId, RequestOrigin, Response, Risk, RouteFailure,
-        RouteSet, SCORES, Score, ServiceOutage, ServiceState, ServiceStatus, Startup, Status, TimingProfile,
-        TimingStatus, UnitState, Warning, is_peer_port, plan, problem_kinds, rounded_up, summarise,
+        AddressConfig, AddressStatus, Alarm, AnnouncementPart, BEACON_BYTES_MAX, BEACON_ETHER_TYPE,
+        BEACON_MAGIC, Beacon, BeaconStatus, CONNECTIONS_MAX, CheckConfig, CheckStatus, ClaimAction,
+        ClaimOptions, ClaimResult, ClaimState, ClaimStatus, Cluster, CommandEnd, Config, Connection,
+        ConnectionCounts, Done, Fact, FailingCheck, Fence, FileProbe, FlagsCause, GatewayProbe, HeldBack,
+        HolderCheckConfig, HookConfig, HostList, HostName, HttpProbe, InterfaceStatus, Job, KeyStatus,
+        LastMove, LinkConfig, LinkRoutes, Maintenance, MoveRecord, MoveStage, NodeFlags, NodeName,
+        NodeStatus, Notice, Order, OtherHolder, PATHS_MAX, PEER_PORT, PORT, PRIORITY_DEFAULT, PathStatus,
+        PeerKey, Probe, Problem, ProgramProbe, Redactor, Remark, RemarkKind, Request, RequestId,
+        RequestOrigin, Response, Risk, RouteFailure, RouteSet, SCORES, Score, ServiceOutage, ServiceState,
+        ServiceStatus, Startup, Status, TimingProfile, TimingStatus, UnitState, Warning, is_peer_port, plan,
+        problem_kinds, rounded_up, summarise,
     };
     #[doc(hidden, alias = "internal")]
     pub use standin_cluster::{

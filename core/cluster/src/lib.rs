@@ -96,7 +96,8 @@ pub use self::api::config::{
 };
 pub use self::api::control::{Maintenance, Request, RequestId, Response};
 pub use self::api::host::{
-    CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure, RouteSet,
+    AnnouncementPart, CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure,
+    RouteSet,
 };
 pub use self::api::host_name::HostName;
 pub use self::api::node_flags::{FlagsCause, NodeFlags, RequestOrigin};

@@ -29,6 +29,9 @@ pub(crate) struct Settings {
     /// [`Startup::lists_routes`].
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) lists_routes: bool,
+    /// [`Startup::announces_in_parts`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) announces_in_parts: bool,
     /// The index of each address in `config`, and the nodes of those that are limited.
     #[cfg_attr(feature = "serde", serde(default))]
     indices: BTreeMap<IpAddr, usize>,
@@ -46,6 +49,7 @@ impl Settings {
             plants: startup.plants,
             can_keep_sockets: startup.kept_connections.is_some(),
             lists_routes: startup.lists_routes,
+            announces_in_parts: startup.announces_in_parts,
             indices: indices(&startup.config),
             limits: startup.config.node_limits(),
         }

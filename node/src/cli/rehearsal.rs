@@ -360,6 +360,7 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         return_home_after: _,
         reset_clients: _,
         keep_connections: _,
+        announcement_rate: _,
         checks: _,
         commands: _,
         address_checks: _,

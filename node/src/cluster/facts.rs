@@ -123,7 +123,7 @@ impl DuplicateWatch {
         let (net, revision) = (self.net.as_ref()?, cluster.defended_revision());
         net.set_provisional(cluster.provisional_addresses());
         if self.revision.replace(revision) != Some(revision)
-            && let Err(error) = net.hold(&cluster.defended_places())
+            && let Err(error) = net.hold_announced(&cluster.defended_places())
         {
             tracing::warn!(%error, "cannot receive ARP or neighbour advertisements: duplicate addresses are not detected");
             self.net = None;

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::{
-    Done, Fact, Job, MoveRecord, Notice, OtherHolder, RequestId, Response, RouteFailure, RouteSet,
-    is_peer_port,
+    AnnouncementPart, Done, Fact, Job, MoveRecord, Notice, OtherHolder, RequestId, Response, RouteFailure,
+    RouteSet, is_peer_port,
 };
 use standin_core::host;
 use standin_core::machine::{Datagram, Effect, Endpoint, Input, JobId, PortId};
@@ -41,6 +41,7 @@ use super::{
 };
 use crate::clock::Clock;
 use crate::net::Which;
+use crate::net::announcements::WHOLE;
 use crate::net::gateways::{self, RouteLister};
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::{on_file, within};
@@ -146,6 +147,18 @@ impl<E: Extension> ClusterHostOps<E> {
                 Err(errors) => Err(errors.lines().map(str::to_owned).collect()),
             })
         }
+    }
+
+    /// Only a failure has a result.
+    fn announce(&self, job: JobId, (interface, address): (String, IpAddr), parts: Vec<AnnouncementPart>) {
+        let net = self.kernel.net.clone();
+        let results = self.results.clone();
+        spawn_local(async move {
+            let result = net.announce_parts(&interface, address, &parts).await;
+            if addresses::log_announcement(&interface, address, result) {
+                let _ = results.send(HostEvent::Job(job, Done::AnnouncementDropped(address)));
+            }
+        });
     }
 
     fn activate_config(&mut self) {
@@ -293,13 +306,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 kernel.settle().await;
                 Done::Address(removed)
             }),
-            Job::Announce { interface, address } => {
-                let results = self.results.clone();
-                spawn_local(async move {
-                    if addresses::announce(&kernel.net, &interface, address).await {
-                        let _ = results.send(HostEvent::Job(job, Done::AnnouncementDropped(address)));
-                    }
-                });
+            Job::Announce { interface, address } => self.announce(job, (interface, address), WHOLE.into()),
+            Job::AnnouncePart { interface, address, part } => {
+                self.announce(job, (interface, address), vec![part]);
             }
             Job::Tickle { interface, connections } => self.connections.tickle(interface, connections),
             Job::WatchConnections(placed) => self.connections.watch(placed),
@@ -470,6 +479,10 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn accepts_batches(&self) -> bool {
+        true
+    }
+
+    fn accepts_batches_of_results(&self) -> bool {
         true
     }
 

@@ -115,6 +115,7 @@ fn start(
     startup.failed_starts = Some(failed_starts::read());
     startup.cluster_started = started_mark::read();
     startup.lists_routes = true;
+    startup.announces_in_parts = true;
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);
     }

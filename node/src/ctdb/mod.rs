@@ -166,7 +166,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
             let (interface, address, net, orders) =
                 (interface.clone(), *address, net.clone(), self.orders.clone());
             tokio::task::spawn_local(async move {
-                if addresses::announce(&net, &interface, address).await {
+                if addresses::log_announcement(&interface, address, net.announce(&interface, address).await) {
                     let _ = orders.send(HostEvent::Order(Order::AnnouncementDropped(address)));
                 }
             });

@@ -31,6 +31,7 @@ use crate::os::mutex::lock;
 
 mod address_filter;
 mod addresses;
+pub(crate) mod announcements;
 mod arp;
 pub(crate) mod beacon_socket;
 pub(crate) mod checksum;
@@ -109,6 +110,8 @@ struct Shared {
     links_changed: Arc<Notify>,
     ask: UnboundedSender<oneshot::Sender<()>>,
     held: Arc<duplicate_address::Held>,
+    /// The addresses, each with an interface, whose probe waits until they are among `held`.
+    postponed_probes: std::sync::Mutex<BTreeSet<(IpAddr, String)>>,
     /// For IPv4 and for IPv6.
     listeners: [OnceLock<AbortHandle>; 2],
     defender: OnceLock<AbortHandle>,
@@ -150,6 +153,7 @@ impl Net {
             links_changed,
             ask,
             held,
+            postponed_probes: std::sync::Mutex::default(),
             listeners,
             defender,
         };
@@ -231,35 +235,6 @@ impl Net {
         self.shared.requests.change(false, placed.clone()).await
     }
 
-    /// Tells the neighbours once that an address lives here, and asks whether it lives elsewhere, too: an ARP request, a
-    /// reply and a probe, or a neighbour advertisement and a probe. On loopback there are no neighbours.
-    ///
-    /// # Errors
-    /// If it cannot be sent: no such interface, not Ethernet, no privilege, link down. `ENOBUFS` if a filter or a full
-    /// queue of this host has dropped all of it but the probe.
-    pub async fn announce(&self, interface: &str, address: IpAddr) -> io::Result<()> {
-        let link = self.link(interface).await?;
-        if link.loopback {
-            return Ok(());
-        }
-        let mac = link.mac.ok_or(io::ErrorKind::Unsupported)?;
-        match address {
-            IpAddr::V4(address) => {
-                let send = |frame| self.shared.packets.frames(link.index, &[frame]);
-                let [request, reply] = arp::frames(mac, address).map(send);
-                // A host that has the address without ever having said so answers this.
-                let _ = send(arp::probe(mac, address));
-                request.or(reply)
-            }
-            IpAddr::V6(address) => {
-                let send = |frame| self.shared.packets.frames(link.index, &[frame]);
-                let sent = send(ndp::advertisement(mac, address, ndp::is_router(interface)));
-                let _ = send(ndp::probe(mac, address));
-                sent
-            }
-        }
-    }
-
     /// Says which public addresses are ours: all of them. Another device that claims one of them is named in the log, at
     /// most once a minute for each address. The neighbours are asked once about an address that is new.
     ///
@@ -267,16 +242,8 @@ impl Net {
     /// If their packets cannot be received: no privilege. The addresses are not watched then.
     pub fn hold(&self, all: &[Placed]) -> io::Result<()> {
         let new: Vec<Placed> = self.shared.held.set(all).into_iter().cloned().collect();
-        if new.is_empty() {
-            return Ok(());
-        }
         new.iter().try_for_each(|placed| self.listen(placed.address.is_ipv6()))?;
-        let net = self.clone();
-        tokio::spawn(async move {
-            for Placed { interface, address, .. } in new {
-                net.probe(&interface, address).await;
-            }
-        });
+        self.probe_all(new);
         Ok(())
     }
 
@@ -358,19 +325,6 @@ impl Net {
     /// The devices that answer for addresses of ours now.
     pub(crate) fn other_holders(&self) -> Vec<OtherHolder> {
         self.shared.held.others()
-    }
-
-    /// Asks the neighbours who has an address.
-    async fn probe(&self, interface: &str, address: IpAddr) {
-        let Ok(link) = self.link(interface).await else { return };
-        if let Some(mac) = link.mac.filter(|_| !link.loopback) {
-            let probe = match address {
-                IpAddr::V4(address) => arp::probe(mac, address),
-                IpAddr::V6(address) => ndp::probe(mac, address),
-            };
-            // A link that is down takes nothing, and has no neighbours to ask.
-            let _ = self.shared.packets.frames(link.index, &[probe]);
-        }
     }
 
     /// Sends what the defence of the addresses asks for.

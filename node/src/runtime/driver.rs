@@ -91,6 +91,12 @@ pub trait HostOps<M: Machine> {
         false
     }
 
+    /// The same for facts and results that are waiting. Their effects are carried out one by one.
+    #[doc(hidden, alias = "internal")]
+    fn accepts_batches_of_results(&self) -> bool {
+        false
+    }
+
     /// The machine has ended.
     fn ended(&mut self) {}
 }
@@ -124,6 +130,9 @@ const CLOCK_EVERY: Duration = Duration::from_secs(1);
 const CLOCK_SLACK: Duration = Duration::from_millis(150);
 /// A batch of datagrams ends after this time, since its answers and the renewal of the fence wait for that.
 const BATCH_TIME: Duration = Duration::from_micros(250);
+
+/// The same for a batch of facts and results.
+const RESULT_BATCH_TIME: Duration = Duration::from_millis(1);
 
 /// Runs a [`Machine`] on a real host. It gives the machine what arrives on sockets, wakes it at its deadlines, and carries out its
 /// effects. `H` does the jobs that are specific to the machine.
@@ -194,13 +203,11 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         self.input(Input::Fact(self.host.time_of_day(offset)));
         self.take_facts();
         let mut clock_due = self.now + CLOCK_EVERY;
-        // A host event waits for the facts before it, one at a time: thousands in one go would hold up the others' heartbeats.
+        // A host event waits for the facts before it, in short batches: thousands in one go would hold up the others' heartbeats.
         let mut waiting = None;
         while self.status.is_none() {
-            if self.facts.is_empty()
-                && let Some(event) = waiting.take()
-            {
-                self.host_event(event);
+            if self.facts.is_empty() && waiting.is_some() {
+                self.take_results(None, &mut waiting);
                 continue;
             }
             let due = self.machine.next_deadline().map(|deadline| deadline.at);
@@ -224,7 +231,7 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
                 },
                 Some(fact) = self.facts.recv() => {
                     self.check_for_suspend();
-                    self.input(Input::Fact(fact));
+                    self.take_results(Some(fact), &mut waiting);
                 }
                 Some(event) = self.host_events.recv(), if waiting.is_none() => {
                     self.check_for_suspend();
@@ -339,14 +346,45 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         }
     }
 
-    fn host_event(&mut self, event: HostEvent<M>) {
-        match event {
-            HostEvent::Job(job, done) => {
-                if self.host.counts(job, &done) {
-                    self.input(Input::Job(job, done));
+    /// Handles a fact, or else the `waiting` event. If the host accepts that, those that wait behind it follow for a moment.
+    fn take_results(&mut self, mut fact: Option<M::Fact>, waiting: &mut Option<HostEvent<M>>) {
+        let began = self.now.max(self.clock.now());
+        let mut has_given = false;
+        self.now = began;
+        loop {
+            let input = match fact {
+                Some(fact) => Some(Input::Fact(fact)),
+                None => match waiting.take() {
+                    Some(HostEvent::Job(job, done)) => {
+                        self.host.counts(job, &done).then_some(Input::Job(job, done))
+                    }
+                    Some(HostEvent::Order(order)) => Some(Input::Order(order)),
+                    None => break,
+                },
+            };
+            if let Some(input) = input {
+                has_given = true;
+                self.give(input);
+                if !self.carry_out() {
+                    return;
                 }
             }
-            HostEvent::Order(order) => self.input(Input::Order(order)),
+            let now = self.clock.now();
+            if !self.host.accepts_batches_of_results()
+                || self.status.is_some()
+                || now.since(began) >= RESULT_BATCH_TIME
+            {
+                break;
+            }
+            self.now = self.now.max(now);
+            // In this order, so that no fact before the event is overlooked.
+            if waiting.is_none() {
+                *waiting = self.host_events.try_recv().ok();
+            }
+            fact = self.facts.try_recv().ok();
+        }
+        if has_given {
+            self.host.turned(&self.machine);
         }
     }
 
@@ -373,17 +411,24 @@ impl<M: Machine, H: HostOps<M> + ClockFacts<M>> Driver<M, H> {
         self.host.decided(&self.machine, effects, &datagrams[unsent..]);
     }
 
-    /// Carries out the effects, and handles the inputs that follow from those that fail at once.
     fn finish_turn(&mut self) {
+        if self.carry_out() {
+            self.host.turned(&self.machine);
+        }
+    }
+
+    /// Carries out the effects, and handles the inputs that follow from those that fail at once. Returns false if the machine
+    /// has ended before the last of those.
+    fn carry_out(&mut self) -> bool {
         let mut later = self.effects();
         while let Some(follows) = later.pop() {
             if self.status.is_some() {
-                return;
+                return false;
             }
             self.give(follows);
             later.extend(self.effects());
         }
-        self.host.turned(&self.machine);
+        true
     }
 
     fn effects(&mut self) -> Vec<Input<'static, M>> {

@@ -1,5 +1,6 @@
 //! What a simulated host does for its daemon: its files, health checks, hooks, routes and fence.
 
+mod announcements;
 mod commands;
 mod driver;
 mod history;
@@ -147,6 +148,8 @@ pub(super) struct Activity {
     pub(super) gateway_probes: [Option<Instant>; 6],
     /// When it last announced an address.
     pub(super) announced: Moment,
+    /// The addresses whose request is on its way, and is followed by a reply and a probe.
+    whole_announcements: BTreeSet<IpAddr>,
     log_lines_dropped: u64,
     pub(super) beacon_interfaces: Vec<String>,
     pub(super) beacons: beacons::capture::Capture,
@@ -313,6 +316,7 @@ impl Translator<Cluster> for Layout {
         }
         startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));
         startup.lists_routes = true;
+        startup.announces_in_parts = true;
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }
@@ -355,7 +359,9 @@ impl Translator<Cluster> for Layout {
             Job::RemoveAddress(placed) | Job::RemoveCopy(placed) | Job::DetachAddress(placed) => {
                 host::Job::DropAddress(placed)
             }
-            Job::Announce { interface, address } => host::Job::Announce { interface, address },
+            Job::Announce { interface, address } | Job::AnnouncePart { interface, address, .. } => {
+                host::Job::Announce { interface, address }
+            }
             other => unreachable!("no simulated host can do {other:?}"),
         }
     }
@@ -410,12 +416,8 @@ impl<M: Simulated> HostModel<M> for Layout {
             Job::AttachPacketFence { .. } => {
                 Some((world.draw_effort(QUICK), Done::PacketFence(packet_fence_state(self, world, host))))
             }
-            Job::Announce { address, .. } if faults(world, host).drops_announcements => {
-                Some((world.draw_effort(QUICK), Done::AnnouncementDropped(address)))
-            }
-            Job::Announce { .. } => {
-                activity_mut(world, host).announced = world.now();
-                return Some(what);
+            Job::Announce { .. } | Job::AnnouncePart { .. } => {
+                return announcements::start(world, host, job, what);
             }
             Job::LoadConfig => {
                 let (takes, done) = (world.draw_effort(QUICK), load_config(world, host));
@@ -534,7 +536,7 @@ impl<M: Simulated> HostModel<M> for Layout {
     }
 
     fn announced(&self, world: &mut World<M>, host: HostId, address: IpAddr) {
-        driver::announced(world, host, address);
+        announcements::sent(world, host, address);
     }
 
     fn guard_delay(&self, daemon: &M) -> Duration {

@@ -86,6 +86,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("checks-need-units", "names from `checks` with commas between them, or `none`"),
     ("reset-clients", "`true` or `false`"),
     ("keep-connections", "a time from `0s` to `1h`"),
+    ("announcement-rate", "a number from 1 to 10000, or `none`"),
     ("hook-timeout", "a time from `100ms` to `1h`"),
     ("hooks-at-once", "a number from 1 to 1024"),
     ("address-hooks", "`all`, `none`, or addresses with commas between them"),
@@ -180,6 +181,10 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
         "return-home" => config.return_home = switch(value)?,
         "reset-clients" => config.reset_clients = switch(value)?,
         "keep-connections" => config.keep_connections = time(value, Duration::ZERO..=HOUR)?,
+        "announcement-rate" if value == "none" => config.announcement_rate = None,
+        "announcement-rate" => {
+            config.announcement_rate = Some(value.parse().ok().filter(|rate| (1..=10_000).contains(rate))?);
+        }
         "return-home-after" => config.return_home_after = time(value, Duration::ZERO..=HOUR)?,
         "checks" => {
             config.checks = items(value).map(check).collect::<Option<_>>()?;
@@ -279,6 +284,7 @@ pub(super) fn digest_sections(config: &mut Config) {
     sections.extend(config.port.map(|port| ("port".to_owned(), port.to_string())));
     sections.extend((!config.beacons).then(|| ("beacons".to_owned(), "false".to_owned())));
     sections.extend((!config.reset_clients).then(|| ("reset-clients".to_owned(), "false".to_owned())));
+    sections.extend(config.announcement_rate.map(|rate| ("announcement-rate".to_owned(), rate.to_string())));
     let keep = Some(config.keep_connections).filter(|time| *time != Config::default().keep_connections);
     sections.extend(keep.map(|time| ("keep-connections".to_owned(), time.to_string())));
     sections

@@ -36,6 +36,10 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
         "holder-route",
         "true or false: a host has its default route only while it holds an address, as hooks may arrange",
     ),
+    (
+        "router-limit",
+        "the ARP packets a second that the client accepts, from 1 to 10000; it then trusts its cache for hours",
+    ),
     ("provider-latency", "how long a call of a claim takes: from `10ms` to `60s`"),
     ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
@@ -86,6 +90,8 @@ pub struct Layout {
     pub(super) nonlocal_bind: bool,
     pub(super) lacks_gateway: bool,
     pub(super) dual_stack: bool,
+    /// The client is a router that accepts so many ARP packets a second.
+    pub(super) router_limit: Option<u32>,
     /// The hosts whose default routes use another link.
     pub(super) routed_elsewhere: Vec<HostId>,
     /// Only holders have a default route.
@@ -188,6 +194,9 @@ impl Layout {
                 (value.split(',').count() <= count && !value.split(',').any(str::is_empty)).then_some(())?;
             }
             "gateway" => self.lacks_gateway = !switch(value)?,
+            "router-limit" => {
+                self.router_limit = Some(value.parse().ok().filter(|rate| (1..=10_000).contains(rate))?);
+            }
             "dual-stack" => self.dual_stack = switch(value)?,
             "routed-elsewhere" => self.routed_elsewhere = options::host_list(value, count)?,
             "holder-route" => self.holder_route = switch(value)?,

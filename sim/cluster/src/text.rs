@@ -58,6 +58,7 @@ fn job(job: &Job) -> String {
         Job::WatchConnections(place) | Job::CloseConnections(place) => format!("of {}", place.address),
         Job::UnwatchConnections(address) | Job::SetCleanup { address, .. } => format!("of {address}"),
         Job::Announce { interface, address } => format!("{address} on {interface}"),
+        Job::AnnouncePart { interface, address, part } => format!("{part:?} for {address} on {interface}"),
         Job::Tickle { connections, .. } => addresses(connections.iter().map(|it| it.client.ip())),
         Job::SyncRoutes(sets) => format!("of {}", addresses(sets.iter().map(|it| it.address))),
         Job::FindHolders(places) => format!("of {}", addresses(places.iter().map(|it| it.address))),

@@ -18,6 +18,7 @@ use standin_leases::addresses::reconcile::{Reconciler, Step, Then};
 use standin_leases::message::Lists;
 
 use self::problems::Stray;
+use super::announcement_queue::AnnouncementQueue;
 use crate::api::config::AddressConfig;
 use crate::api::host::{Fact, Job};
 use crate::api::notice::Notice;
@@ -36,8 +37,6 @@ struct Held {
     repair: Option<Instant>,
     /// It is in no interface, and the kernel has refused to restore it.
     is_lost: bool,
-    /// The next announcement: its round and time.
-    announcement: Option<(usize, Instant)>,
 }
 
 /// An interface that floating addresses may be on.
@@ -120,7 +119,8 @@ pub(crate) struct LocalAddresses {
     /// When an interface with addresses last lost its link.
     #[cfg_attr(feature = "serde", serde(default))]
     link_lost: Option<Instant>,
-    announcements: BTreeSet<(Instant, IpAddr)>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    queue: AnnouncementQueue,
     config_revision: u64,
     #[cfg_attr(feature = "serde", serde(default))]
     loaded: Instant,
@@ -153,6 +153,7 @@ impl LocalAddresses {
                 }
             }
         }
+        self.queue.configure(settings.config.announcement_rate, settings.announces_in_parts);
         self.widen_scopes();
         self.find_dual_stack_groups();
         self.loaded = cx.now;
@@ -289,7 +290,7 @@ impl LocalAddresses {
 
     /// Stops holding an address, but leaves it in the kernel.
     pub(super) fn keep(&mut self, cx: &mut Context<'_>, address: IpAddr) -> Outcome {
-        self.stop_announcing(address);
+        self.queue.stop(address);
         let place = self.held.remove(&address).map(|held| held.place);
         if let Some(place) = &place {
             self.kept.insert(address, place.clone());
@@ -345,7 +346,7 @@ impl LocalAddresses {
             } else {
                 Notice::Relocating { address, from, to }
             });
-            self.stop_announcing(address);
+            self.queue.stop(address);
         }
         true
     }
@@ -355,7 +356,7 @@ impl LocalAddresses {
         let outcome = match self.held.get_mut(&address) {
             Some(held) if held.repair.is_none() && held.place == to => {
                 // It may have been assigned again before its release was complete.
-                if held.announcement.is_none() {
+                if !self.queue.contains(address) {
                     self.announce(cx, address);
                 }
                 return Outcome::Present;
@@ -371,7 +372,7 @@ impl LocalAddresses {
                 Outcome::Repaired { since, from, to }
             }
             None => {
-                let held = Held { place: to.clone(), repair: None, is_lost: false, announcement: None };
+                let held = Held { place: to.clone(), repair: None, is_lost: false };
                 self.held.insert(address, held);
                 self.kept.remove(&address);
                 cx.notice(Notice::Acquired { address, interface });
@@ -389,7 +390,7 @@ impl LocalAddresses {
         places: Vec<Placed>,
         sockets: Sockets,
     ) -> Outcome {
-        self.stop_announcing(address);
+        self.queue.stop(address);
         if self.is_guarded(address) && !places.is_empty() {
             cx.notice(Notice::Releasing { address });
             places.into_iter().for_each(|place| self.remove(cx, place, sockets));
@@ -449,7 +450,7 @@ impl LocalAddresses {
             return Some(Instant::START);
         }
         let retry = self.reconciler.next_deadline();
-        self.announcements.first().map_or(retry, |(at, _)| Some(retry.unwrap_or(*at).min(*at)))
+        retry.into_iter().chain(self.queue.next_deadline()).min()
     }
 
     /// The addresses that have an interface with a link, sorted into offers and last resorts.
@@ -548,10 +549,9 @@ impl LocalAddresses {
             difference(self.held.keys(), self.chosen.keys()).next().is_none(),
             "a held address has an interface"
         );
-        let scheduled = self.held.iter().filter_map(|(address, held)| Some((held.announcement?.1, *address)));
         assert!(
-            scheduled.collect::<BTreeSet<_>>() == self.announcements,
-            "exactly the held addresses are announced"
+            self.queue.addresses().all(|it| self.held.contains_key(&it)),
+            "only held addresses are announced"
         );
     }
 }

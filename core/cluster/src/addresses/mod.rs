@@ -1,6 +1,7 @@
 //! The floating addresses on this host, and what follows each: announcements, routes, claims, services and serial numbers.
 //! Read [`life_cycle`] first.
 
+mod announcement_queue;
 pub(crate) mod claiming;
 mod claims;
 mod keeping;
@@ -77,7 +78,7 @@ pub(crate) struct Addresses {
     /// The interfaces on which this node of a pair seems to be isolated, so that announcements wait.
     #[cfg_attr(feature = "serde", serde(default))]
     muted: BTreeSet<String>,
-    /// The addresses whose first announcement is due. It does not wait, since the gateway may merely be dead.
+    /// The addresses whose next announcement leaves although they are muted, since the gateway may merely be dead.
     #[cfg_attr(feature = "serde", serde(default))]
     just_acquired: BTreeSet<IpAddr>,
     /// When each was taken over without the partner, and how many of the repeats of a muted node have become due since.

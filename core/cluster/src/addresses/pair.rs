@@ -93,6 +93,11 @@ impl Addresses {
         if host.other_holders.iter().any(|other| self.provisional.contains(&other.address)) {
             self.contested = cx.now;
         }
+        // The partner cannot answer before it has been asked.
+        let queue = self.local.queue();
+        if queue.is_paced() && self.provisional.iter().any(|address| queue.awaits_probe(*address)) {
+            self.contested = cx.now;
+        }
         if !self.provisional.is_empty()
             && self.muted.is_empty()
             && (quorum.mode() != Mode::Pair || cx.now.since(self.contested) >= PROVISIONAL_FOR)
@@ -100,19 +105,21 @@ impl Addresses {
             self.provisional.clear();
         }
         if self.local.next_deadline().is_some_and(|due| cx.now >= due) {
-            let first = core::mem::take(&mut self.just_acquired);
             self.local.poll_announcements(cx, |Placed { address, interface, .. }| {
                 let yields = self.provisional.contains(address) && is_answered(&host.other_holders, *address);
-                let waits = self.muted.contains(interface) && !first.contains(address);
+                let waits = self.muted.contains(interface) && !self.just_acquired.contains(address);
                 quorum.leases().serves(*address) && !yields && !waits
             });
+            let queue = self.local.queue();
+            self.just_acquired
+                .retain(|address| queue.awaits_request(*address) || queue.awaits_probe(*address));
         }
     }
 
     /// Repeats the announcements that a muted node may send. The times pass unused on one that is not muted.
     pub(crate) fn poll_muted_repeats(
         &mut self,
-        cx: &mut Context<'_>,
+        cx: &Context<'_>,
         host: &HostFacts,
         quorum: &Quorum,
         partner_keeps: impl Fn(IpAddr) -> bool,
@@ -129,7 +136,8 @@ impl Addresses {
         for address in due {
             let yields = is_answered(&host.other_holders, address) || partner_keeps(address);
             if self.is_muted(address) && quorum.leases().serves(address) && !yields {
-                self.local.announce_on_each_link(cx, address);
+                self.just_acquired.insert(address);
+                self.local.announce(cx, address);
             }
         }
     }

@@ -68,6 +68,9 @@ pub struct Config {
     /// How long the sockets of a released address stay, unless another node takes it. With zero the release destroys them.
     #[cfg_attr(feature = "serde", serde(default))]
     pub keep_connections: Duration,
+    /// The most packets that a host's announcements take in a second, if they are limited.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub announcement_rate: Option<u32>,
     /// The health checks.
     pub checks: Vec<CheckConfig>,
     /// The commands that run when something happens to this node.
@@ -126,6 +129,7 @@ impl Default for Config {
             return_home_after: Duration::from_secs(40),
             reset_clients: true,
             keep_connections: Duration::from_secs(300),
+            announcement_rate: None,
             checks: Vec::new(),
             holder_checks: Vec::new(),
             hooks: HookConfig::default(),

@@ -211,6 +211,29 @@ pub enum Job {
         /// The sender's address; the unspecified one if none.
         source: Option<IpAddr>,
     },
+    /// Send one packet of a [`Job::Announce`]: [`Done::AnnouncementDropped`] if a request or reply does not leave the host. Only
+    /// a host that sets [`Startup::announces_in_parts`](crate::Startup::announces_in_parts) gets this job.
+    AnnouncePart {
+        /// The interface that the address is on.
+        interface: String,
+        /// The address.
+        address: IpAddr,
+        /// The packet.
+        part: AnnouncementPart,
+    },
+}
+
+/// A packet of an announcement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub enum AnnouncementPart {
+    /// A gratuitous ARP request, or a neighbour advertisement.
+    Request,
+    /// A gratuitous ARP reply. IPv6 has none.
+    Reply,
+    /// The question whether another host has the address.
+    Probe,
 }
 
 /// The result of a [`Job`].

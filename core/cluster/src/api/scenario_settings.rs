@@ -44,6 +44,7 @@ impl Config {
             return_home_after,
             reset_clients,
             keep_connections,
+            announcement_rate,
             checks,
             holder_checks,
             hooks,
@@ -80,6 +81,9 @@ impl Config {
         out.add_unless_default("return-home-after", return_home_after, &Self::default().return_home_after);
         out.add_unless_default("reset-clients", reset_clients, &true);
         out.add_unless_default("keep-connections", keep_connections, &Self::default().keep_connections);
+        if let Some(rate) = announcement_rate {
+            out.add("announcement-rate", rate);
+        }
         out.add("checks", joined(checks.iter().map(CheckConfig::scenario_words), ", "));
         out.add("holder-checks", joined(holder_checks.iter().map(HolderCheckConfig::scenario_words), ", "));
         out.add_addresses(hosts, addresses);

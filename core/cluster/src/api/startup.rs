@@ -64,6 +64,9 @@ pub struct Startup {
     /// The host carries out [`Job::ListRoutes`](crate::Job::ListRoutes), and leaves the choice of a gateway to the machine.
     #[cfg_attr(feature = "serde", serde(default))]
     pub lists_routes: bool,
+    /// The host can do [`Job::AnnouncePart`](crate::Job::AnnouncePart). Otherwise each repetition is a whole announcement.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub announces_in_parts: bool,
     /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
     pub stored_serial: Result<Vec<u8>, FileError>,
     /// A bug planted in the leases, to test the simulator's checkers.
@@ -98,6 +101,7 @@ impl Startup {
             failed_starts: None,
             cluster_started: None,
             lists_routes: false,
+            announces_in_parts: false,
             stored_serial: Err(FileError::Missing),
             plants,
             keeps_permits: false,

@@ -305,6 +305,8 @@ impl Clients {
         let clearance = |address| match addresses.local().reachable_place(address) {
             // Until then the provider may drop the tickles, or route the clients' answers elsewhere.
             Some(_) if addresses.claims().is_unverified(address) => Clearance::Wait,
+            // Clients would answer the previous holder.
+            Some(_) if addresses.local().awaits_announcement(address) => Clearance::Wait,
             Some(place)
                 if quorum.leases().serves(address)
                     && !addresses.may_be_shared(now, address, peers, quorum) =>

@@ -101,11 +101,11 @@ impl Node {
         if self.moves.has_pending() {
             self.moves.record_handovers(cx, &overview!(self));
         }
-        self.addresses.poll_announcements(cx, &self.host, &self.quorum);
         if self.clock.last_housekeeping == cx.now {
             let partner_keeps = |address| self.beacons.partner_keeps(address) == Some(true);
             self.addresses.poll_muted_repeats(cx, &self.host, &self.quorum, partner_keeps);
         }
+        self.addresses.poll_announcements(cx, &self.host, &self.quorum);
         if cx.now >= self.clients.resets().next_deadline() {
             self.clients.poll_resets(
                 cx,

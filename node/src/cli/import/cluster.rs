@@ -13,7 +13,7 @@ use super::keepalived::{mail, real_servers, script_notes};
 use super::nodes::nodes;
 use super::notes::{Kind, Notes, Place, quoted as shown};
 use super::scores::{placement, scores};
-use super::timing::timing;
+use super::timing::{announcement_rate, timing};
 use super::units::{self, Shared, shared, units};
 
 /// Makes one cluster.
@@ -95,13 +95,14 @@ pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -
     sections.extend(checks);
     let sends_mail = mail::is_sent(hosts, notes);
     sections.push(commands(hosts, &owners, &firsts, sends_mail, notes));
+    report_general_changes(nodes.len(), notes);
     let timing = timing(hosts, notes);
-    report_general_changes(nodes.len(), timing.is_none(), notes);
-    Ok(Draft { nodes, timing, sections })
+    let announcement_rate = announcement_rate(hosts, notes);
+    Ok(Draft { nodes, timing, announcement_rate, sections })
 }
 
 /// What changes whatever the files say.
-fn report_general_changes(nodes: usize, has_default_timing: bool, notes: &mut Notes) {
+fn report_general_changes(nodes: usize, notes: &mut Notes) {
     let mut what = "in general, the nodes use port 4379 (TCP and UDP) instead of VRRP.".to_owned();
     if nodes > 2 {
         what += &format!(
@@ -109,10 +110,6 @@ fn report_general_changes(nodes: usize, has_default_timing: bool, notes: &mut No
              you run `standin force-quorum`.",
             nodes.div_ceil(2)
         );
-    }
-    if has_default_timing {
-        what += " A silent host is replaced after half a second: for hosts that pause, `timing = \"3s\"` is about \
-                 keepalived's default.";
     }
     notes.add(Kind::Different, Place::END, what.trim_end_matches('.'));
 }

@@ -76,7 +76,7 @@ pub(super) fn cluster(folders: &[PathBuf], notes: &mut Notes) -> Result<Draft, S
             .push(Section::new("[placement]", Place::default()).optional("return-home", Some("true".into())));
     }
     sections.extend(checks);
-    Ok(Draft { nodes, timing: None, sections })
+    Ok(Draft { nodes, timing: None, announcement_rate: None, sections })
 }
 
 /// Each address once, with all interfaces that nodes have for it.

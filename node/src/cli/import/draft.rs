@@ -58,6 +58,7 @@ impl Section {
 pub(super) struct Draft {
     pub(super) nodes: Vec<IpAddr>,
     pub(super) timing: Option<String>,
+    pub(super) announcement_rate: Option<u64>,
     pub(super) sections: Vec<Section>,
 }
 
@@ -71,6 +72,7 @@ impl Draft {
         check_nodes(&self.nodes)?;
         let mut text = top.clone();
         text.extend(self.timing.iter().map(|timing| format!("timing = {timing}\n")));
+        text.extend(self.announcement_rate.iter().map(|rate| format!("announcement-rate = {rate}\n")));
         for section in &self.sections {
             let fits = |kept: &[&str]| refused(&(top.clone() + &section.written(kept)));
             let all = section.required.iter().chain(&section.optional).map(String::as_str);

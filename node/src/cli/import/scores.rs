@@ -80,14 +80,15 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
     let is_fixed = |host: &Member<'_>| {
         let ((least, most), mut others) =
             (range(host.first), unit.hosts.iter().filter(|other| other.node != host.node));
-        others.all(|other| range(other.first).1 < least || range(other.first).0 > most)
+        // In a tie the address stays where it is.
+        others.all(|other| range(other.first).1 <= least || range(other.first).0 >= most)
     };
     let useless = if !preempts {
         Some("with `nopreempt` a weight never moves an address from its holder, in keepalived and in Standin")
     } else {
         (!has_unknown_hosts && unit.hosts.len() > 1 && unit.hosts.iter().all(is_fixed)).then_some(
-            "the weights are smaller than the difference of the priorities: they never move an address, in keepalived \
-             and in Standin",
+            "the weights are no larger than the difference of the priorities: they never move an address in Standin, \
+             and in keepalived at most through a tie",
         )
     };
     if let Some(useless) = useless {

@@ -186,6 +186,11 @@ fn print_next_steps(Draft { file, own, .. }: &Draft, commands: &Commands) {
         );
     }
     step("Then see which host serves:", &commands.status);
+    table::say("");
+    say(
+        "If your hosts pause, as virtual machines do for a snapshot, add `timing = \"3s\"`: failover is then slower, but a pause of two seconds breaks no connection.",
+        0,
+    );
 }
 
 fn say(text: &str, indent: usize) {

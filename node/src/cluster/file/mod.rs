@@ -98,6 +98,8 @@ pub struct ClusterFile {
     pub reset_clients: bool,
     /// How long the sockets of a released address stay, if the file says so.
     pub keep_connections: Option<Duration>,
+    /// The most packets that a host's announcements take in a second, if they are limited.
+    pub announcement_rate: Option<u32>,
     /// What a node has to pass to have addresses.
     pub checks: Vec<Check>,
     /// What is run when an address comes or goes.
@@ -285,6 +287,7 @@ impl ClusterFile {
             self.commands.node_lost.as_ref().is_some_and(|hook| hook.contains("ctdb-node-lost"));
         let usual = if shares_locks { Duration::ZERO } else { config.keep_connections };
         config.keep_connections = self.keep_connections.unwrap_or(usual);
+        config.announcement_rate = self.announcement_rate;
         config.checks = self.checks.iter().map(Check::to_config).collect();
         self.add_address_checks(&mut config);
         self.add_node_limits(&mut config);

@@ -60,12 +60,15 @@ summarise(addresses.into_iter())?))).collect()
         let names: BTreeSet<String> =
             self.addresses.iter().flat_map(|one| one.public.interfaces.iter().cloned()).collect();
         let mut warnings = uplinks::warnings(&names).unwrap_or_default();
-        for (route, address) in routes::conflicts(self.first_addresses().flat_map(|one| {
+        for (route, address, halves) in routes::conflicts(self.first_addresses().flat_map(|one| {
             one.routes.iter().map(|route| (route, &one.public.interfaces[..], one.public.address))
         })) {
+            let split = halves
+                .map(|[one, other]| format!("two routes, to {one} and {other}; or "))
+                .unwrap_or_default();
             warnings.push(format!(
                 "the route `{route}` of {address} conflicts with a route of this host, which will leave the address to \
-                 other nodes (expected another `table` or `metric`)"
+                 other nodes (expected {split}a higher metric on the host's route)"
             ));
         }
         if !self.no_beacons {

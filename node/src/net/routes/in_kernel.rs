@@ -240,10 +240,10 @@ fn is_reworded(Rule { message: one, .. }: &Rule, Rule { message: other, .. }: &R
 }
 
 /// The texts of the routes that conflict with another program's route on this host, whichever of their interfaces the
-/// address is on; each with its address.
+/// address is on; each with its address, and the halves of its destination.
 pub(crate) fn conflicts<'r>(
     all: impl Iterator<Item = (&'r Route, &'r [String], IpAddr)>,
-) -> Vec<(&'r str, IpAddr)> {
+) -> Vec<(&'r str, IpAddr, Option<[String; 2]>)> {
     let Ok(mut netlink) = Netlink::open(NETLINK_ROUTE) else { return Vec::new() };
     let conflicts = |(route, interfaces, _): &(&Route, &[String], IpAddr)| {
         let mut there = with_same_key(&mut netlink, &route.message).unwrap_or_default();
@@ -251,7 +251,11 @@ pub(crate) fn conflicts<'r>(
         let mut wanted = interfaces.iter().filter_map(|name| resolved(route, name).ok());
         !there.is_empty() && !wanted.any(|wanted| there.iter().any(|there| serves_as(there, &wanted)))
     };
-    all.filter(conflicts).map(|(route, _, address)| (route.text.as_str(), address)).collect()
+    let describe = |(route, _, address): (&'r Route, _, _)| {
+        let (network, bits) = RouteKey::of(&route.message).to;
+        (route.text.as_str(), address, super::halves(network, bits))
+    };
+    all.filter(conflicts).map(describe).collect()
 }
 
 /// The routes in the kernel that leave no room for this one.

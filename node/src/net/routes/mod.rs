@@ -6,6 +6,8 @@
 mod in_kernel;
 pub(crate) mod worker;
 
+use std::net::IpAddr;
+
 use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteNextHop, RouteProtocol};
 use netlink_packet_route::rule::RuleMessage;
 
@@ -26,6 +28,24 @@ pub struct Route {
     pub(crate) next_hops: Vec<(RouteNextHop, Interface)>,
     /// Its metric is `$STANDIN_METRIC`.
     pub(crate) follows_serial: bool,
+}
+
+/// The two halves of the network with this prefix length that an address is in. None if that is a single address.
+pub(crate) fn halves(address: IpAddr, bits: u8) -> Option<[String; 2]> {
+    let (number, length) = match address {
+        IpAddr::V4(address) => (address.to_bits().into(), 32_u8),
+        IpAddr::V6(address) => (address.to_bits(), 128),
+    };
+    let half: u128 = 1 << length.checked_sub(bits)?.checked_sub(1)?;
+    let first = number & !(half | (half - 1));
+    Some([first, first | half].map(|number| {
+        let network: IpAddr = if address.is_ipv4() {
+            (number as u32).to_be_bytes().into()
+        } else {
+            number.to_be_bytes().into()
+        };
+        format!("{network}/{}", bits + 1)
+    }))
 }
 
 impl Route {

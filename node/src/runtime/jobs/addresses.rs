@@ -27,11 +27,11 @@ pub(crate) async fn destroy_connections(net: &Net, placed: &Placed, which: Which
     killed.connections
 }
 
-/// Announces an address. Returns true if this host's own kernel has dropped the packets; the machine repeats those, so that
-/// is logged only now and then.
-pub(crate) async fn announce(net: &Net, interface: &str, address: IpAddr) -> bool {
+/// Logs an announcement that has failed. Returns true if this host's own kernel has dropped the packets; the machine repeats
+/// those, so that is logged only now and then.
+pub(crate) fn log_announcement(interface: &str, address: IpAddr, result: std::io::Result<()>) -> bool {
     thread_local!(static DROP_LOGGED: Cell<Option<Instant>> = const { Cell::new(None) });
-    let Err(error) = net.announce(interface, address).await else { return false };
+    let Err(error) = result else { return false };
     let is_dropped = error.raw_os_error() == Some(libc::ENOBUFS);
     if !is_dropped {
         tracing::warn!(%address, interface, %error, "cannot announce an address");

@@ -161,7 +161,7 @@ async fn run(tools: &Tools, what: Job) -> Done {
         }),
         Job::Announce { interface, address } => {
             if let Some(net) = &tools.net {
-                addresses::announce(net, &interface, address).await;
+                addresses::log_announcement(&interface, address, net.announce(&interface, address).await);
             }
             Done::Announced
         }

@@ -236,12 +236,57 @@ fn scripts_are_read_and_never_run() {
 }
 
 #[test]
+fn the_interval_between_announcements_becomes_their_rate() {
+    becomes(
+        "global_defs { vrrp_garp_interval 0.05\nvrrp_gna_interval 1 }",
+        "",
+        &["announcement-rate = 20\n"],
+        &[],
+    );
+    for interval in ["0", "0.000001"] {
+        let (toml, _) = imported(&format!("global_defs {{ vrrp_garp_interval {interval} }}"), [""; 2]);
+        assert!(!toml.contains("announcement-rate"), "{toml}");
+    }
+}
+
+#[test]
+fn a_source_route_to_the_own_subnet_is_halved() {
+    let route = |line: &str, texts: &[&str], notes: &[&str]| {
+        becomes("", &format!("virtual_routes {{ {line} }}"), texts, notes);
+    };
+    let halves = ["\"192.0.2.0/25 dev eth0 src 192.0.2.10\"", "\"192.0.2.128/25 dev eth0 src 192.0.2.10\""];
+    route("192.0.2.0/24 dev eth0 src 192.0.2.10", &halves, &["two halves"]);
+    route("src 192.0.2.10 to 192.0.2.0/24 dev eth0", &halves, &[]);
+    route("2001:db8::/64 dev eth0 src 2001:db8::10", &["2001:db8::/65 ", "2001:db8:0:0:8000::/65 "], &[]);
+    route("192.0.2.0/24 dev eth0 src 192.0.2.10 table 7", &["192.0.2.0/24 dev"], &[]);
+    route("10.9.0.0/16 via 192.0.2.1 src 192.0.2.10", &["10.9.0.0/16 via"], &[]);
+    route("default via 192.0.2.1 src 192.0.2.10", &["default via"], &["0.0.0.0/1 and 128.0.0.0/1"]);
+}
+
+#[test]
+fn checks_that_cannot_help_are_reported() {
+    becomes(
+        "vrrp_script s { script \"killall -0 keepalived\" }",
+        "track_script { s }",
+        &[],
+        &["remove this check"],
+    );
+    // The priorities differ by 50.
+    becomes(
+        "vrrp_script s { script \"true\" }",
+        "track_script { s weight 50 }",
+        &[],
+        &["never move an address"],
+    );
+}
+
+#[test]
 fn adverts_set_the_timing_and_delay_weights() {
     becomes("", "advert_int 5", &["timing = \"5s\""], &["about 15 s"]);
     becomes("", "advert_int 0.1", &["timing = \"fast\""], &[]);
     becomes("global_defs { vrrp_down_timer_adverts 4 }", "", &["timing = \"4s\""], &[]);
     let (toml, said) = imported("", ["advert_int 1"; 2]);
-    assert!(!toml.contains("timing") && said.contains("after half a second"), "{toml}{said}");
+    assert!(toml.contains("timing = \"3s\"") && said.contains("in half a second"), "{toml}{said}");
     assert_eq!(said, imported("", [""; 2]).1);
     let top = "vrrp_script s { script \"pidof haproxy\"\ninterval 2 }";
     becomes(top, "track_script { s weight 60 }", &["down-after = 2", "alarm = \"any-down\""], &[]);

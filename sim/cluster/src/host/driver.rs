@@ -60,9 +60,8 @@ pub(super) fn turned(world: &mut World<impl Simulated>, host: HostId, now: Insta
     it.defence.set_lease(now, cluster.defence_lease());
     it.defence.set_provisional(cluster.provisional_addresses());
     let revision = cluster.defended_revision();
-    let mut new = Vec::new();
     if it.defended_revision.replace(revision) != Some(revision) {
-        new.extend(it.defence.hold(&cluster.defended_places()).into_iter().cloned());
+        it.defence.hold(&cluster.defended_places());
     }
     let mut facts = Vec::new();
     if !it.defence.other_holders(now).eq(it.reported.iter().copied()) {
@@ -76,7 +75,6 @@ pub(super) fn turned(world: &mut World<impl Simulated>, host: HostId, now: Insta
 
     world.instruct_fence(host, instructions, has_packet_fence);
     facts.into_iter().for_each(|fact| world.report_soon(host, fact));
-    new.iter().for_each(|place| probe(world, host, place.address));
     if has_work {
         defend(world, host, now);
     }
@@ -104,7 +102,7 @@ fn defend(world: &mut World<impl Simulated>, host: HostId, now: Instant) {
         if matches!(packet, Packet::Probe(..)) || faults(world, host).drops_announcements {
             probe(world, host, *address);
         } else {
-            world.announce(host, interface, *address);
+            super::announcements::send_whole(world, host, interface, *address);
         }
     }
     let it = driver_mut(world, host);
@@ -116,14 +114,13 @@ fn defend(world: &mut World<impl Simulated>, host: HostId, now: Instant) {
     }
 }
 
-/// An announcement has left a host: a broadcast claim, and a probe.
-pub(super) fn announced(world: &mut World<impl Simulated>, host: HostId, address: IpAddr) {
+/// A host claims an address by a broadcast.
+pub(super) fn claim(world: &mut World<impl Simulated>, host: HostId, address: IpAddr) {
     let others: Vec<_> = world.public_holders(address).filter(|other| reaches(world, host, *other)).collect();
     others.into_iter().for_each(|other| receive(world, other, (host, address), true));
-    probe(world, host, address);
 }
 
-fn probe(world: &mut World<impl Simulated>, host: HostId, address: IpAddr) {
+pub(super) fn probe(world: &mut World<impl Simulated>, host: HostId, address: IpAddr) {
     let others: Vec<_> = answering(world, host, address).collect();
     others.into_iter().for_each(|other| receive(world, host, (other, address), false));
 }

@@ -28,6 +28,9 @@ pub(crate) fn world<M: Simulated>(
     if layout.one_network {
         world.share_one_network();
     }
+    if let Some(limit) = layout.router_limit {
+        world.make_client_a_strict_router(limit);
+    }
     if !layout.oracle.is_empty() {
         world.keep_client_history();
     }

@@ -123,6 +123,10 @@ const STAGES: [&[Row]; 5] = [
         ("dual-stack", 30, |_, _| word("true")),
         ("routed-elsewhere", 6, |rng, it| Some(pick(rng, it.nodes).to_string())),
         ("holder-route", 20, |_, it| it.layout.files[0].hooks.address_up.as_ref().and_then(|_| word("true"))),
+        // The first requests of all addresses then take at most 80 ms.
+        ("announcement-rate", 8, |rng, it| {
+            Some((it.layout.vips().len().max(1) as u64 * pick(rng, &[12, 25, 50])).min(10_000).to_string())
+        }),
     ],
 ];
 

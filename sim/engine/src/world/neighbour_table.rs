@@ -180,6 +180,31 @@ impl Neighbour {
     }
 }
 
+/// A router's limit on the ARP packets that it accepts: five at once, and so many a second.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ArpLimit {
+    spacing: Duration,
+    refilled_at: Moment,
+}
+
+impl ArpLimit {
+    const BURST: u64 = 5;
+
+    pub(super) fn new(per_second: u32) -> Self {
+        Self { spacing: Duration(1_000_000 / u64::from(per_second.max(1))), refilled_at: Moment(0) }
+    }
+
+    /// Counts a packet, unless it is dropped.
+    pub(super) fn accepts(&mut self, now: Moment) -> bool {
+        let refilled_at = self.refilled_at.max(now) + self.spacing;
+        let has_room = refilled_at.since(now) <= self.spacing.times(Self::BURST);
+        if has_room {
+            self.refilled_at = refilled_at;
+        }
+        has_room
+    }
+}
+
 /// How long a client trusts an answer: a function of the time alone, so that one more question
 /// changes no other answer.
 #[derive(Clone, Copy, Debug)]
@@ -187,13 +212,20 @@ pub struct ReachableTime {
     seed: u64,
     /// The last one drawn, and for which period.
     drawn: Option<(u64, Duration)>,
+    base: Duration,
 }
 
 impl ReachableTime {
     /// A client's reachable times; each of its periods is a stream of this seed.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
-        Self { seed, drawn: None }
+        Self { seed, drawn: None, base: REACHABLE_BASE }
+    }
+
+    /// From now on an answer is trusted for about four hours, as by many routers.
+    pub(super) const fn lengthen(&mut self) {
+        self.base = Duration::from_secs(4 * 3_600);
+        self.drawn = None;
     }
 
     /// The reachable time in force.
@@ -202,7 +234,7 @@ impl ReachableTime {
         match self.drawn {
             Some((of, span)) if of == period => span,
             _ => {
-                let half = REACHABLE_BASE.0 / 2;
+                let half = self.base.0 / 2;
                 let span = Rng::new(self.seed, period).span(Duration(half), Duration(3 * half));
                 self.drawn = Some((period, span));
                 span

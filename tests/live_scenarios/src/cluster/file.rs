@@ -40,6 +40,7 @@ impl File {
             "fence" if value == "auto" => _ = self.options.remove(name),
             "timing" | "fence" => self.insert(name, format!("'{value}'")),
             "beacons" | "reset-clients" => self.insert(name, is_true(value).to_string()),
+            "announcement-rate" => self.insert(name, value.to_owned()),
             "keep-connections" => self.insert(name, time(value)),
             "return-home" => self.insert("placement.return-home", is_true(value).to_string()),
             "return-home-after" => self.insert("placement.return-home-after", time(value)),

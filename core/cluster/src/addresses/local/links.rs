@@ -165,7 +165,7 @@ impl LocalAddresses {
                 cx.notice(Notice::Acquiring { address, interface: place.interface.clone() });
             }
             // The announcements begin anew once it is there.
-            self.stop_announcing(address);
+            self.queue.stop(address);
             self.reconciler.started(address);
             cx.start(Purpose::AddAddress(address), Job::AddAddress(place.clone()));
         }
@@ -181,18 +181,6 @@ impl LocalAddresses {
             others.retain(|place| place.interface != first.interface && self.kernel.is_up(&place.interface));
         }
         first.into_iter().chain(others)
-    }
-
-    pub(in crate::addresses) fn announce_on_each_link(&self, cx: &mut Context<'_>, address: IpAddr) {
-        for Placed { interface, .. } in self.held_places(address) {
-            cx.run(Job::Announce { interface, address });
-        }
-    }
-
-    pub(super) fn stop_announcing(&mut self, address: IpAddr) {
-        if let Some((_, at)) = self.held.get_mut(&address).and_then(|held| held.announcement.take()) {
-            self.announcements.remove(&(at, address));
-        }
     }
 
     /// The routes and rules of the held addresses.

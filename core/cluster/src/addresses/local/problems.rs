@@ -93,7 +93,7 @@ impl LocalAddresses {
             let is_there = |address: &IpAddr| self.held_places(*address).any(|at| at.interface == interface);
             let there: Vec<IpAddr> = self.held.keys().copied().filter(is_there).collect();
             // Reconciling announces them again.
-            there.into_iter().for_each(|address| self.stop_announcing(address));
+            there.into_iter().for_each(|address| self.queue.stop(address));
             cx.notice(Notice::InterfaceReachable { interface });
         }
         self.link_revision += 1;

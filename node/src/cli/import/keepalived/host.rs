@@ -11,9 +11,9 @@ use super::addresses::{Address, address, route, rule};
 use super::blocks::{Statement, blocks};
 use super::notify::{Notify, notify};
 use super::scripts::{self, Defaults};
-use super::source;
 use super::tracking::{Entry, Track, Trackers, Unweighted, own_interface, tracks};
 use super::values::{number, seconds};
+use super::{source, source_routes};
 
 /// The priority of a host that owns the addresses: it ignores weights and always preempts.
 pub(in super::super) const OWNER: i64 = 255;
@@ -24,6 +24,8 @@ pub(in super::super) struct Host {
     pub(in super::super) instances: Vec<Instance>,
     /// Shell lines that run when keepalived starts.
     pub(in super::super) startup: Vec<String>,
+    /// The time between two announcements, for each family that the host has addresses of.
+    pub(in super::super) announcement_intervals: Vec<(Place, Duration)>,
     pub(super) blocks: Vec<Statement>,
     pub(super) defaults: Defaults,
 }
@@ -171,7 +173,26 @@ fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
     }
     would_not_start(&host.instances, &blocks, notes);
     host.startup.splice(..0, trackers.finish(notes));
-    Host { blocks, defaults, ..host }
+    let announcement_intervals = announcement_intervals(&host, &blocks, notes);
+    Host { announcement_intervals, blocks, defaults, ..host }
+}
+
+fn announcement_intervals(host: &Host, blocks: &[Statement], notes: &mut Notes) -> Vec<(Place, Duration)> {
+    let mut all = Vec::new();
+    for (keyword, is_v4) in [("vrrp_garp_interval", true), ("vrrp_gna_interval", false)] {
+        let Some(line) = blocks.iter().rev().find_map(|block| block.last(keyword)) else { continue };
+        let Some(interval) = seconds(line.first()) else {
+            notes.mistake(
+                line.place,
+                format!("`{keyword}` takes seconds, not {}: keepalived ignores it", quoted(line.first())),
+            );
+            continue;
+        };
+        if host.addresses().any(|(_, one)| one.address.is_ipv4() == is_v4) {
+            all.push((line.place, interval));
+        }
+    }
+    all
 }
 
 /// `advert_int` times `down_timer_adverts`.
@@ -264,7 +285,10 @@ fn instance(block: &Statement, default_interface: &str, notes: &mut Notes) -> In
     }
     let is_v4 = instance.addresses.first().is_none_or(|first| first.address.is_ipv4());
     let lines = |keyword| block.all(keyword).flat_map(|list| &list.block);
-    instance.routes = lines("virtual_routes").map(|line| (line.place, route(line, is_v4, notes))).collect();
+    for line in lines("virtual_routes") {
+        let routes = source_routes::convert(route(line, is_v4, notes), line.place, notes);
+        instance.routes.extend(routes.into_iter().map(|route| (line.place, route)));
+    }
     instance.rules = lines("virtual_rules").map(|line| (line.place, rule(line, notes))).collect();
     let waits = !instance.preempts || instance.preempt_delay > Duration::ZERO;
     if waits && (instance.is_master || instance.priority == OWNER) {

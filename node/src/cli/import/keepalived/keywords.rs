@@ -93,7 +93,14 @@ const TOP: &[Row] = &[
         Without(Kind::Missing, STATIC, Some(Section::Skipped)),
     ),
     (&["bfd_instance"], Without(Kind::Needless, BFD, Some(Section::Skipped))),
-    (&["garp_group"], Without(Kind::Needless, ANNOUNCED, Some(Section::Skipped))),
+    (
+        &["garp_group"],
+        Without(
+            Kind::Missing,
+            "`garp_group`: set `announcement-rate` to one divided by its interval; that applies to all interfaces",
+            Some(Section::Skipped),
+        ),
+    ),
     (
         &["interface_up_down_delays"],
         Without(
@@ -132,7 +139,7 @@ const TOP: &[Row] = &[
 
 const GLOBALS: &[Row] = &[
     (&["script_user", "startup_script"], Line),
-    (&["default_interface", "vrrp_down_timer_adverts"], Line),
+    (&["default_interface", "vrrp_down_timer_adverts", "vrrp_garp_interval", "vrrp_gna_interval"], Line),
     (
         &["vrrp_startup_delay"],
         instead("`vrrp_startup_delay`: set ExecStartPre=/bin/sleep SECONDS in `systemctl edit standin`"),
@@ -189,8 +196,6 @@ const GLOBALS: &[Row] = &[
             "vrrp_garp_lower_prio_repeat",
             "vrrp_garp_master_refresh",
             "vrrp_garp_master_refresh_repeat",
-            "vrrp_garp_interval",
-            "vrrp_gna_interval",
             "vrrp_min_garp",
             "vrrp_garp_extra_if",
         ],

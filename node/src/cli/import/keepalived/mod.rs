@@ -17,6 +17,7 @@ pub(super) mod script_notes;
 mod script_reader;
 mod scripts;
 mod source;
+mod source_routes;
 mod trackers;
 pub(super) mod tracking;
 mod values;

@@ -43,8 +43,11 @@ pub(super) fn report(line: &Statement, found: &Findings, timeout: Option<Duratio
         let what = format!("{place} controls keepalived, which will no longer move the address: {instead}");
         notes.add(Kind::Missing, line.place, what);
     } else if let Some(place) = &found.mentions {
-        let what =
-            format!("{place} mentions keepalived: make sure that it works when keepalived does not run");
+        let advice = match line.keyword() {
+            "script" => "if it tests whether that runs, remove this check, or no host will serve",
+            _ => "make sure that it works when keepalived does not run",
+        };
+        let what = format!("{place} mentions keepalived: {advice}");
         notes.add(Kind::Different, line.place, what);
     }
     for (file, why) in found.unread.iter().take(10) {

@@ -109,7 +109,11 @@ impl Reader {
         let has_verb = at.has_verb || words.iter().any(|word| is_in(VERBS, base_name(word)));
         if words.iter().any(|word| names_keepalived(word, has_verb)) {
             let place = self.place(at);
-            let found = if has_verb { &mut self.found.controls } else { &mut self.found.mentions };
+            // Signal 0 only asks whether the process exists.
+            let only_asks = program.contains("kill")
+                && (words.contains(&"-0") || words.windows(2).any(|two| two == ["-s", "0"]));
+            let found =
+                if has_verb && !only_asks { &mut self.found.controls } else { &mut self.found.mentions };
             found.get_or_insert(place);
         }
         if let ("sleep", [_, time], false) = (program, &words[..], at.is_system) {

@@ -123,6 +123,14 @@ pub(super) const CLUSTER: &[Spec] = &[
             let range = Duration::ZERO..=Duration::from_secs(3_600);
             duration(value, range).map(|time| parsed.file.keep_connections = Some(time))
         }),
+    Spec::new("announcement-rate")
+        .takes("a number from 1 to 10000")
+        .unset("no limit for first announcements", "20")
+        .says(&[
+            "The most ARP or neighbour discovery packets a second with which a host announces its addresses.",
+            "Set it below the limit of your routers and switches. A move of N addresses then takes N / rate seconds longer.",
+        ])
+        .read(|value, parsed| value.number(1..=10_000).map(|rate| parsed.file.announcement_rate = Some(rate as u32))),
     Spec::new("metrics")
         .takes(metrics::TAKES)
         .unset("no metrics", "\"0.0.0.0:4380\"")

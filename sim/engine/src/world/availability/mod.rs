@@ -26,13 +26,14 @@ use std::net::IpAddr;
 use standin_base::time::Duration;
 
 use super::ids::HostId;
-use super::neighbour_table::{Lan, Neighbour, ReachableTime};
+use super::neighbour_table::{ArpLimit, Lan, Neighbour, ReachableTime};
 use super::time::{Moment, micros};
 
 /// A client on the public network.
 #[derive(Clone, Debug)]
 pub struct Client {
     reachable: ReachableTime,
+    arp_limit: Option<ArpLimit>,
     /// The hosts to which the way is not open.
     paths: BTreeMap<HostId, Path>,
     /// The addresses at which a host does not answer although it may have them.
@@ -129,6 +130,7 @@ impl Client {
     pub const fn new(seed: u64) -> Self {
         Self {
             reachable: ReachableTime::new(seed),
+            arp_limit: None,
             paths: BTreeMap::new(),
             without_service: BTreeMap::new(),
             routed: BTreeMap::new(),
@@ -188,10 +190,15 @@ impl Client {
 
     /// A host announces an address; the client hears it if the way back is open.
     pub fn announced(&mut self, now: Moment, host: HostId, address: IpAddr) -> Vec<Change> {
-        if !self.path(host).back {
+        if !self.accepts_arp(now, host) {
             return Vec::new();
         }
         self.change(now, address, |watched| watched.entry = watched.entry.announced(host, now))
+    }
+
+    /// Whether a host's ARP packet arrives, and is within the limit.
+    fn accepts_arp(&mut self, now: Moment, host: HostId) -> bool {
+        self.path(host).back && self.arp_limit.as_mut().is_none_or(|limit| limit.accepts(now))
     }
 
     /// Does what is due in the neighbour table before or at `now`.

@@ -183,6 +183,22 @@ impl<M: Machine> World<M> {
         self.prober_schedule();
     }
 
+    /// The client accepts only so many ARP packets a second, and trusts its neighbour cache for hours.
+    #[doc(hidden, alias = "internal")]
+    pub fn make_client_a_strict_router(&mut self, limit: u32) {
+        self.prober.client.arp_limit = Some(super::ArpLimit::new(limit));
+        self.prober.client.reachable.lengthen();
+    }
+
+    /// A further packet of an announcement: one that claims an address, or a probe. It matters only to a client with a limit.
+    #[doc(hidden, alias = "internal")]
+    pub fn client_receives_arp(&mut self, host: HostId, claimed: Option<IpAddr>) {
+        match claimed {
+            Some(address) if self.prober.client.arp_limit.is_some() => self.prober_hears(host, address),
+            _ => _ = self.prober.client.accepts_arp(self.now, host),
+        }
+    }
+
     pub(in crate::world) fn prober_due(&mut self) {
         self.prober.due = None;
         self.prober.client.wake(self.now);

@@ -1,0 +1,354 @@
+//! The order and pace of one host's announcements.
+//!
+//! 1. First announcements go first, at once. With `announcement-rate` their requests go first, then their replies and probes.
+//! 2. An address's first repetition follows when no first announcement has left for a moment.
+//! 3. All further repetitions share a budget that grows with the addresses. Their intervals vary, so that a router's limit does
+//!    not drop the same ones in each round.
+//!
+//! Probes of the gateway, and replies to another host's claims, do not pass through here. A host that cannot send
+//! single packets, as in CTDB mode, sends a whole announcement in each round, at fixed times.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::net::IpAddr;
+
+use standin_base::rng::Rng;
+use standin_base::time::{Duration, Instant};
+use standin_leases::addresses::announce;
+
+use crate::api::host::AnnouncementPart;
+
+/// Up to so many addresses stay within 15 packets in any second, together with five probes of the gateway.
+const FEW: u64 = 2;
+/// The budget has so many packets at once, and one more for each address in each period.
+const BURST: u64 = 8;
+const PERIOD: Duration = Duration::from_micros(1_333_333);
+/// With thousands of addresses, repetitions leave in batches of about this time.
+const BATCH: Duration = Duration::from_millis(10);
+/// Repetitions wait this long after a first announcement. They wait longer for each address that is still being added.
+const QUIET: Duration = Duration::from_millis(50);
+const QUIET_PER_ARRIVAL: Duration = Duration::from_millis(1);
+const QUIET_MAX: Duration = Duration::from_secs(1);
+/// The first round whose interval varies.
+const FIRST_VARIED: usize = 2;
+/// Rounds before this one are only a request.
+const FIRST_WHOLE: usize = 4;
+/// Long intervals end at multiples of this, so that an idle host with many addresses wakes seldom.
+const GRID: Duration = Duration::from_millis(100);
+
+/// What is to be sent for an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Packets {
+    All,
+    One(AnnouncementPart),
+}
+
+/// The head of the queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Announcement {
+    pub(super) packets: Packets,
+    /// It begins the rounds.
+    pub(super) is_first: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Rounds {
+    /// The next one, from 0, and since when it is due.
+    next: usize,
+    due: Instant,
+    /// On how many links the address is.
+    links: u64,
+    /// Whether a whole announcement has left since the address has arrived.
+    has_probed: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct AnnouncementQueue {
+    /// The least time between two packets, if `announcement-rate` is set.
+    spacing: Option<Duration>,
+    /// The host can send single packets.
+    has_parts: bool,
+    rounds: BTreeMap<IpAddr, Rounds>,
+    /// The addresses whose next round is 0, 1, or a later one.
+    waiting: [BTreeSet<(Instant, IpAddr)>; 3],
+    /// The next packet of each announcement that `spacing` has divided.
+    unfinished: BTreeMap<IpAddr, AnnouncementPart>,
+    /// When `spacing` permits the next packet.
+    free_at: Instant,
+    /// When the budget will be full again.
+    refilled_at: Instant,
+    /// When repetitions may follow the last first announcement.
+    quiet_until: Instant,
+}
+
+fn packets_of_whole(address: IpAddr) -> u64 {
+    if address.is_ipv4() { 3 } else { 2 }
+}
+
+fn part_after(part: AnnouncementPart, address: IpAddr) -> Option<AnnouncementPart> {
+    match part {
+        AnnouncementPart::Request if address.is_ipv4() => Some(AnnouncementPart::Reply),
+        AnnouncementPart::Request | AnnouncementPart::Reply => Some(AnnouncementPart::Probe),
+        AnnouncementPart::Probe => None,
+    }
+}
+
+impl AnnouncementQueue {
+    pub(super) fn configure(&mut self, rate: Option<u32>, has_parts: bool) {
+        self.spacing = rate.map(|rate| Duration(1_000_000_u64.div_ceil(rate.max(1).into())));
+        self.has_parts = has_parts;
+    }
+
+    /// Whether a first announcement may have to wait.
+    pub(super) const fn is_paced(&self) -> bool {
+        self.spacing.is_some()
+    }
+
+    /// Begins the rounds of an address, or begins them again.
+    pub(super) fn start(&mut self, now: Instant, address: IpAddr, links: usize) {
+        let before = self.rounds.get(&address).copied();
+        // One that waits for its first round keeps its place.
+        let due = before.filter(|it| it.next == 0).map_or(now, |it| it.due);
+        let has_probed = before.is_some_and(|it| it.has_probed);
+        self.stop(address);
+        self.schedule(address, Rounds { next: 0, due, links: links as u64, has_probed });
+    }
+
+    pub(super) fn stop(&mut self, address: IpAddr) {
+        self.unfinished.remove(&address);
+        self.unschedule(address);
+    }
+
+    pub(super) fn contains(&self, address: IpAddr) -> bool {
+        self.rounds.contains_key(&address)
+    }
+
+    pub(super) fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.rounds.keys().copied()
+    }
+
+    /// Whether the first request since the address's rounds have begun is still to be sent.
+    pub(super) fn awaits_request(&self, address: IpAddr) -> bool {
+        self.rounds.get(&address).is_some_and(|it| it.next == 0)
+    }
+
+    /// Whether the first probe since its arrival is.
+    pub(super) fn awaits_probe(&self, address: IpAddr) -> bool {
+        self.rounds.get(&address).is_some_and(|it| !it.has_probed)
+    }
+
+    /// The index in `waiting`.
+    fn rank(&self, rounds: Rounds) -> usize {
+        if self.has_parts { rounds.next.min(2) } else { 0 }
+    }
+
+    fn schedule(&mut self, address: IpAddr, rounds: Rounds) {
+        self.waiting[self.rank(rounds)].insert((rounds.due, address));
+        self.rounds.insert(address, rounds);
+    }
+
+    fn unschedule(&mut self, address: IpAddr) -> Option<Rounds> {
+        let rounds = self.rounds.remove(&address)?;
+        self.waiting[self.rank(rounds)].remove(&(rounds.due, address));
+        Some(rounds)
+    }
+
+    /// What a packet takes from the budget, as the time that refills it.
+    fn cost(&self) -> Duration {
+        Duration(PERIOD.0 / FEW.max(self.rounds.len() as u64))
+    }
+
+    /// The whole budget in the same unit.
+    fn budget(&self) -> Duration {
+        self.cost().times(BURST).max(BATCH.times(2))
+    }
+
+    /// When the budget has room for so many packets.
+    fn affordable_at(&self, packets: u64) -> Instant {
+        let needed = self.cost().times(packets).min(self.budget());
+        Instant((self.refilled_at + needed).0.saturating_sub(self.budget().0))
+    }
+
+    /// The address whose turn is next, and from when on.
+    fn head(&self) -> Option<(Instant, IpAddr)> {
+        let [firsts, seconds, later] = &self.waiting;
+        if let Some(&(due, address)) = firsts.first() {
+            return Some((due.max(self.free_at), address));
+        }
+        if let Some(&address) = self.unfinished.keys().next() {
+            return Some((self.free_at, address));
+        }
+        let later = later.first().map(|&(due, address)| {
+            let rounds = self.rounds[&address];
+            let packets = if rounds.next < FIRST_WHOLE { 1 } else { packets_of_whole(address) };
+            (due.max(self.affordable_at(packets * rounds.links)), address)
+        });
+        let (due, address) = seconds.first().copied().or(later)?;
+        Some((due.max(self.quiet_until).max(self.free_at), address))
+    }
+
+    #[inline]
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        if self.rounds.is_empty() {
+            return None;
+        }
+        let (due, _) = self.head()?;
+        let is_batched = self.cost() < BATCH && self.spacing.is_none() && self.waiting[0].is_empty();
+        Some(if is_batched { Instant(due.0.next_multiple_of(BATCH.0)) } else { due })
+    }
+
+    /// The address that [`take`](Self::take) would announce now.
+    pub(super) fn due(&self, now: Instant) -> Option<IpAddr> {
+        self.head().filter(|(due, _)| now >= *due).map(|(_, address)| address)
+    }
+
+    /// Takes the turn of the address that is [`due`](Self::due), while so many others are `arriving`.
+    pub(super) fn take(&mut self, now: Instant, address: IpAddr, arriving: usize) -> Option<Announcement> {
+        let mut rounds = self.unschedule(address)?;
+        let is_first = rounds.next == 0;
+        let mut packets = Packets::All;
+        if let Some(part) = self.unfinished.remove(&address) {
+            packets = Packets::One(part);
+            self.unfinished.extend(part_after(part, address).map(|next| (address, next)));
+        } else {
+            let whole = packets_of_whole(address) * rounds.links;
+            let is_whole = match rounds.next {
+                _ if !self.has_parts => true,
+                // A request is never delayed. If the rounds begin again and again, the rest is left out.
+                0 => !rounds.has_probed || now >= self.affordable_at(whole),
+                round => round >= FIRST_WHOLE,
+            };
+            if !is_whole {
+                packets = Packets::One(AnnouncementPart::Request);
+            } else if self.has_parts && self.spacing.is_some() {
+                packets = Packets::One(AnnouncementPart::Request);
+                self.unfinished
+                    .extend(part_after(AnnouncementPart::Request, address).map(|next| (address, next)));
+            }
+            rounds.due = self.time_after(now, address, rounds.next);
+            // The first repetition ignores the budget, so it follows only a round that was within it.
+            rounds.next += if is_first && !is_whole { 2 } else { 1 };
+        }
+        rounds.has_probed |= matches!(packets, Packets::All | Packets::One(AnnouncementPart::Probe));
+        self.schedule(address, rounds);
+        if is_first {
+            self.quiet_until = now + (QUIET + QUIET_PER_ARRIVAL.times(arriving as u64)).min(QUIET_MAX);
+        }
+        self.count(now, rounds.links * if packets == Packets::All { packets_of_whole(address) } else { 1 });
+        Some(Announcement { packets, is_first })
+    }
+
+    fn count(&mut self, now: Instant, packets: u64) {
+        // First announcements may exceed the budget. That leaves it empty, and no debt.
+        self.refilled_at = (self.refilled_at.max(now) + self.cost().times(packets)).min(now + self.budget());
+        if let Some(spacing) = self.spacing {
+            self.free_at = now + spacing.times(packets);
+        }
+    }
+
+    /// When the round after `round` is due.
+    fn time_after(&self, now: Instant, address: IpAddr, round: usize) -> Instant {
+        if !self.has_parts {
+            return now + announce::interval(round, self.rounds.len());
+        }
+        let interval = announce::interval(round, 0);
+        if round + 1 < FIRST_VARIED || (self.rounds.len() as u64) < FEW {
+            return now + interval;
+        }
+        let bits = match address {
+            IpAddr::V4(address) => address.to_bits().into(),
+            IpAddr::V6(address) => (address.to_bits() ^ address.to_bits() >> 64) as u64,
+        };
+        let due = now + Rng::new(bits, round as u64).span(Duration(interval.0 / 2), interval);
+        if round < FIRST_WHOLE { due } else { Instant(due.0 - due.0 % GRID.0) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use super::*;
+    use crate::api::host::AnnouncementPart::{Probe, Reply, Request};
+
+    type Packet = (Instant, IpAddr, AnnouncementPart);
+
+    fn address(number: u32) -> IpAddr {
+        (0x0a01_0000 + number).to_be_bytes().into()
+    }
+
+    /// The packets of two minutes. The rounds of all addresses begin at each of `starts`, in milliseconds.
+    fn packets(count: u32, rate: Option<u32>, starts: &[u64]) -> Vec<Packet> {
+        let mut queue = AnnouncementQueue::default();
+        queue.configure(rate, true);
+        let mut starts = starts.iter().map(|millis| Instant(millis * 1_000)).peekable();
+        let mut sent = Vec::new();
+        loop {
+            let now = queue.next_deadline().into_iter().chain(starts.peek().copied()).min().unwrap();
+            if now > Instant(120_000_000) {
+                return sent;
+            }
+            if starts.next_if_eq(&now).is_some() {
+                (0..count).for_each(|number| queue.start(now, address(number), 1));
+            }
+            while let Some(address) = queue.due(now) {
+                match queue.take(now, address, 0).unwrap().packets {
+                    Packets::All => sent.extend([Request, Reply, Probe].map(|part| (now, address, part))),
+                    Packets::One(part) => sent.push((now, address, part)),
+                }
+            }
+        }
+    }
+
+    fn most_in_a_second(sent: &[Packet]) -> usize {
+        let from =
+            |first: usize| sent[first..].partition_point(|(at, ..)| at.since(sent[first].0).0 < 1_000_000);
+        (0..sent.len()).map(from).max().unwrap()
+    }
+
+    #[test]
+    fn two_addresses_leave_room_for_five_probes_of_the_gateway_and_are_repeated_soon() {
+        for count in [1, 2] {
+            for starts in [&[0][..], &[0, 300], &[0, 2_500], &[0, 20_000]] {
+                let sent = packets(count, None, starts);
+                assert!(most_in_a_second(&sent) <= 10, "{count} at {starts:?}: {sent:?}");
+                let early = sent.iter().filter(|(at, _, part)| at.0 < 200_000 && *part == Request);
+                assert_eq!(early.count(), 2 * count as usize);
+            }
+        }
+    }
+
+    #[test]
+    fn with_a_rate_all_requests_go_first_and_no_second_has_more() {
+        let sent = packets(30, Some(20), &[0]);
+        assert_eq!(most_in_a_second(&sent), 20);
+        let of = |packets: &[Packet], wanted| {
+            packets
+                .iter()
+                .filter(|(.., part)| *part == wanted)
+                .map(|(_, address, _)| *address)
+                .collect::<BTreeSet<_>>()
+        };
+        assert_eq!(of(&sent[..30], Request).len(), 30);
+        assert_eq!([Reply, Probe].map(|part| of(&sent[30..90], part).len()), [30, 30]);
+    }
+
+    #[test]
+    fn a_routers_limit_lets_every_address_through_in_the_end() {
+        for (count, limit, seconds) in
+            [(30, 50, 2), (30, 15, 15), (100, 100, 3), (200, 50, 60), (1_000, 200, 60)]
+        {
+            let mut busy_until = Instant::START;
+            let mut heard = BTreeSet::new();
+            for (at, address, part) in packets(count, None, &[0]) {
+                // It accepts five packets at once.
+                if at.0 <= seconds * 1_000_000 && busy_until.since(at).0 <= 4_000_000 / limit {
+                    busy_until = busy_until.max(at) + Duration(1_000_000 / limit);
+                    heard.extend((part != Probe).then_some(address));
+                }
+            }
+            assert_eq!(heard.len(), count as usize, "{count} addresses, {limit} a second");
+        }
+    }
+}
