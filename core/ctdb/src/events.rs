@@ -149,6 +149,9 @@ pub(super) struct Wanted<T> {
     arguments: Vec<String>,
     /// What we do ourselves after the scripts, if none of them does.
     placing: VecDeque<Job>,
+    /// Like the monitor event, it is ended by any other.
+    #[cfg_attr(feature = "serde", serde(default))]
+    gives_way: bool,
     then: T,
 }
 
@@ -167,14 +170,19 @@ impl<T> Wanted<T> {
     pub(super) fn plain(event: Event, then: T) -> Self {
         let moves = matches!(event, Event::TakeIp | Event::ReleaseIp | Event::UpdateIp);
         assert!(!moves, "{} is about an address", event.name());
-        Self { event, arguments: Vec::new(), placing: VecDeque::new(), then }
+        Self { event, arguments: Vec::new(), placing: VecDeque::new(), gives_way: false, then }
+    }
+
+    /// An event about no address that must not keep others waiting.
+    pub(super) fn giving_way(event: Event, then: T) -> Self {
+        Self { gives_way: true, ..Self::plain(event, then) }
     }
 
     /// Scripts hear of an address that has come, gone or moved; nothing is left to be done about it.
     pub(super) fn telling(event: Event, interfaces: &[&str], address: IpAddr, prefix: u8, then: T) -> Self {
         let mut arguments: Vec<_> = interfaces.iter().map(ToString::to_string).collect();
         arguments.extend([address.to_string(), prefix.to_string()]);
-        Self { event, arguments, placing: VecDeque::new(), then }
+        Self { event, arguments, placing: VecDeque::new(), gives_way: false, then }
     }
 
     /// An address comes to this interface.
@@ -272,7 +280,9 @@ impl<T> Events<T> {
     /// never waits).
     pub(super) fn request(&mut self, cx: &mut Cx<'_>, wanted: Wanted<T>) -> Option<(Event, T, Ended)> {
         let is_monitor = wanted.event == Event::Monitor;
-        let ended = self.cancel_running(cx, |running| running.event == Event::Monitor && !is_monitor);
+        let ended = self.cancel_running(cx, |running| {
+            (running.event == Event::Monitor || running.gives_way) && !is_monitor
+        });
         if self.running.is_none() {
             self.running = Some(Running::begin(cx, wanted));
         } else if is_monitor || self.waiting.len() >= WAITING_MAX {
@@ -325,6 +335,11 @@ impl<T> Events<T> {
     /// Whether no event is under way.
     pub(super) const fn is_idle(&self) -> bool {
         self.running.is_none()
+    }
+
+    /// Whether no event but the monitor event is under way.
+    pub(super) fn only_monitors(&self) -> bool {
+        self.running.as_ref().is_none_or(|running| running.wanted.event == Event::Monitor)
     }
 
     /// The script that the last monitor event failed at.

@@ -41,6 +41,7 @@ use super::participation::Standing;
 use super::shutdown::Leaving;
 use super::start::Boot;
 use super::who_serves::placement::Placement;
+use super::who_serves::reallocation::Reallocation;
 use super::who_serves::which_rules::{LeaseWords, Rules};
 
 /// What ctdbd runs in its main process.
@@ -125,6 +126,9 @@ pub(super) struct Daemon {
     pub(super) rules: Rules,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) lease_words: LeaseWords,
+    /// When `ipreallocated` follows moves by leases.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) reallocation: Reallocation,
     /// Addresses that go by leases, as this host has them.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) reconciler: Reconciler,

@@ -64,7 +64,11 @@ impl Daemon {
                 if event == Event::TakeIp {
                     self.scripts_told(now, address, ended);
                 }
+                if event != Event::ReleaseIp && ended == Ended::Ok {
+                    self.reallocation.address_taken();
+                }
             }
+            After::Moved => self.reallocation.event_ended(now, ended),
             After::Monitor => self.look_at_links(now, out, ended),
             After::Shutdown(status) => {
                 // A stock leader does not miss a node that is no location master: it is told to look,

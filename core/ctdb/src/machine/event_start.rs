@@ -32,6 +32,8 @@ pub(super) enum After {
     Told(IpAddr),
     Monitor,
     Shutdown(u8),
+    /// Scripts have heard that a batch of moves by leases is over.
+    Moved,
 }
 
 impl Daemon {
@@ -63,8 +65,8 @@ impl Daemon {
             return false;
         }
         match self.events.request(&mut cx!(self, now, out), wanted) {
-            // The monitor event has made way, or will be tried again.
-            Some(monitor @ (Event::Monitor, ..)) => self.ended.push_back(monitor),
+            // That event has made way, or will be tried again.
+            Some(other @ ((Event::Monitor, ..) | (_, After::Moved, _))) => self.ended.push_back(other),
             Some(_) => return false,
             None => {}
         }

@@ -7,10 +7,10 @@ use super::super::notice::VoteProblem;
 use super::super::table::{Ix, Node, Table};
 use super::super::types::NodeFlags;
 
-/// The risks in the table of a witness that has a slot.
-pub(super) fn find(table: &Table) -> impl Iterator<Item = VoteProblem> {
+/// The risks in the table of a witness that has a slot. A replica that `is_cut` off from its master does not count.
+pub(super) fn find(table: &Table, is_cut: impl Fn(&Node) -> bool) -> impl Iterator<Item = VoteProblem> {
     let voters: Vec<&Node> = table.iter().map(|(_, node)| node).filter(|node| node.is_owner()).collect();
-    let no_replica = without_replica(table).map(|master| VoteProblem::NoReplica { master });
+    let no_replica = without_replica(table, is_cut).map(|master| VoteProblem::NoReplica { master });
     concentration(&voters).into_iter().chain(no_replica)
 }
 
@@ -37,9 +37,10 @@ fn indispensable<'a, P: Ord>(voters: &[&'a Node], place: fn(&'a Node) -> Option<
 }
 
 /// A master that no replica could replace if its host were lost. A master with one slot is taken for a witness.
-fn without_replica(table: &Table) -> Option<SocketAddr> {
+fn without_replica(table: &Table, is_cut: impl Fn(&Node) -> bool) -> Option<SocketAddr> {
     let candidate_for = |(_, node): (Ix, &Node)| {
-        let stands = !node.flags.intersects(NodeFlags::FAIL | NodeFlags::NOFAILOVER | NodeFlags::NOADDR);
+        let stands = !node.flags.intersects(NodeFlags::FAIL | NodeFlags::NOFAILOVER | NodeFlags::NOADDR)
+            && !is_cut(node);
         node.replicates().filter(|master| stands && table.get(*master).address.ip != node.address.ip)
     };
     let mut covered: Vec<Ix> = table.iter().filter_map(candidate_for).collect();

@@ -16,6 +16,7 @@
 //! | `failure_reports.rs` `received_gossip.rs` | failure reports, setting and clearing FAIL; gossip about third nodes |
 //! | `failover.rs` `votes.rs` `replica_migration.rs` | a replica replaces its master; this node's vote; replicas that move to another master |
 //! | `vote_status.rs` | whether a witness's vote counts |
+//! | `cut_replicas.rs` | replicas that do not reach their master |
 //! | `layout_risks.rs` | layouts in which one loss prevents a failover |
 //! | `unknown_features.rs` `receive.rs` | what later Redis versions send; handling one packet, in Redis' order |
 //! | `cron.rs` | ten times a second: connect, ping and mark silent nodes as PFAIL, visiting only nodes with work due |
@@ -28,6 +29,7 @@ mod aux_fields;
 mod cluster_state;
 mod connections;
 mod cron;
+mod cut_replicas;
 mod data_files;
 mod denied;
 mod failover;

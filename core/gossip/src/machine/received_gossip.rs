@@ -20,6 +20,7 @@ impl Gossip {
         sender: Ix,
         mut entries: Entries<'_>,
     ) {
+        self.note_suspicion(now, sender, entries);
         while !entries.is_empty() {
             let some = entries.split(AT_ONCE);
             let known = self.table.find_each(some.map(|entry| entry.raw_id()));

@@ -13,6 +13,8 @@ use super::super::plant::Plant;
 use super::super::slots::Bitmap;
 use super::super::table::{Ix, Node};
 use super::super::types::{NodeFlags, NodeId};
+use super::super::wire::Entries;
+use super::cut_replicas::CutReplicas;
 use super::{Gossip, Out, layout_risks};
 
 /// How long a state that is normal during setup may last before it is logged.
@@ -37,6 +39,8 @@ pub(super) struct VoteStatus {
     /// The node timeout of each master that was asked.
     timeouts: SortedMap<NodeId, Duration>,
     met_again: Instant,
+    #[cfg_attr(feature = "serde", serde(default))]
+    cut_replicas: CutReplicas,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -103,6 +107,19 @@ impl Gossip {
         }
     }
 
+    /// A witness notes whether a replica's gossip suspects that replica's own master.
+    pub(super) fn note_suspicion(&mut self, now: Instant, sender: Ix, mut entries: Entries<'_>) {
+        let replica = self.table.get(sender);
+        if self.config.role == Role::Witness
+            && let Some(master) = replica.replicates()
+        {
+            let is_suspected = entries
+                .any(|entry| entry.flags().failing() && self.table.find_raw(entry.raw_id()) == Some(master));
+            let suspected = is_suspected.then(|| self.table.get(master).id);
+            self.vote_status.cut_replicas.heard(now, replica.id, suspected);
+        }
+    }
+
     /// Once a second.
     pub(super) fn check_vote(&mut self, now: Instant, out: Out<'_>) {
         self.meet_again(now, out);
@@ -110,6 +127,9 @@ impl Gossip {
             return;
         }
         self.test_disk(now);
+        let mut cut_replicas = core::mem::take(&mut self.vote_status.cut_replicas);
+        cut_replicas.retain(|id| self.table.find(id).is_some_and(|at| self.reaches(now, self.table.get(at))));
+        self.vote_status.cut_replicas = cut_replicas;
         let before = self.vote_status.problems.take().unwrap_or_default();
         let mut findings = Vec::new();
         for (problem, delay) in self.find_problems(now) {
@@ -163,7 +183,8 @@ impl Gossip {
         found.extend(differing.map(|problem| (problem, Duration::ZERO)));
         found.extend((slots > 1).then_some((VoteProblem::ExtraSlots { slots }, Duration::ZERO)));
         if !is_alone && slots > 0 && !is_disputed {
-            found.extend(layout_risks::find(&self.table).map(|problem| (problem, SETUP_TIME)));
+            let is_cut = |replica: &Node| self.vote_status.cut_replicas.contains(replica, timeout);
+            found.extend(layout_risks::find(&self.table, is_cut).map(|problem| (problem, SETUP_TIME)));
         }
         found
     }

@@ -75,7 +75,7 @@ problems! {
             /// The client address of one such master.
             master: SocketAddr,
         } => "master {master} has no replica on another host that could be elected. Start or add one, and check its \
-              `cluster-replica-no-failover`";
+              `cluster-replica-no-failover` and its link to the master";
     }
 }
 

@@ -98,6 +98,7 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
     {
         frozen_paths::check(root, format, files)?;
     }
+    try_manual(root, &tree.output.join("deb"), args.debug)?;
     tree.set_version(&format!("{version}+newer"))?;
     let debs = [&packages[0], &deb::make(&tree)?];
     let status = try_out(root, "trial", &debs)?.max(try_out(root, "witness-trial", &debs)?);
@@ -114,6 +115,17 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
             Ok(formats.max(witness).max(units).max(services).max(apply).max(ansible))
         }
         _ => Ok(status),
+    }
+}
+
+/// Runs the manual's simulator commands. Whole seeds would take long with a debug build.
+fn try_manual(root: &Path, installed: &Path, is_debug: bool) -> io::Result<()> {
+    let mut trial = Command::new(root.join("xtask/package/manual-trial"));
+    let status = trial.arg(installed).args((!is_debug).then_some("--all")).status()?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!("xtask/package/manual-trial failed: {status}")))
     }
 }
 

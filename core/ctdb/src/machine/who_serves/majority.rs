@@ -268,6 +268,7 @@ impl Ctdb {
         {
             daemon.addresses.announce_again(&mut cx!(daemon, now, via.out), address);
         }
+        via.daemon.poll_reallocation(now, via.out);
         via.daemon.answer_once_empty(via.out);
         quorum.hand_over(via);
         quorum.look_for_silent(via);

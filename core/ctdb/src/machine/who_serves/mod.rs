@@ -10,6 +10,7 @@ pub(super) mod lease_paths;
 pub(super) mod majority;
 pub(super) mod on_this_host;
 pub(super) mod placement;
+pub(super) mod reallocation;
 pub(super) mod reports;
 pub(super) mod serve;
 pub(super) mod which_rules;
