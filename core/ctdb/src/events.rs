@@ -361,7 +361,7 @@ impl<T> Events<T> {
     /// addresses have gone.
     pub(super) fn forget_waiting(&mut self, cx: &mut Cx<'_>) {
         self.waiting.retain(|wanted| cx.by_lease && wanted.event == Event::ReleaseIp);
-        self.cancel_running(cx, |running| running.event == Event::Monitor);
+        self.cancel_running(cx, |running| running.event == Event::Monitor || running.gives_way);
     }
 }
 

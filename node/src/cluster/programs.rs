@@ -45,21 +45,23 @@ pub(super) fn defect(command: &ProgramProbe) -> Option<String> {
 
 /// The paths below a directory that a command names. Each comes with whether the command certainly runs it.
 fn named_paths(command: &ProgramProbe, directory: &Path) -> Vec<(String, bool)> {
-    let mut lists: Vec<Vec<&str>> = Vec::new();
+    fn words_of(text: &str) -> Vec<&str> {
+        text.split(|letter| !is_plain(letter)).filter(|word| !word.is_empty()).collect()
+    }
+    // Each list of words, with whether it begins with a program.
+    let mut lists = Vec::new();
     if !command.shell {
-        lists.push(command.words.iter().map(String::as_str).collect());
+        lists.push((command.words.iter().map(String::as_str).collect(), true));
     }
     // An argument may be a text for a shell too.
     for text in command.words.iter().filter(|word| command.shell || !word.starts_with('/')) {
-        let simple_commands = text.split(['|', '&', ';', '(', '`', '\n']);
-        lists.extend(
-            simple_commands
-                .map(|one| one.split(|letter| !is_plain(letter)).filter(|word| !word.is_empty()).collect()),
-        );
+        for simple_command in text.split(['|', '&', ';', '(', '`', '\n']) {
+            let (start, redirections) = simple_command.split_once(['<', '>']).unwrap_or((simple_command, ""));
+            lists.extend([(words_of(start), command.shell), (words_of(redirections), false)]);
+        }
     }
     let mut paths = Vec::new();
-    for (number, words) in lists.iter().enumerate() {
-        let is_command = command.shell || number == 0;
+    for (words, is_command) in lists {
         let program = words.iter().position(|word| !launches(word) && ![".", "source"].contains(word));
         for (at, word) in words.iter().enumerate() {
             let is_below = Path::new(word).parent().is_some_and(|parent| parent.starts_with(directory));
@@ -176,6 +178,7 @@ mod tests {
             ("/s/check.sh --password-file=/s/password", "run /s/check.sh, /s/password"),
             ("test ! -e /s/off && timeout 2 sh '/s/d/check'", "/s/off, run /s/d/check"),
             (". /s/library; x=$(/s/role)", "run /s/library, run /s/role"),
+            (": >/s/active; a 2>&1 >/s/log -p$(</s/password)", "/s/active, /s/log, /s/password"),
             ("/s/../etc/shadow /s /s/ /st/a /opt/s/a", ""),
         ] {
             assert_eq!(named(&of_shell(text.into())), expected, "{text}");

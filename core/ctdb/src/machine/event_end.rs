@@ -36,6 +36,9 @@ impl Daemon {
             After::Startup => self.startup_ended(now, out, ended),
             After::StartRecovery(asker) => self.reply_all(out, asker, &answer),
             After::Reallocated(asker) => {
+                if event == Event::IpReallocated && ended != Ended::Cancelled {
+                    self.reallocation.leaders_event_ended();
+                }
                 self.run_seen();
                 self.reply_all(out, asker, &answer);
             }

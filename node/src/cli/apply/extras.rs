@@ -79,25 +79,35 @@ pub(super) fn path_of(name: &str, main: &Path) -> Option<PathBuf> {
     }
 }
 
+/// A directory that the other hosts do not get may protect a file, such as the target of a link. Then its mode has to do that.
+pub(super) fn protect_hidden(all: &mut BTreeMap<String, Access>, main: &Path) {
+    let real = |name: &str| path_of(name, main)?.canonicalize().ok();
+    let directories = all.iter().filter(|(_, access)| access.is_directory).map(|(name, _)| name.as_str());
+    let copied: Vec<_> = directories.chain([TOP]).filter_map(real).collect();
+    let hides = |directory: &Path| {
+        !copied.iter().any(|one| one == directory)
+            && fs::metadata(directory).is_ok_and(|it| it.mode() & 0o001 == 0)
+    };
+    for (name, access) in all {
+        if real(name).is_some_and(|path| path.ancestors().skip(1).any(hides)) {
+            access.mode &= 0o770;
+        }
+    }
+}
+
 impl Extras {
     /// Those of a daemon's files.
     pub(super) fn read(files: &Files, main: &Path) -> Self {
         let mut extras = Self::read_plain(files, main);
-        let directories = extras.access.iter().filter(|(_, access)| access.is_directory);
-        let copied: Vec<_> =
-            directories.filter_map(|(name, _)| path_of(name, main)?.canonicalize().ok()).collect();
-        let hides = |directory: &Path| {
-            !copied.iter().any(|one| one == directory)
-                && fs::metadata(directory).is_ok_and(|it| it.mode() & 0o001 == 0)
-        };
-        // A directory that the other hosts do not get may protect a file, such as the target of a link.
-        for (name, access) in &mut extras.access {
-            let real = path_of(name, main).and_then(|path| path.canonicalize().ok());
-            if real.is_some_and(|real| real.ancestors().skip(1).any(hides)) {
-                access.mode &= 0o770;
-            }
-        }
+        protect_hidden(&mut extras.access, main);
         extras
+    }
+
+    /// With the access to the directory that the daemon's files are in, also if these come from elsewhere.
+    pub(super) fn in_directory_of(mut self, own: Option<&Self>) -> Self {
+        self.access
+            .extend(own.and_then(|own| own.access.get(TOP)).map(|access| (TOP.into(), access.clone())));
+        self
     }
 
     /// Those of files elsewhere. They are to become root's, and nobody else may change them then.

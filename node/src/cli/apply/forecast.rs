@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use standin_core::cluster::{CheckConfig, Config, PlannedWait, Status, planned_waits};
 
-use super::extras::{Extras, own_directory};
+use super::extras::own_directory;
 use super::protocol::{Findings, HostState, Tried};
 use super::survey::Survey;
 use crate::cli::plan::{Holders, holders, planned_holders};
@@ -66,13 +66,12 @@ fn has_same_test(config: Option<&Config>, check: &CheckConfig) -> bool {
     config.is_some_and(|config| all_checks(config).any(is_same))
 }
 
-/// The checks that are new to a host's daemon, or get another test or script there.
-pub(super) fn changed_checks(config: &Config, host: &HostState, extras: &Extras) -> Vec<String> {
+/// The checks that are new to a host's daemon, have another test, or name one of the `scripts` that are copied.
+pub(super) fn changed_checks(config: &Config, host: &HostState, scripts: &BTreeSet<String>) -> Vec<String> {
     let active = active_config(host);
     let is_changed = |check: &&CheckConfig| {
-        let gets_script = paths_of_probe(&check.probe, own_directory())
-            .iter()
-            .any(|path| extras.scripts.contains_key(path));
+        let gets_script =
+            paths_of_probe(&check.probe, own_directory()).iter().any(|path| scripts.contains(path));
         gets_script || !has_same_test(active.as_ref(), check)
     };
     all_checks(config).filter(is_changed).map(|check| check.name.clone()).collect()
@@ -94,6 +93,11 @@ impl Forecast {
         let mut forecast = Self::default();
         for (node, report) in reports.iter().filter(|(_, report)| !report.findings.running_units.is_empty()) {
             forecast.running_units.insert(*node, report.findings.running_units.clone());
+        }
+        for (node, report) in reports.iter().filter(|(node, _)| !survey.hosts[node].runs()) {
+            for check in report.results().into_iter().filter(|check| check.up.is_none()) {
+                forecast.untried.entry(check.name).or_default().push(*node);
+            }
         }
         let statuses = survey.own().status.iter().chain(survey.statuses());
         let Some(status) = statuses.min_by_key(|status| status.majority != Some(true)) else {
@@ -117,7 +121,7 @@ impl Forecast {
                     );
                     continue;
                 }
-                set_result(&mut with_results, node.number, &name, up);
+                set_result(&mut with_results, node.number, &name, up.or(Some(true)));
                 match up {
                     None => forecast.untried.entry(name).or_default().push(node.address),
                     Some(false) => drop(failing.insert(name)),
@@ -155,8 +159,13 @@ impl Forecast {
         check: Tried,
     ) {
         let now = holders(status);
-        let mut addresses = config.addresses.iter().filter(|one| one.holder_checks.contains(&check.name));
-        let Some(held) = addresses.find(|one| now.get(&one.address) == Some(&Some(node))) else { return };
+        let addresses = || config.addresses.iter().filter(|one| one.holder_checks.contains(&check.name));
+        let Some(held) = addresses().find(|one| now.get(&one.address) == Some(&Some(node))) else {
+            if addresses().any(|one| now.get(&one.address).is_none_or(Option::is_none)) {
+                self.untried.entry(check.name).or_default().push(node);
+            }
+            return;
+        };
         // Otherwise the file may start the service, and the reload judges the check.
         let active = active_config(host);
         let is_running = active.is_some_and(|active| {
@@ -230,7 +239,7 @@ mod tests {
             HostState { status: Some(status), active: Some(files(FILE.into())), ..HostState::default() };
         let report = |up| Report {
             findings: Findings { checks: vec![Tried { name: "web".into(), up }], ..Findings::default() },
-            changed: changed_checks(&config, &host, &Extras::default()),
+            changed: changed_checks(&config, &host, &BTreeSet::new()),
         };
         let reports = [(node(1), report(results[0])), (node(2), report(results[1]))].into();
         let survey =

@@ -48,6 +48,7 @@ pub(crate) fn serve() -> Outcome {
     privileges::forbid_core_dumps();
     let _ = SigSet::from_iter([Signal::SIGHUP, Signal::SIGINT]).thread_block();
     let mut disk = None;
+    let mut is_for_0_5_0 = false;
     // A login script may have left its last line unfinished.
     let _ = writeln!(io::stdout(), "\n{GREETING}");
     let (sender, lines) = sync_channel(1);
@@ -57,10 +58,24 @@ pub(crate) fn serve() -> Outcome {
     for line in iter::from_fn(|| lines.recv_timeout(SILENCE_MAX).ok()).filter(|line| !line.is_empty()) {
         // The parser's message could quote a key.
         let request = serde_json::from_str(&line).map_err(|_| "it runs another release".to_owned());
-        let reply = request.and_then(|request| carry_out(request, &mut disk));
+        is_for_0_5_0 |= matches!(request, Ok(Request::Open { hides_keys: false, .. }));
+        let mut reply = request.and_then(|request| carry_out(request, &mut disk));
+        if is_for_0_5_0 {
+            reply.iter_mut().for_each(omit_later_warnings);
+        }
         let _ = writeln!(io::stdout(), "{}", json!(reply));
     }
     Ok(WELL)
+}
+
+/// 0.5.0 cannot read a status with a kind of warning that it does not know.
+fn omit_later_warnings(reply: &mut Value) {
+    const LATER: [&str; 4] = ["apply-unfinished", "awaits-contact", "check-cannot-run", "role-conflict"];
+    for place in ["/warnings", "/status/warnings"] {
+        if let Some(warnings) = reply.pointer_mut(place).and_then(Value::as_array_mut) {
+            warnings.retain(|warning| warning["kind"].as_str().is_none_or(|kind| !LATER.contains(&kind)));
+        }
+    }
 }
 
 fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String> {

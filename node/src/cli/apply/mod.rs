@@ -131,8 +131,7 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
     if plan.steps.is_empty() {
         preview::print_copies(&copies, &hosts);
         if !arguments.dry_run {
-            execute::record_scripts(&copies, &mut hosts).map_err(Failure::refused).map_err(printable)?;
-            execute::finish(&mut hosts, false).map_err(Failure::refused).map_err(printable)?;
+            execute::finish(&copies, &mut hosts, false).map_err(Failure::refused).map_err(printable)?;
         }
         table::item(format_args!("Nothing to do on {}.", hosts.names(hosts.survey.hosts.keys())));
     } else if let Some(forecast) = review(arguments, &goal, &plan, &copies, &mut hosts).map_err(unchanged)? {
@@ -169,6 +168,7 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
     let (path, extras, files) = given.unwrap_or_else(|| {
         (own.config_file.clone(), own.extras.clone().unwrap_or_default(), own.on_disk.clone())
     });
+    let extras = extras.in_directory_of(own.extras.as_ref());
     let files = files.without_temporary();
     let file = files.parse(&path).map_err(Failure::config)?;
     let fresh_key = key_file::generate().map_err(Failure::refused)?;
@@ -241,7 +241,8 @@ fn review(
     preview::print_warnings(&warnings, hosts);
     preview::print(goal, plan, copies, hosts);
     preview::print_forecast(&forecast, hosts);
-    let has_commands_left = !runs_commands && !forecast.untried.is_empty();
+    let has_commands_left =
+        !runs_commands && forecast.untried.values().flatten().any(|node| hosts.survey.hosts[node].runs());
     if has_commands_left {
         table::item(
             "Commands are tried after the confirmation, before anything changes; or now with `--run-checks`.",

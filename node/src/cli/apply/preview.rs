@@ -34,11 +34,12 @@ pub(super) fn check(
     hosts: &mut Hosts,
     runs_commands: bool,
 ) -> Outcome<(Forecast, Warnings)> {
-    let gets_scripts =
-        |node: &IpAddr| copies.extras.get(node).is_some_and(|extras| !extras.scripts.is_empty());
+    // The host that has edited a script tries it too, since its daemon may not have noticed yet.
+    let scripts: BTreeSet<String> =
+        copies.extras.values().flat_map(|extras| extras.scripts.keys().cloned()).collect();
     let is_news = |node: &IpAddr| {
         hosts.survey.hosts.get(node).is_some_and(|host| match &host.active {
-            Some(active) => active.without_temporary() != goal.files || gets_scripts(node),
+            Some(active) => active.without_temporary() != goal.files || !scripts.is_empty(),
             None => plan.steps.iter().any(|step| matches!(step, Step::Install { node: it, .. } | Step::Start { node: it, .. } if it == node)),
         })
     };
@@ -48,7 +49,7 @@ pub(super) fn check(
     for node in nodes {
         let host = &hosts.survey.hosts[&node];
         let extras = copies.extras.get(&node).cloned().unwrap_or_default();
-        let changed = changed_checks(&config, host, &extras);
+        let changed = changed_checks(&config, host, &scripts);
         let commands = if runs_commands && host.runs() { changed.clone() } else { Vec::new() };
         let trial = Some(Trial { extras, commands });
         hosts.session(node).send(&Request::Check {
@@ -233,14 +234,14 @@ pub(super) fn printable(line: &str) -> String {
 }
 
 pub(super) fn print_forecast(forecast: &Forecast, hosts: &Hosts) {
-    let Some(moves) = &forecast.moves else { return };
     let name = |node: Option<IpAddr>| node.map_or("no node".into(), |node| hosts.name(node));
     for (check, nodes) in &forecast.untried {
         table::item(format_args!(
-            "Not tried: check {check} on {}. What follows assumes that it passes.",
+            "Not tried: check {check} on {}. It is assumed to pass.",
             hosts.names(nodes)
         ));
     }
+    let Some(moves) = &forecast.moves else { return };
     for (node, unit) in &forecast.stopping {
         table::item(format_args!("Unit {unit} stops on {}.", hosts.name(*node)));
     }

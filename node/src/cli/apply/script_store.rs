@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
-use super::extras::{Access, Extras, own_directory};
+use super::extras::{Access, Extras, own_directory, protect_hidden};
 use super::previous::Previous;
 use super::protocol::{Record, Script, Scripts};
 use super::staging::Staging;
@@ -100,6 +100,7 @@ impl ScriptStore {
             scripts.access.insert(name.clone(), Access::of(&file));
             scripts.found.insert(name.clone(), Script { bytes, record });
         }
+        protect_hidden(&mut scripts.access, Path::new(instance::CONFIG));
         scripts
     }
 

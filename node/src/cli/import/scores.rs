@@ -1,5 +1,6 @@
 //! VRRP priorities and preemption → `priority`, `preempt` and `return-home-after`.
 
+use std::cmp::Ordering;
 use std::net::IpAddr;
 
 use standin_core::time::Duration;
@@ -80,8 +81,12 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
     let is_fixed = |host: &Member<'_>| {
         let ((least, most), mut others) =
             (range(host.first), unit.hosts.iter().filter(|other| other.node != host.node));
-        // In a tie the address stays where it is.
-        others.all(|other| range(other.first).1 <= least || range(other.first).0 >= most)
+        // In a tie the address stays with the higher priority, where it has begun.
+        others.all(|other| match other.first.priority.cmp(&host.first.priority) {
+            Ordering::Less => range(other.first).1 <= least,
+            Ordering::Greater => range(other.first).0 >= most,
+            Ordering::Equal => false,
+        })
     };
     let useless = if !preempts {
         Some("with `nopreempt` a weight never moves an address from its holder, in keepalived and in Standin")

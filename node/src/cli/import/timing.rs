@@ -35,7 +35,7 @@ pub(super) fn timing(hosts: &[Host], notes: &mut Notes) -> Option<String> {
             notes.add(Kind::Different, place, what);
         }
     }
-    if longest > Duration::from_millis(500) {
+    if longest > Duration::from_millis(500) && longest <= Duration::from_secs(5) {
         let what = format!(
             "`timing = {timing}` keeps keepalived's wait for a silent host. Remove that line to fail over in half a \
              second, unless your hosts pause for over 0.25 s, as virtual machines do for a snapshot"

@@ -1,8 +1,10 @@
 //! With leases, each node runs `ipreallocated` by itself once a batch of moves is over, as its own table shows it.
 //!
 //! Scripts set up routes at that event, but some also disturb clients at each one. So it needs another placement than the last
-//! one had, or an address that has come here anew. It gives way to any other event, so a slow script holds nothing up.
+//! one had, or an address that has come here anew. It gives way to any event but `monitor`, so a slow script holds up no move
+//! and no recovery.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -33,6 +35,8 @@ pub(in super::super) struct Reallocation {
     /// What the table has shown `since` then.
     current: Holders,
     since: Instant,
+    /// The holders of the addresses that are only in other nodes' files.
+    foreign: BTreeMap<IpAddr, Pnn>,
     /// An event is needed although the holders may be the same.
     is_owed: bool,
     next_comparison: Instant,
@@ -49,6 +53,17 @@ impl Reallocation {
             self.is_owed = true;
             self.next_comparison = now + RETRY;
         }
+    }
+
+    /// That has followed all that the scripts were told before.
+    pub(in super::super) const fn leaders_event_ended(&mut self) {
+        self.is_owed = false;
+    }
+
+    /// Another node serves these of the addresses that this one does not have in its table, and no others.
+    pub(in super::super) fn heard_of(&mut self, from: Pnn, addresses: impl Iterator<Item = IpAddr>) {
+        self.foreign.retain(|_, holder| *holder != from);
+        self.foreign.extend(addresses.map(|address| (address, from)));
     }
 
     fn observe(&mut self, now: Instant, holders: Holders) {
@@ -79,6 +94,7 @@ impl Daemon {
     fn holders(&self) -> Holders {
         let mut all: Holders =
             self.addresses.iter().filter_map(|entry| Some((entry.address(), entry.holder()?))).collect();
+        all.extend(self.reallocation.foreign.iter().map(|(address, holder)| (*address, *holder)));
         all.sort_unstable();
         all
     }

@@ -35,6 +35,8 @@ impl Daemon {
                 let on = lists.holds.iter().filter(|address| !lists.coming.contains(address));
                 self.addresses.heard_of(from, &on.copied().collect());
             }
+            let served = lists.holds.iter().copied().filter(|address| !lists.coming.contains(address));
+            self.reallocation.heard_of(from, served.filter(|address| self.addresses.get(*address).is_none()));
             self.lease_words.note(from, (report.digest, self.addresses.changes()));
         }
         if report.word & STARTED != 0 {
