@@ -1,6 +1,7 @@
 //! The order and pace of one host's announcements.
 //!
-//! 1. First announcements go first, at once. With `announcement-rate` their requests go first, then their replies and probes.
+//! 1. First announcements go first, at once. With `announcement-rate`, or while very many addresses arrive, all their requests
+//!    go before their replies and probes.
 //! 2. An address's first repetition follows when no first announcement has left for a moment.
 //! 3. All further repetitions share a budget that grows with the addresses. Their intervals vary, so that a router's limit does
 //!    not drop the same ones in each round.
@@ -28,6 +29,8 @@ const BATCH: Duration = Duration::from_millis(10);
 const QUIET: Duration = Duration::from_millis(50);
 const QUIET_PER_ARRIVAL: Duration = Duration::from_millis(1);
 const QUIET_MAX: Duration = Duration::from_secs(1);
+/// While more addresses than this are being added, only requests are sent: those are what clients wait for.
+const MANY_ARRIVALS: usize = 100;
 /// The first round whose interval varies.
 const FIRST_VARIED: usize = 2;
 /// Rounds before this one are only a request.
@@ -72,7 +75,7 @@ pub(super) struct AnnouncementQueue {
     rounds: BTreeMap<IpAddr, Rounds>,
     /// The addresses whose next round is 0, 1, or a later one.
     waiting: [BTreeSet<(Instant, IpAddr)>; 3],
-    /// The next packet of each announcement that `spacing` has divided.
+    /// The next packet of each announcement that has been divided.
     unfinished: BTreeMap<IpAddr, AnnouncementPart>,
     /// When `spacing` permits the next packet.
     free_at: Instant,
@@ -100,9 +103,9 @@ impl AnnouncementQueue {
         self.has_parts = has_parts;
     }
 
-    /// Whether a first announcement may have to wait.
-    pub(super) const fn is_paced(&self) -> bool {
-        self.spacing.is_some()
+    /// Whether the reply or the probe of some announcement is still to follow.
+    pub(super) fn has_unfinished(&self) -> bool {
+        !self.unfinished.is_empty()
     }
 
     /// Begins the rounds of an address, or begins them again.
@@ -177,7 +180,8 @@ impl AnnouncementQueue {
             return Some((due.max(self.free_at), address));
         }
         if let Some(&address) = self.unfinished.keys().next() {
-            return Some((self.free_at, address));
+            let due = if self.spacing.is_some() { self.free_at } else { self.quiet_until };
+            return Some((due, address));
         }
         let later = later.first().map(|&(due, address)| {
             let rounds = self.rounds[&address];
@@ -221,7 +225,7 @@ impl AnnouncementQueue {
             };
             if !is_whole {
                 packets = Packets::One(AnnouncementPart::Request);
-            } else if self.has_parts && self.spacing.is_some() {
+            } else if self.has_parts && (self.spacing.is_some() || is_first && arriving > MANY_ARRIVALS) {
                 packets = Packets::One(AnnouncementPart::Request);
                 self.unfinished
                     .extend(part_after(AnnouncementPart::Request, address).map(|next| (address, next)));

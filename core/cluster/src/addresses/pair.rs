@@ -93,11 +93,6 @@ impl Addresses {
         if host.other_holders.iter().any(|other| self.provisional.contains(&other.address)) {
             self.contested = cx.now;
         }
-        // The partner cannot answer before it has been asked.
-        let queue = self.local.queue();
-        if queue.is_paced() && self.provisional.iter().any(|address| queue.awaits_probe(*address)) {
-            self.contested = cx.now;
-        }
         if !self.provisional.is_empty()
             && self.muted.is_empty()
             && (quorum.mode() != Mode::Pair || cx.now.since(self.contested) >= PROVISIONAL_FOR)
@@ -113,6 +108,11 @@ impl Addresses {
             let queue = self.local.queue();
             self.just_acquired
                 .retain(|address| queue.awaits_request(*address) || queue.awaits_probe(*address));
+        }
+        // The partner cannot answer before it has been asked.
+        let queue = self.local.queue();
+        if queue.has_unfinished() && self.provisional.iter().any(|address| queue.awaits_probe(*address)) {
+            self.contested = cx.now;
         }
     }
 
