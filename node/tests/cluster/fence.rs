@@ -312,8 +312,11 @@ fn a_new_mac_address_is_announced() {
 import os, socket
 frames = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))
 os.system("ip link set eth1 address 02:00:00:00:00:77")
+def is_announcement(frame):
+    is_request = frame[:22].hex() == "ffffffffffff" "020000000077" "0806" "000108000604" "0001"
+    return is_request and frame[28:32] == frame[38:42]
 for _ in range(4):
-    while frames.recv(22).hex() != "ffffffffffff" "020000000077" "0806" "000108000604" "0002":
+    while not is_announcement(frames.recv(42)):
         pass"#;
     on_first(&cluster, &format!("timeout 9 /usr/bin/python3 -c '{four_rounds}'"));
 }

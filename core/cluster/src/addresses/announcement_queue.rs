@@ -211,6 +211,7 @@ impl AnnouncementQueue {
     pub(super) fn take(&mut self, now: Instant, address: IpAddr, arriving: usize) -> Option<Announcement> {
         let mut rounds = self.unschedule(address)?;
         let is_first = rounds.next == 0;
+        let is_restart = is_first && rounds.has_probed && self.has_parts;
         let mut packets = Packets::All;
         if let Some(part) = self.unfinished.remove(&address) {
             packets = Packets::One(part);
@@ -239,13 +240,16 @@ impl AnnouncementQueue {
         if is_first {
             self.quiet_until = now + (QUIET + QUIET_PER_ARRIVAL.times(arriving as u64)).min(QUIET_MAX);
         }
-        self.count(now, rounds.links * if packets == Packets::All { packets_of_whole(address) } else { 1 });
+        let sent = if packets == Packets::All { packets_of_whole(address) } else { 1 };
+        self.count(now, rounds.links * sent, is_restart);
         Some(Announcement { packets, is_first })
     }
 
-    fn count(&mut self, now: Instant, packets: u64) {
-        // First announcements may exceed the budget. That leaves it empty, and no debt.
-        self.refilled_at = (self.refilled_at.max(now) + self.cost().times(packets)).min(now + self.budget());
+    fn count(&mut self, now: Instant, packets: u64, is_restart: bool) {
+        // First announcements may exceed the budget, and leave it empty. Rounds that begin again also take the next packet's turn.
+        let debt = if is_restart { self.cost() } else { Duration::ZERO };
+        let limit = now + self.budget() + debt;
+        self.refilled_at = (self.refilled_at.max(now) + self.cost().times(packets)).min(limit);
         if let Some(spacing) = self.spacing {
             self.free_at = now + spacing.times(packets);
         }
@@ -341,7 +345,7 @@ mod tests {
     #[test]
     fn a_routers_limit_lets_every_address_through_in_the_end() {
         for (count, limit, seconds) in
-            [(30, 50, 2), (30, 15, 15), (100, 100, 3), (200, 50, 60), (1_000, 200, 60)]
+            [(30, 50, 2), (30, 15, 15), (100, 100, 3), (200, 50, 60), (1_000, 200, 120)]
         {
             let mut busy_until = Instant::START;
             let mut heard = BTreeSet::new();

@@ -56,7 +56,7 @@ fn scripts_keep_their_arguments_and_users() {
 #[test]
 fn weights_that_move_nothing_are_kept_and_reported() {
     let top = "vrrp_script s { script /bin/true }";
-    becomes(top, "track_script { s weight -20 }", &["weights = { \"s\" = -20 }"], &["weights are smaller"]);
+    becomes(top, "track_script { s weight -20 }", &["weights = { \"s\" = -20 }"], &["weights are no larger"]);
     becomes(
         top,
         "nopreempt\ntrack_script { s weight -60 }",
