@@ -47,6 +47,8 @@ pub(super) const PLAN: &str = "Examples:
 pub(super) const REHEARSE: &str = "Examples:
   # Fail if a single fault causes over 2 s of downtime
   standin rehearse standin.toml --at-most 2s
+  # Which two faults would take the cluster down?
+  standin rehearse standin.toml --deep
   # What if web2 lost power right now?
   standin rehearse --live --off web2";
 

@@ -59,6 +59,9 @@ pub(crate) struct Rehearse {
     /// Simulate only this fault: the service behind the health check, or the unit of that name, stops on the node
     #[arg(long, value_names = ["CHECK", "NODE"], num_args = 2)]
     stop_service: Vec<String>,
+    /// Also try pairs of faults, and report those that cause split brain or a lasting outage; takes a minute or two
+    #[arg(long, conflicts_with_all = ["base", "off", "reboot", "cut", "stop_service"])]
+    deep: bool,
     /// Exit with 1 if a single fault causes more downtime than this (such as `2s`), or split brain
     #[arg(long, value_name = "TIME")]
     at_most: Option<String>,
@@ -126,6 +129,9 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
     }
     if let Some(folder) = &args.html {
         option("--html", folder.into());
+    }
+    if args.deep {
+        options.push("--deep".into());
     }
     if as_json {
         options.push("--json".into());

@@ -1,5 +1,6 @@
 //! A run without checkers or a trace. It can be cloned, so that many short runs share one start-up.
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use standin_base::machine::{Level, Noticed as _};
@@ -36,6 +37,30 @@ impl Player {
             world.start(host);
         }
         Ok(Self { layout, world, record: None })
+    }
+
+    /// The cluster at the time `at`, after these steps. Each thread keeps the last one, and returns copies of it.
+    ///
+    /// # Errors
+    ///
+    /// A setting is invalid.
+    pub fn after(setup: &Setup, steps: &[Step<Action>], at: Moment) -> Result<Self, WrongSetting> {
+        type Key = (Setup, Vec<Step<Action>>, Moment);
+        thread_local! {
+            static LAST: RefCell<Option<(Key, Player)>> = const { RefCell::new(None) };
+        }
+        let key = (setup.clone(), steps.to_vec(), at);
+        let player = match LAST.take() {
+            Some((known, player)) if known == key => player,
+            _ => {
+                let mut player = Self::start(setup)?;
+                player.play(steps);
+                player.run_until(at);
+                player
+            }
+        };
+        LAST.set(Some((key, player.clone())));
+        Ok(player)
     }
 
     /// Lets the oracle follow a cluster that has just started.
@@ -113,6 +138,10 @@ impl Player {
         if let Some(record) = &mut self.record {
             record.update(&self.world);
         }
+    }
+
+    pub(crate) fn layout(&self) -> &Layout {
+        &self.layout
     }
 
     /// The hosts, and the client with its history.

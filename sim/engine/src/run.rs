@@ -108,10 +108,14 @@ impl<K: Kit> Run<K> {
 
     /// A run whose outcome has its trace and its [`Recording`](crate::recording::Recording).
     pub fn recorded(kit: K, setup: &Setup) -> Self {
-        let mut run = Self::new(kit, setup, true);
-        run.world.keep_client_history();
-        run.recorder = Some(Recorder::new::<K>(setup));
-        run
+        Self::new(kit, setup, true).with_recording()
+    }
+
+    /// Gives the outcome a recording, whether the trace is kept or not.
+    pub(crate) fn with_recording(mut self) -> Self {
+        self.world.keep_client_history();
+        self.recorder = Some(Recorder::new::<K>(&self.setup));
+        self
     }
 
     /// Has the run explain itself. The explanation is complete once [`outcome`](Self::outcome) has been called.

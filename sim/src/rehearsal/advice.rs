@@ -181,7 +181,7 @@ impl Cluster {
         number
     }
 
-    fn set(&mut self, name: &str, value: &str) {
+    pub(super) fn set(&mut self, name: &str, value: &str) {
         self.setup.settings.retain(|(known, _)| known != name);
         self.setup.settings.push((name.to_owned(), value.to_owned()));
     }

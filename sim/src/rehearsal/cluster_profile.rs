@@ -4,17 +4,37 @@ use standin_core::cluster::Fence;
 use standin_core::leases::timing::Timing;
 use standin_core::time::Duration;
 use standin_sim_cluster::compat::leases_only;
+use standin_sim_cluster::player::Player;
 use standin_sim_cluster::{ClusterKit, provider};
 
 use super::rehearsed_checks;
+use crate::panics::guarded;
 use crate::rehearsal::advice::Suggestion;
 use crate::rehearsal::troubles::{AT, CABLE, Claims, LOOSE_CABLE, SPLIT, Times, millis};
-use crate::rehearsal::{Profile, Rehearsable};
+use crate::rehearsal::{ClientHistory, Profile, Rehearsable};
+use crate::scenario::parse::parse;
+use crate::world::time::Moment;
 
 /// The default of `return-home-after`.
 const FAILBACK_DELAY: Duration = Duration::from_secs(40);
 
 impl Rehearsable for ClusterKit {
+    fn play_quickly(scenario: &str, calm: Moment) -> Option<(ClientHistory, Moment)> {
+        let scenario = parse::<Self>(scenario).ok()?;
+        let shared = scenario.steps.partition_point(|step| step.at < calm);
+        let (before, faults) = scenario.steps.split_at(shared);
+        let mut result = None;
+        let play = || {
+            result = Player::after(&scenario.setup, before, calm).ok().map(|mut player| {
+                player.play(faults);
+                player.run_until(scenario.end);
+                (player.world().client_history(), scenario.end)
+            });
+        };
+        guarded(play).ok()?;
+        result
+    }
+
     fn profile(&self) -> Profile {
         let (layout, config) = (&self.layout, &*self.layout.files[0]);
         let monitor = config.checks.iter().find(|check| leases_only::is_monitor(&config.checks, &check.name));

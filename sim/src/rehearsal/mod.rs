@@ -2,11 +2,14 @@
 //!
 //! Nothing is drawn but the faults that are sampled: [`troubles`] lists what can break, [`advice`] the changes of the
 //! cluster that are tried, [`report`] puts it into words and [`pages`] into HTML, for which `timeline` prepares a run.
-//! A kit takes part as [`Rehearsable`].
+//! `deep` tries pairs of faults. A kit takes part as [`Rehearsable`].
 
 pub mod advice;
 mod cluster_profile;
 mod ctdb_profile;
+#[cfg(feature = "cli")]
+#[doc(hidden, alias = "internal")]
+pub mod deep;
 pub mod pages;
 mod rehearsed_checks;
 pub mod report;
@@ -96,10 +99,20 @@ pub struct Rehearsed {
     pub outcome: Outcome,
 }
 
+type ClientHistory = Vec<(IpAddr, Vec<Sighting>)>;
+
 /// A kit whose clusters can be rehearsed.
 pub trait Rehearsable: Kit {
     /// What a rehearsal needs to know of the cluster.
     fn profile(&self) -> Profile;
+
+    /// Plays a scenario without invariants or a trace, and returns what clients saw and when it ended. Runs share all that
+    /// happens before `calm`. None if the kit cannot do that, or the run needs a verdict.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    fn play_quickly(_scenario: &str, _calm: Moment) -> Option<(ClientHistory, Moment)> {
+        None
+    }
 }
 
 /// What a rehearsal needs to know of a cluster, in its kit's words.
@@ -230,6 +243,21 @@ impl<K: Rehearsable> Rehearsal<K> {
         Ok(Rehearsed { seen: seen(&outcome, trouble.since, trouble.mended), outcome })
     }
 
+    /// What [`rehearse`](Self::rehearse) would see, if that can be had without checking invariants.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn rehearse_quickly(&self, trouble: &Trouble) -> Option<Vec<Seen>> {
+        // A fault may be aimed at the moment just before a check runs.
+        let calm = Moment(self.fault_time().0.saturating_sub(100_000));
+        let (history, end) = K::play_quickly(&self.scenario(trouble), calm)?;
+        Some(seen_in(&history, trouble.since, trouble.mended, end))
+    }
+
+    /// When the cluster has started, and has reacted to what was out of order before.
+    fn fault_time(&self) -> Moment {
+        Moment(troubles::first_fault(&self.cluster, &self.profile) * 1_000)
+    }
+
     /// A report for other programs.
     #[must_use]
     pub fn json(&self, report: &Report) -> Value {
@@ -319,7 +347,16 @@ fn stretches(
 /// What clients saw of each address from `since` on, if what broke was mended then.
 #[must_use]
 pub fn seen(outcome: &Outcome, since: Moment, mended: Option<Moment>) -> Vec<Seen> {
-    let end = Moment(outcome.simulated.0);
+    let histories = outcome.recording.as_ref().map_or(&[][..], |recording| &recording.addresses);
+    seen_in(histories, since, mended, Moment(outcome.simulated.0))
+}
+
+fn seen_in(
+    histories: &[(IpAddr, Vec<Sighting>)],
+    since: Moment,
+    mended: Option<Moment>,
+    end: Moment,
+) -> Vec<Seen> {
     let of_one = |(address, history): &(IpAddr, Vec<Sighting>)| {
         let (mut worst, mut twice, mut out_since) = (Outage::For(Duration::ZERO), Duration::ZERO, None);
         let mut twice_until_mended = false;
@@ -346,5 +383,5 @@ pub fn seen(outcome: &Outcome, since: Moment, mended: Option<Moment>) -> Vec<See
         let moves = hosts.len().saturating_sub(1);
         Seen { address: *address, out: worst, twice, twice_until_mended, moves }
     };
-    outcome.recording.iter().flat_map(|recording| &recording.addresses).map(of_one).collect()
+    histories.iter().map(of_one).collect()
 }

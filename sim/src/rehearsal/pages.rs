@@ -16,7 +16,7 @@ use crate::page::{self, ForOperators, Heading, STYLE, Summary, Tone, escaped};
 use crate::world::time::Moment;
 
 const COMMAND: &str = "standin rehearse";
-const INDEX: &str = "index.html";
+pub(super) const INDEX: &str = "index.html";
 const INDEX_STYLE: &str = include_str!("index.css");
 /// A timeline opens this long before the fault.
 const LEAD_IN: Duration = Duration::from_secs(1);
@@ -28,13 +28,21 @@ pub struct Index<'a> {
     name: &'a str,
     advice: &'a [[String; 3]],
     notes: &'a str,
+    pairs: &'a str,
 }
 
 impl<'a> Index<'a> {
     /// From the cluster's name, a table of advice with its heading, and one note per line.
     #[must_use]
     pub const fn new(name: &'a str, advice: &'a [[String; 3]], notes: &'a str) -> Self {
-        Self { name, advice, notes }
+        Self { name, advice, notes, pairs: "" }
+    }
+
+    /// With the HTML of a section about pairs of faults.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub const fn with_pairs(self, pairs: &'a str) -> Self {
+        Self { pairs, ..self }
     }
 }
 
@@ -49,16 +57,16 @@ struct Drawn<'t> {
 }
 
 /// The page of one run.
-struct Timeline {
-    title: String,
+pub(super) struct Timeline {
+    pub(super) title: String,
     /// The verdict at its top, and the number of runs that it is a verdict on.
-    figures: Figures,
-    runs: usize,
+    pub(super) figures: Figures,
+    pub(super) runs: usize,
     /// Which run is drawn.
-    caption: String,
-    links: Vec<(String, String)>,
-    since: Moment,
-    mended: Option<Moment>,
+    pub(super) caption: String,
+    pub(super) links: Vec<(String, String)>,
+    pub(super) since: Moment,
+    pub(super) mended: Option<Moment>,
 }
 
 impl<K: Rehearsable> Rehearsal<K> {
@@ -183,6 +191,7 @@ impl<K: Rehearsable> Rehearsal<K> {
             let _ =
                 write!(page, "<h2>Advice</h2>\n{}", html_table("advice", heading, &rows.collect::<String>()));
         }
+        page += index.pairs;
         let assumed = self.assumed().iter().map(|assumed| capitalised(assumed));
         let notes = index.notes.lines().filter(|line| !line.is_empty()).map(str::to_owned);
         for (heading, items) in [("Notes", Vec::from_iter(notes)), ("Assumptions", assumed.collect())] {
@@ -196,7 +205,12 @@ impl<K: Rehearsable> Rehearsal<K> {
 }
 
 impl Timeline {
-    fn write(self, cluster: &Cluster, assumed: &[String], mut outcome: Outcome) -> io::Result<Vec<u8>> {
+    pub(super) fn write(
+        self,
+        cluster: &Cluster,
+        assumed: &[String],
+        mut outcome: Outcome,
+    ) -> io::Result<Vec<u8>> {
         let Self { title, figures, runs, caption, links, since, mended } = self;
         let table = by_address(&seen(&outcome, since, mended));
         let begin = timeline::split_downtime(&mut outcome, since);
@@ -246,19 +260,19 @@ const fn tone(rating: Rating) -> Tone {
     }
 }
 
-fn html_table(id: &str, heading: &[String], rows: &str) -> String {
+pub(super) fn html_table(id: &str, heading: &[String], rows: &str) -> String {
     let heading: String = heading.iter().map(|cell| format!("<th>{}", escaped(cell))).collect();
     format!("<table id=\"{id}\">\n<thead><tr>{heading}</thead>\n{rows}</table>\n")
 }
 
 /// `cells` are HTML. On a narrow screen each has its column's name beside it.
-fn html_row(attributes: &str, heading: &[String], cells: &[String]) -> String {
+pub(super) fn html_row(attributes: &str, heading: &[String], cells: &[String]) -> String {
     let cell = |(column, cell): (&String, &String)| format!("<td data-column=\"{}\">{cell}", escaped(column));
     format!("<tr{attributes}>{}\n", heading.iter().zip(cells).map(cell).collect::<String>())
 }
 
 /// A text as HTML, with what is between backticks as code.
-fn with_code(text: &str) -> String {
+pub(super) fn with_code(text: &str) -> String {
     let parts = text.split('`').map(escaped).enumerate();
     parts.map(|(place, part)| if place % 2 == 1 { format!("<code>{part}</code>") } else { part }).collect()
 }

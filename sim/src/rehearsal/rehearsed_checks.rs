@@ -2,6 +2,7 @@
 
 use standin_core::cluster::{AddressConfig, CheckConfig, Config, Probe};
 use standin_core::time::Duration;
+use standin_sim_cluster::bursts::stage::gateway_check;
 use standin_sim_cluster::compat::leases_only;
 use standin_sim_cluster::options::{
     awaits_an_answer, is_for_addresses, members_of_group, names, needs_units,
@@ -74,9 +75,9 @@ fn with_unchecked_units(config: &Config) -> Option<&AddressConfig> {
     })
 }
 
-/// The check that watches the clients' network. Only its name can tell.
+/// The check that watches the clients' network.
 pub(super) fn gateway(config: &Config) -> Option<Service> {
-    let check = config.checks.iter().find(|check| check.name.contains("gateway"))?;
+    let check = config.checks.iter().find(|check| Some(&*check.name) == gateway_check(config))?;
     Some(Service {
         kind: Kind { name: DEAD_PORT, single: true },
         check: Some(check.name.clone()),

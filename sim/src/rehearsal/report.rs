@@ -143,12 +143,24 @@ pub struct Report {
 impl Report {
     /// Takes in what came of one trouble.
     pub fn add(&mut self, trouble: &Trouble, rehearsed: &Rehearsed) {
-        if rehearsed.outcome.verdict != Verdict::Passed {
-            self.bugs.push(format!("{}: {}", trouble.what, rehearsed.outcome.verdict.what()));
+        self.add_verdict(trouble, &rehearsed.outcome.verdict);
+        self.add_seen(trouble, &rehearsed.seen);
+    }
+
+    /// Takes in only whether its invariants held.
+    #[doc(hidden, alias = "internal")]
+    pub fn add_verdict(&mut self, trouble: &Trouble, verdict: &Verdict) {
+        if *verdict != Verdict::Passed {
+            self.bugs.push(format!("{}: {}", trouble.what, verdict.what()));
             self.failed.push(trouble.clone());
         }
+    }
+
+    /// Takes in only what clients saw.
+    #[doc(hidden, alias = "internal")]
+    pub fn add_seen(&mut self, trouble: &Trouble, seen: &[Seen]) {
         let noticed = self.unsimulated(trouble.kind);
-        let seen = rehearsed.seen.iter().map(|seen| Seen { out: seen.out.delayed_by(noticed), ..*seen });
+        let seen = seen.iter().map(|seen| Seen { out: seen.out.delayed_by(noticed), ..*seen });
         let seen: Vec<_> = seen.collect();
         for one in seen.iter().filter(|_| trouble.kind.single) {
             let worst = self.addresses.entry(one.address).or_insert(one.out);

@@ -17,8 +17,11 @@ use crate::world::time::Moment;
 pub(super) fn reword(cluster: &Cluster, outcome: &mut Outcome) {
     let (names, has_one_cable) = (cluster.host_names(), cluster.setting("cables") == Some("1"));
     // The guard's work is a part of the fault "daemon killed".
-    let is_guard = |step: &str| step.starts_with("address-del");
-    outcome.lines.retain(|line| line.host.is_some() || !is_guard(&line.kind));
+    let is_guard = |step: &str| {
+        let address = step.rsplit(' ').next().and_then(|last| last.parse().ok());
+        step.starts_with("address-del") && address.is_some_and(|address| cluster.public.contains(&address))
+    };
+    outcome.lines.retain(|line| line.host.is_some() || !is_guard(&format!("{} {}", line.kind, line.text)));
     for line in &mut outcome.lines {
         if line.host.is_none() {
             (line.kind, line.text) =
@@ -77,6 +80,19 @@ pub(crate) fn step_in_words(names: &[String], has_one_cable: bool, step: &str) -
         ["uplink-down", host] => ("cut off from the clients".into(), host),
         ["uplink-up", host] => ("reaches the clients again".into(), host),
         ["address-del", host, address] => (format!("{address} vanishes"), host),
+        ["readdress", host] => ("own address is back".into(), host),
+        ["suspend", host] => ("host suspended".into(), host),
+        ["wake", host] => ("host wakes up".into(), host),
+        ["default-route-del", host] => ("default route lost".into(), host),
+        ["default-route-add", host] => ("default route is back".into(), host),
+        ["firewall", host, "off"] => ("firewall opened".into(), host),
+        ["firewall", host, "in", protocol] => (format!("firewall drops {}", protocol.to_uppercase()), host),
+        ["gateway-ignore", host] => ("ignored by the gateway".into(), host),
+        ["gateway-answer", host] => ("gateway answers again".into(), host),
+        ["beacons-drop", host] => ("beacons dropped".into(), host),
+        ["beacons-pass", host] => ("beacons pass again".into(), host),
+        ["disk-full", host] => ("disk full".into(), host),
+        ["disk-free", host] => ("disk has space again".into(), host),
         ["move", address, host, ..] => (format!("operator asks to move {address} to"), host),
         ["pause-moves", host, ..] => ("operator pauses moves".into(), host),
         ["resume-moves", host] => ("operator resumes moves".into(), host),

@@ -272,9 +272,14 @@ impl OfOne {
     }
 }
 
+/// When something breaks, in milliseconds.
+pub(super) const fn first_fault(cluster: &Cluster, profile: &Profile) -> u64 {
+    if cluster.before.is_empty() { profile.times.at } else { AT * 1_000 }
+}
+
 /// Everything that is tried, and whether some of it is only sampled.
 pub(super) fn list<K: Kit>(cluster: &Cluster, profile: &Profile, monitor: bool) -> (Vec<Trouble>, bool) {
-    let at = if cluster.before.is_empty() { profile.times.at } else { AT * 1_000 };
+    let at = first_fault(cluster, profile);
     let (hosts, times) = (cluster.running(), Times { at, ..profile.times });
     let of_one = faults_of_one(profile, times, monitor);
     let mut calm_log = Vec::new();

@@ -2,6 +2,7 @@
 
 mod bursts;
 mod checks;
+mod deep;
 mod empty_passes;
 mod experiments;
 mod guide_example;
@@ -94,7 +95,7 @@ fn the_verdict_is_qualified_wherever_split_brain_is_permitted() {
 fn settings_and_counts_need_verbose() {
     let line = "sim --protocol cluster --seed 1 --hours 0.003";
     let (short, long) = (output(line), output(&format!("{line} --verbose")));
-    for part in ["\n  settings ", "\nchecks\n", "\ntotals\n"] {
+    for part in ["\n  settings ", "\n  one-holder ", "\nchecks\n", "\ntotals\n"] {
         assert!(long.contains(part) && !short.contains(part), "{part}:\n{short}\n{long}");
     }
 }

@@ -40,6 +40,11 @@ pub(super) struct Fault {
 impl Fault {
     /// One of its kind's steps as a line of a scenario.
     pub(super) fn line(&self, at: Moment, template: &str, nodes: u32) -> String {
+        format!("at {} {}\n", Duration(at.0), self.action(template, nodes))
+    }
+
+    /// The same without its time.
+    pub(super) fn action(&self, template: &str, nodes: u32) -> String {
         let mut action =
             template.replace("HOST", &self.host.to_string()).replace("PEER", &self.peer.to_string());
         if let Target::One(host) = self.host {
@@ -48,7 +53,7 @@ impl Fault {
             action = action.replace("REST", &rest.join(" "));
             action = action.replace("OWN", &usual_address(Net::Public, false, host.0).to_string());
         }
-        format!("at {} {action}\n", Duration(at.0))
+        action
     }
 
     pub(super) fn strikes(&self, host: HostId) -> bool {

@@ -1,7 +1,7 @@
 //! Short runs that only the oracle judges: random bursts of faults, and every pair of faults.
 //!
 //! Both take their faults from `table`. Each finding is shrunk, and then either fails or matches one of the `exceptions`.
-//! `explanations` judges the history after each single fault.
+//! `explanations` judges the history after each single fault. `stage` tries the same faults on a user's cluster.
 
 mod burst;
 mod exceptions;
@@ -9,6 +9,7 @@ mod explanations;
 mod pairs;
 mod random;
 mod shrink;
+pub mod stage;
 mod table;
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,8 @@
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Kind {
     pub(super) name: &'static str,
+    /// What `rehearse --deep` calls it, if it lasts. `SERVICE` is its check or unit.
+    pub(super) words: &'static str,
     pub(super) begin: &'static str,
     /// None if it ends by itself.
     pub(super) end: Option<&'static str>,
@@ -21,38 +23,64 @@ const DAEMON: &str = "daemon";
 pub(super) const PEERS: &str = "peers";
 pub(super) const CLIENTS: &str = "clients";
 const ROUTES: &str = "routes";
-const ELIGIBILITY: &str = "eligibility";
+pub(super) const ELIGIBILITY: &str = "eligibility";
 
 pub(super) static KINDS: [Kind; 30] = [
-    lasting("power", "power-off HOST", "power-on HOST", &[DAEMON]),
-    lasting("crash", "crash HOST", "start HOST", &[DAEMON]),
-    lasting("stop", "stop HOST", "start HOST", &[DAEMON]),
-    lasting("pause", "pause HOST", "resume HOST", &[DAEMON]),
-    lasting("suspend", "suspend HOST", "wake HOST", &[DAEMON]),
+    lasting("power", "power loss", "power-off HOST", "power-on HOST", &[DAEMON]),
+    lasting("crash", "daemon crashes", "crash HOST", "start HOST", &[DAEMON]),
+    lasting("stop", "daemon is stopped", "stop HOST", "start HOST", &[DAEMON]),
+    lasting("pause", "daemon stalls", "pause HOST", "resume HOST", &[DAEMON]),
+    lasting("suspend", "host is suspended", "suspend HOST", "wake HOST", &[DAEMON]),
     momentary("restart", "restart-gracefully HOST", &[DAEMON]),
-    lasting("cable", "cable-pull HOST public", "cable-plug HOST public", &[CLIENTS]),
+    lasting("cable", "cable is pulled", "cable-pull HOST public", "cable-plug HOST public", &[CLIENTS]),
     momentary("network-restart", "network-restart HOST public 100ms", &[CLIENTS]),
-    lasting("uplink", "uplink-down HOST", "uplink-up HOST", &[CLIENTS]),
-    lasting("port", "port-dead HOST", "port-fine HOST", &[CLIENTS]),
+    lasting("uplink", "bridge loses its uplink", "uplink-down HOST", "uplink-up HOST", &[CLIENTS]),
+    lasting("port", "switch port dies", "port-dead HOST", "port-fine HOST", &[CLIENTS]),
     lasting(
         "route",
+        "link restart drops the default route",
         "default-route-del HOST and interface-down HOST public and interface-up HOST public",
         "default-route-add HOST",
         &[ROUTES],
     ),
-    lasting("own-address", "address-del HOST OWN", "readdress HOST", &[ROUTES]),
-    lasting("isolation", "cut private HOST | REST", "mend private HOST | REST", &[PEERS]),
-    lasting("link", "cut private HOST <-> PEER", "mend private HOST <-> PEER", &[PEERS]),
-    lasting("one-way", "cut private HOST -> PEER", "mend private HOST -> PEER", &[PEERS]),
+    lasting("own-address", "own address is lost", "address-del HOST OWN", "readdress HOST", &[ROUTES]),
+    lasting(
+        "isolation",
+        "all heartbeats are lost",
+        "cut private HOST | REST",
+        "mend private HOST | REST",
+        &[PEERS],
+    ),
+    lasting(
+        "link",
+        "heartbeats to and from PEER are lost",
+        "cut private HOST <-> PEER",
+        "mend private HOST <-> PEER",
+        &[PEERS],
+    ),
+    lasting(
+        "one-way",
+        "heartbeats to PEER are lost",
+        "cut private HOST -> PEER",
+        "mend private HOST -> PEER",
+        &[PEERS],
+    ),
     Kind {
         needs: Some(CHECK),
-        ..lasting("service", "service-stop HOST web", "service-start HOST web", &[ELIGIBILITY])
+        ..lasting(
+            "service",
+            "service of check SERVICE stops",
+            "service-stop HOST web",
+            "service-start HOST web",
+            &[ELIGIBILITY],
+        )
     },
     Kind { needs: Some(UNIT), ..momentary("unit-crash", "unit HOST db.service kill", &[ELIGIBILITY]) },
     Kind {
         needs: Some(UNIT),
         ..lasting(
             "broken-unit",
+            "SERVICE cannot start",
             "service-stop HOST db.service",
             "service-start HOST db.service",
             &[ELIGIBILITY],
@@ -62,24 +90,38 @@ pub(super) static KINDS: [Kind; 30] = [
         needs: Some(UNIT),
         ..lasting(
             "dying-unit",
+            "SERVICE dies after each start",
             "unit HOST db.service dies-after 1s",
             "unit HOST db.service fine",
             &[ELIGIBILITY],
         )
     },
-    lasting("refusal", "addresses-refuse HOST", "addresses-accept HOST", &[ELIGIBILITY]),
-    lasting("drain", "drain HOST", "undrain HOST", &[ELIGIBILITY]),
+    lasting(
+        "refusal",
+        "kernel refuses addresses",
+        "addresses-refuse HOST",
+        "addresses-accept HOST",
+        &[ELIGIBILITY],
+    ),
+    lasting("drain", "node is drained", "drain HOST", "undrain HOST", &[ELIGIBILITY]),
     momentary("move", "move 10.1.0.10 HOST on PEER", &[]),
     momentary("reload", "reload HOST", &[]),
-    lasting("loss", "weather private HOST loss 10%", "weather private HOST calm", &[]),
-    lasting("udp", "firewall HOST in udp", "firewall HOST off", &[]),
-    lasting("tcp", "firewall HOST in tcp", "firewall HOST off", &[]),
-    lasting("gateway", "gateway-ignore HOST", "gateway-answer HOST", &[]),
-    lasting("beacons", "beacons-drop HOST", "beacons-pass HOST", &[]),
-    lasting("disk", "disk-full HOST", "disk-free HOST", &[]),
+    lasting(
+        "loss",
+        "10% of heartbeats are lost",
+        "weather private HOST loss 10%",
+        "weather private HOST calm",
+        &[],
+    ),
+    lasting("udp", "firewall drops UDP", "firewall HOST in udp", "firewall HOST off", &[]),
+    lasting("tcp", "firewall drops TCP", "firewall HOST in tcp", "firewall HOST off", &[]),
+    lasting("gateway", "gateway ignores the host", "gateway-ignore HOST", "gateway-answer HOST", &[]),
+    lasting("beacons", "beacons are dropped", "beacons-drop HOST", "beacons-pass HOST", &[]),
+    lasting("disk", "disk is full", "disk-full HOST", "disk-free HOST", &[]),
     // The second address is an autoconfigured one.
     lasting(
         "alias",
+        "other addresses are added",
         "address-add HOST public 203.0.113.7/24 and address-add HOST public 2001:db8::7/64",
         "address-del HOST 203.0.113.7 and address-del HOST 2001:db8::7",
         &[],
@@ -88,15 +130,16 @@ pub(super) static KINDS: [Kind; 30] = [
 
 const fn lasting(
     name: &'static str,
+    words: &'static str,
     begin: &'static str,
     end: &'static str,
     takes: &'static [&'static str],
 ) -> Kind {
-    Kind { end: Some(end), ..momentary(name, begin, takes) }
+    Kind { words, end: Some(end), ..momentary(name, begin, takes) }
 }
 
 const fn momentary(name: &'static str, begin: &'static str, takes: &'static [&'static str]) -> Kind {
-    Kind { name, begin, end: None, takes, needs: None }
+    Kind { name, words: "", begin, end: None, takes, needs: None }
 }
 
 pub(super) fn named(name: &str) -> Option<&'static Kind> {
@@ -104,6 +147,14 @@ pub(super) fn named(name: &str) -> Option<&'static Kind> {
 }
 
 impl Kind {
+    /// The check or unit that its steps name.
+    pub(super) fn service_name(&self) -> Option<&'static str> {
+        match self.needs? {
+            CHECK => Some("web"),
+            _ => Some("db.service"),
+        }
+    }
+
     /// Whether it commonly strikes all hosts at once.
     pub(super) fn can_strike_all(&self) -> bool {
         ["power", "pause", "restart", "cable", "service", "reload", "gateway", "beacons", "alias"]

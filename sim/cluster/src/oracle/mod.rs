@@ -2,10 +2,11 @@
 //!
 //! It sees the injected faults, the configuration, the clients and the status's verdict; no message, log event or private state.
 //! Only `faults` and `record` look at the simulated hosts. `ideal` says who could serve and how soon, and `rules` has the five
-//! rules. None of them has an exception: those are data, in `bursts/exceptions.txt`.
+//! rules. None of them has an exception: those are data, in `bursts/exceptions.txt`. `lasting` judges the end of a run.
 
 mod faults;
 mod ideal;
+mod lasting;
 mod record;
 mod rules;
 #[cfg(test)]
@@ -21,6 +22,8 @@ use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
 pub(crate) use self::faults::Orders;
+pub(crate) use self::lasting::lasting_harm;
+pub use self::lasting::{Damage, LastingHarm};
 pub(crate) use self::record::{RECOVERY, Record};
 pub(crate) use self::rules::judge;
 use crate::daemon::Simulated;

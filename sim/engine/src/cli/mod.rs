@@ -1,7 +1,7 @@
 //! The command line of a simulator: [`main`] is all that a program for your own protocol needs.
 //!
 //! Reading order: [`program`] (what is typed, and for which protocols), `options` (what can be asked for),
-//! `sim` (whose work it is), `single_run` (a seed), [`campaign`] (many seeds), `merge` and `checkpoint` (its
+//! `sim` (whose work it is), `single_run` and `story` (a seed), [`campaign`] (many seeds), `merge` and `checkpoint` (its
 //! parts), `plant_bench` (how soon bugs are found), `scenario`, `shrink`. [`report`],
 //! [`option_values`], [`output_file`] and [`wall_clock`] serve them, and the commands that a program has
 //! besides.
@@ -33,6 +33,7 @@ mod scenario;
 mod shrink;
 mod sim;
 mod single_run;
+mod story;
 #[cfg(test)]
 mod tests;
 #[doc(hidden, alias = "internal")]

@@ -12,7 +12,7 @@ use super::report::{
     rate, section, spinner, tally,
 };
 use super::trace_view::Traced;
-use super::{Program, Refusal, campaign, lead_up, print, shrink, wall_clock};
+use super::{Program, Refusal, campaign, lead_up, print, shrink, story, wall_clock};
 use crate::campaign::{prepare, run_twice};
 use crate::explanation::{Explanation, SplitBrain};
 use crate::kit::Kit;
@@ -24,8 +24,6 @@ use crate::snapshots::Snapshots;
 use crate::trace::Line;
 
 const EXITS_SHOWN: usize = 5;
-/// Up to this many invariants are listed with their statements, more by name only.
-const STATEMENTS_SHOWN: usize = 10;
 
 /// Runs a seed; the answer is the verdict's exit status.
 pub(super) fn run<K: Kit>(
@@ -54,12 +52,12 @@ pub(super) fn run<K: Kit>(
     let result = args.json.as_deref().map(AtomicFile::begin).transpose()?;
     let paint = Paint::stdout();
     print(&header(paint, &kit, &plan, args));
-    let keep = args.view.trace.is_some() || json.is_some();
+    let keep = args.view.trace.is_some() || json.is_some() || html.is_some();
     let spinner = spinner(format!("seed {seed} runs"));
-    let mut run =
-        if html.is_some() { Run::recorded(kit, &plan.setup) } else { Run::new(kit, &plan.setup, keep) };
+    let mut run = Run::new(kit, &plan.setup, keep).with_recording();
     let explanation = run.explain();
     let (outcome, cpu) = wall_clock::cpu_of(|| play_in(run, &plan, args.view.inputs_from()));
+    let story = story::tell(&outcome, args.verbose);
     let outcome = if args.check_determinism { run_twice::<K>(&plan) } else { Ok(outcome) };
     spinner.finish_and_clear();
     let outcome = outcome?;
@@ -81,6 +79,7 @@ pub(super) fn run<K: Kit>(
     let explanation = explanation.take();
     let mut text = format!("\n{}", verdict::<K>(paint, &outcome, &explanation, args.verbose));
     text += &lead_up::told::<K>(program, paint, args, overrides, &outcome)?;
+    text += &section(paint, "what happened", &story);
     text += &measurements(paint, &outcome, &explanation, args.verbose);
     if args.verbose {
         text += &counters(paint, &outcome, cpu);
@@ -155,12 +154,14 @@ fn passed(paint: Paint, outcome: &Outcome, explanation: &Explanation, verbose: b
         }
         None => "  these invariants held:\n".to_owned(),
     };
-    text += &if verbose || checked.len() <= STATEMENTS_SHOWN {
-        facts(&checked.iter().map(|(name, statement)| (*name, (*statement).to_owned())).collect::<Vec<_>>())
-    } else {
-        let names: Vec<_> = checked.iter().map(|(name, _)| *name).collect();
-        paragraph(&format!("{} (--verbose explains each)", names.join(", ")))
-    };
+    if !verbose {
+        let total = checked.len() + unchecked.len();
+        let count =
+            format!("all that this seed exercises, {} of {total} (--verbose names them)", checked.len());
+        return text + &paragraph(&count);
+    }
+    text +=
+        &facts(&checked.iter().map(|(name, statement)| (*name, (*statement).to_owned())).collect::<Vec<_>>());
     if !unchecked.is_empty() {
         text += &paragraph(&format!("(not exercised by this seed: {})", unchecked.join(", ")));
     }
@@ -220,7 +221,7 @@ fn footer(program: Program<'_>, args: &Sim, outcome: &Outcome) -> String {
         text += &format!("shrink:    {}\n", args.less_with(program, outcome.protocol, outcome.seed));
     }
     if !args.verbose && args.html.is_none() {
-        text += "more:      --plan lists the faults, --html FILE draws the run, --verbose adds details\n";
+        text += "more:      --plan prints a scenario, --html FILE draws the run, --verbose adds details\n";
     }
     text
 }

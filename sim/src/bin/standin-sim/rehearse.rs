@@ -1,5 +1,6 @@
 //! `rehearse`: what clients of one cluster meet when something breaks there.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -10,9 +11,11 @@ use standin_sim::cli::{BAD_FILE, Refusal, print};
 use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::outcome::{Outcome, Verdict};
+use standin_sim::rehearsal::deep::Deep;
 use standin_sim::rehearsal::pages::Index;
 use standin_sim::rehearsal::report::{self, Figures, Rating, Report, Row, aligned, in_words};
-use standin_sim::rehearsal::{ASSUMED, Rehearsable, Rehearsal, advice, is_for, play, seen, troubles};
+use standin_sim::rehearsal::troubles::{self, Trouble};
+use standin_sim::rehearsal::{ASSUMED, Rehearsable, Rehearsal, Rehearsed, advice, is_for, play, seen};
 use standin_sim::scenario::parse::title;
 use standin_sim::world::time::Moment;
 
@@ -31,6 +34,9 @@ pub(crate) struct Rehearse {
     /// cluster's own `checks` are stopped
     #[arg(long, value_name = "TIME", value_parser = time)]
     service_noticed_after: Option<Duration>,
+    /// Also try pairs of faults, and report those that cause split brain or a lasting outage
+    #[arg(long)]
+    deep: bool,
     /// Do not try changes to the cluster that might help
     #[arg(long)]
     no_advice: bool,
@@ -67,13 +73,21 @@ pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
         return Err(Refusal::file(&args.file, &why));
     }
     if is_for::<ClusterKit>(&text) {
-        run_on::<ClusterKit>(&text, args)
+        let deep =
+            |rehearsal: &_| args.deep.then(|| Deep::search(rehearsal, crate::cores(), !args.no_advice));
+        run_on::<ClusterKit>(&text, args, deep)
+    } else if args.deep {
+        Err(Refusal::usage("--deep needs a standin.toml cluster, but this one is CTDB's".to_owned()))
     } else {
-        run_on::<CtdbKit>(&text, args)
+        run_on::<CtdbKit>(&text, args, |_| None)
     }
 }
 
-fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
+fn run_on<K: Rehearsable>(
+    text: &str,
+    args: &Rehearse,
+    deep: impl Fn(&Rehearsal<K>) -> Option<Deep>,
+) -> Result<u8, Refusal> {
     let name = args.file.display().to_string();
     let refuse = |problems: Problems| Refusal {
         status: BAD_FILE,
@@ -81,17 +95,29 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
     };
     let (rehearsal, asked) = Rehearsal::<K>::read(text).map_err(refuse)?;
     if let Some(since) = asked {
+        if args.deep {
+            let why = "--deep chooses its own faults; expected a scenario without steps at 60s or later";
+            return Err(Refusal::usage(why.to_owned()));
+        }
         let outcome = play::<K>(text).map_err(refuse)?;
         return one_question(&rehearsal, text, &outcome, since, args);
     }
     let (all, sampled) = rehearsal.troubles(args.service_noticed_after.is_some());
-    let report =
-        Report { sampled, limit: args.at_most, ..played(&rehearsal, &all, args.service_noticed_after) };
+    let (mut report, unchecked) = played(&rehearsal, &all, args.service_noticed_after);
+    report.sampled = sampled;
+    report.limit = args.at_most;
+    check_invariants(&rehearsal, &unchecked, &mut report);
     let helps = if args.no_advice { Vec::new() } else { what_helps(&rehearsal, &report, args) };
     let (advice, notes) = (advice_table(&helps), notes(&rehearsal, &report, &helps, args));
+    let deep = deep(&rehearsal);
     if let Some(directory) = &args.html {
         let name = title(text).unwrap_or_else(|| name.clone());
-        write_pages(directory, rehearsal.pages(&all, &report, Index::new(&name, &advice, &notes)))?;
+        let pairs = deep.as_ref().map(Deep::html).unwrap_or_default();
+        let index = Index::new(&name, &advice, &notes).with_pairs(&pairs);
+        write_pages(directory, rehearsal.pages(&all, &report, index))?;
+        if let Some(deep) = &deep {
+            write_pages(directory, deep.timelines(&name))?;
+        }
     }
     if args.json {
         let mut json = rehearsal.json(&report);
@@ -104,6 +130,9 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
                 serde_json::json!({ "change": what, "fault": gain.when, "gain": gain.how, "out": out, "twice": twice })
             })
             .collect();
+        if let Some(deep) = &deep {
+            json["pairs"] = deep.json();
+        }
         print(&format!("{json}\n"));
     } else {
         let cluster = rehearsal.cluster();
@@ -115,6 +144,9 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse) -> Result<u8, Refusal> {
             aligned(&advice),
         ];
         print(&format!("{}\n", parts.join("\n").trim_end()));
+        if let Some(deep) = &deep {
+            print(&format!("\n{}", deep.text()));
+        }
     }
     Ok((args.at_most.is_some() && report.rating() != Rating::Ok).into())
 }
@@ -123,20 +155,41 @@ fn assumptions<K: Rehearsable>(rehearsal: &Rehearsal<K>) -> String {
     rehearsal.assumed().iter().map(|assumed| format!("Assumed: {assumed}\n")).collect()
 }
 
+/// What clients saw, and the worst case of each row if its invariants have not been checked.
 fn played<K: Rehearsable>(
     rehearsal: &Rehearsal<K>,
-    all: &[troubles::Trouble],
+    all: &[Trouble],
     noticed_after: Option<Duration>,
-) -> Report {
+) -> (Report, Vec<Trouble>) {
     let mut report = Report { noticed_after: noticed_after.unwrap_or_default(), ..Report::default() };
-    let play = |trouble: &troubles::Trouble| {
-        // The head has been read, and the steps are ours.
-        let mut rehearsed = rehearsal.rehearse(trouble).expect("what we write can be played");
-        (rehearsed.outcome.lines, rehearsed.outcome.recording) = (Vec::new(), None);
-        rehearsed
+    let mut checked = BTreeSet::new();
+    let play = |trouble: &Trouble| match rehearsal.rehearse_quickly(trouble) {
+        Some(seen) => (seen, None),
+        None => {
+            let rehearsed = rehearse(rehearsal, trouble);
+            (rehearsed.seen, Some(rehearsed.outcome.verdict))
+        }
     };
-    crate::side_by_side(all, play, |trouble, rehearsed| report.add(trouble, &rehearsed));
-    report
+    crate::side_by_side(all, play, |trouble, (seen, verdict)| {
+        report.add_seen(trouble, &seen);
+        if let Some(verdict) = verdict {
+            report.add_verdict(trouble, &verdict);
+            checked.insert(trouble.steps.clone());
+        }
+    });
+    let worst = report.rows.iter().map(|row| row.trouble.clone());
+    let unchecked = worst.filter(|trouble| !checked.contains(&trouble.steps)).collect();
+    (report, unchecked)
+}
+
+fn check_invariants<K: Rehearsable>(rehearsal: &Rehearsal<K>, troubles: &[Trouble], report: &mut Report) {
+    let verdict = |trouble: &Trouble| rehearse(rehearsal, trouble).outcome.verdict;
+    crate::side_by_side(troubles, verdict, |trouble, verdict| report.add_verdict(trouble, &verdict));
+}
+
+fn rehearse<K: Rehearsable>(rehearsal: &Rehearsal<K>, trouble: &Trouble) -> Rehearsed {
+    // The head has been read, and the steps are ours.
+    rehearsal.rehearse(trouble).expect("what we write can be played")
 }
 
 /// A change that was tried, what it does best, and all that came of it.
@@ -157,8 +210,13 @@ fn what_helps<K: Rehearsable>(rehearsal: &Rehearsal<K>, now: &Report, args: &Reh
                     && one.kind.single
                     && (few || one.kind == worst || one.kind.name == troubles::DEAD_PORT)
         });
-        let mut then = played(&changed, &all, change.noticed_after);
-        let gain = advice::gain(now, &then, change.against).filter(|_| then.bugs.is_empty())?;
+        let (mut then, mut unchecked) = played(&changed, &all, change.noticed_after);
+        let gain = advice::gain(now, &then, change.against)?;
+        unchecked.retain(|trouble| trouble.kind.name == gain.when);
+        check_invariants(&changed, &unchecked, &mut then);
+        if !then.bugs.is_empty() {
+            return None;
+        }
         let is_unchanged = |row: &&Row| all.iter().all(|one| one.kind.name != row.kind.name);
         then.rows.extend(now.rows.iter().filter(is_unchanged).cloned());
         Some((what, gain, then))

@@ -1,0 +1,239 @@
+//! The pairs of faults in words, and as JSON.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+use standin_core::time::Duration;
+use standin_sim_cluster::bursts::stage::{Damage, Injection, Shown};
+
+use super::rows::{Label, Row};
+use super::{Case, Deep, ROWS_MAX};
+use crate::cli::report::grouped;
+use crate::rehearsal::Cluster;
+use crate::rehearsal::troubles::{Kind, Trouble};
+use crate::world::time::Moment;
+
+const WIDTH: usize = 80;
+const INDENT: usize = 11;
+
+impl Deep {
+    /// The section of the report.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let mut text = wrapped("", 0, &self.summary());
+        for (number, row) in (1..).zip(self.reported()) {
+            text += &format!("\n{number}. {}\n", row.title());
+            for (name, lines) in self.facts(row) {
+                for (index, line) in lines.iter().enumerate() {
+                    let name = if index == 0 { name } else { "" };
+                    text += &wrapped(&format!("   {name:<8}"), INDENT + 2, line);
+                }
+            }
+        }
+        for note in self.notes() {
+            text += "\n";
+            text += &wrapped("", 0, &note);
+        }
+        text
+    }
+
+    pub(super) fn reported(&self) -> &[Row] {
+        &self.rows[..self.rows.len().min(ROWS_MAX)]
+    }
+
+    fn pair_count(&self) -> u64 {
+        self.cases.iter().filter(|case| case.second.is_some()).count() as u64
+    }
+
+    pub(super) fn summary(&self) -> String {
+        if self.names.is_empty() && self.bugs.is_empty() {
+            return "No pairs of faults were simulated: no address is served even without a fault."
+                .to_owned();
+        }
+        let found = match self.rows.len() {
+            0 if !self.left_out.is_empty() || !self.bugs.is_empty() => {
+                "That is not all, so nothing can be concluded."
+            }
+            0 => {
+                "None causes split brain, or a lasting outage that could be avoided or that comes without warning."
+            }
+            _ => "These cause split brain or a lasting outage:",
+        };
+        let count = grouped(self.pair_count());
+        format!("{count} pairs of faults were simulated, {} apart. {found}", self.times.distance)
+    }
+
+    /// What a row says, each part under its name.
+    pub(super) fn facts(&self, row: &Row) -> Vec<(&'static str, Vec<String>)> {
+        let mut facts = vec![("first", by_place(&row.firsts))];
+        if !row.seconds.is_empty() {
+            facts.push(("then", by_place(&row.seconds)));
+        }
+        let status = match row.shown {
+            Shown::Nowhere => "does not show the first fault",
+            Shown::Everywhere => "shows the first fault",
+            Shown::OnSomeHosts => "shows the first fault only on some hosts",
+        };
+        facts.push(("status", vec![status.to_owned()]));
+        if !row.remedies.is_empty() {
+            facts.push(("remedy", row.remedies.clone()));
+        } else if self.has_remedies {
+            facts.push(("remedy", vec!["none of the simulated changes".to_owned()]));
+        }
+        facts
+    }
+
+    pub(super) fn notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if self.rows.len() > ROWS_MAX {
+            notes.push(format!("Further rows, which only `--json` lists: {}.", self.rows.len() - ROWS_MAX));
+        }
+        let unavoidable = self.unavoidable();
+        if unavoidable > 0 {
+            notes.push(format!(
+                "Unavoidable: in {} more cases no working host is left, or no majority. `standin status` shows their first fault.",
+                grouped(unavoidable as u64)
+            ));
+        }
+        if !self.left_out.is_empty() {
+            let faults = by_place(&self.left_out).join(". And ");
+            notes.push(format!("The budget was used up, so no pairs begin with these faults {faults}."));
+        }
+        if !self.ignored.is_empty() {
+            let names = Vec::from_iter(self.ignored.iter().map(String::as_str)).join(", ");
+            notes.push(format!(
+                "Left out, as addresses that are not served anyway or as services beyond the eighth: {names}."
+            ));
+        }
+        notes.extend(
+            self.bugs().iter().map(|bug| format!("This is a bug in Standin; please report it: {bug}")),
+        );
+        notes
+    }
+
+    fn unavoidable(&self) -> usize {
+        self.cases.iter().filter(|case| case.is_unavoidable() && case.reported_damage().is_none()).count()
+    }
+
+    fn bugs(&self) -> Vec<String> {
+        self.bugs.iter().map(|bug| self.cluster.name_hosts(bug)).collect()
+    }
+
+    /// For other programs.
+    #[must_use]
+    pub fn json(&self) -> Value {
+        let labels = |labels: &BTreeSet<Label>| {
+            Vec::from_iter(labels.iter().map(|label| json!({ "fault": label.words, "on": label.place })))
+        };
+        let rows = self.rows.iter().enumerate().map(|(index, row)| {
+            let example = &self.cases[row.cases[0]];
+            let (cluster, trouble) = self.example(row);
+            let has_remedies = self.has_remedies && index < ROWS_MAX;
+            json!({
+                "harm": damage_name(row.damage),
+                "first": labels(&row.firsts),
+                "second": labels(&row.seconds),
+                "status_shows_first": match row.shown {
+                    Shown::Nowhere => "nowhere",
+                    Shown::Everywhere => "everywhere",
+                    Shown::OnSomeHosts => "on some hosts",
+                },
+                "remedies": has_remedies.then_some(&row.remedies),
+                "address": example.harm.map(|harm| harm.address),
+                "example": cluster.name_hosts(&trouble.what),
+                "scenario": cluster.scenario_with(super::grid::HEADER, &trouble),
+            })
+        });
+        let grid = self.grid().into_iter().map(|((first, second), cell)| {
+            json!({ "first": first, "second": second, "result": cell.name(), "row": cell.row() })
+        });
+        json!({
+            "simulated": self.pair_count(),
+            "distance_us": self.times.distance.as_micros(),
+            "rows": Vec::from_iter(rows),
+            "grid": Vec::from_iter(grid),
+            "unavoidable": self.unavoidable(),
+            "left_out": labels(&self.left_out),
+            "ignored": self.ignored,
+            "bugs": self.bugs(),
+        })
+    }
+
+    /// A row's example, followed by the repairs, and the cluster that runs it.
+    pub(super) fn example(&self, row: &Row) -> (Cluster, Trouble) {
+        let Case { first, second, .. } = &self.cases[row.cases[0]];
+        let faults: Vec<&Injection> = [first].into_iter().chain(second).collect();
+        let step = |at: Moment, action: &str| format!("at {} {action}\n", Duration(at.0));
+        let begin = |index: usize| self.times.start + self.times.distance.times(index as u64);
+        let mended = begin(faults.len() - 1) + self.times.lasting;
+        let mut steps: String =
+            faults.iter().enumerate().map(|(index, fault)| step(begin(index), &fault.begin)).collect();
+        // In reverse, since a host that the second fault has stopped cannot be repaired.
+        steps.extend(faults.iter().rev().map(|fault| step(mended, &fault.end)));
+        steps += &format!("end {}\n", Duration((mended + self.times.distance).0));
+        let what: Vec<_> = faults.iter().map(|fault| format!("{}: {}", fault.host, fault.words)).collect();
+        let trouble = Trouble {
+            kind: Kind { name: row.title(), single: false },
+            what: what.join("; then "),
+            steps,
+            since: self.times.start,
+            mended: Some(mended),
+        };
+        // As in the search, only clients judge it.
+        let mut cluster = self.cluster.clone();
+        cluster.set("invariants", "false");
+        (cluster, trouble)
+    }
+}
+
+impl Row {
+    pub(super) const fn title(&self) -> &'static str {
+        match self.damage {
+            Damage::SplitBrain => "Split brain until a repair",
+            Damage::BriefSplitBrain => "Split brain for a moment",
+            Damage::RoutedOutage => "Down for clients behind the gateway, until a repair",
+            Damage::Outage => "Down until a repair",
+        }
+    }
+}
+
+pub(super) const fn damage_name(damage: Damage) -> &'static str {
+    match damage {
+        Damage::SplitBrain => "split brain",
+        Damage::BriefSplitBrain => "brief split brain",
+        Damage::RoutedOutage => "routed outage",
+        Damage::Outage => "outage",
+    }
+}
+
+/// A line for the faults that have the same places: `on a holder or a standby: disk is full; beacons are dropped`.
+fn by_place(labels: &BTreeSet<Label>) -> Vec<String> {
+    let mut places: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for label in labels {
+        places.entry(&label.words).or_default().push(label.place);
+    }
+    let mut faults: BTreeMap<Vec<&str>, Vec<&str>> = BTreeMap::new();
+    for (words, places) in places {
+        faults.entry(places).or_default().push(words);
+    }
+    faults
+        .iter()
+        .map(|(places, faults)| format!("on {}: {}", places.join(" or "), faults.join("; ")))
+        .collect()
+}
+
+/// The words of a text after `prefix`, in lines that fit a terminal. Further lines are indented.
+fn wrapped(prefix: &str, indent: usize, text: &str) -> String {
+    let mut lines = Vec::new();
+    let mut line = prefix.to_owned();
+    for (index, word) in text.split(' ').enumerate() {
+        if index > 0 && line.len() + 1 + word.len() > WIDTH {
+            lines.push(std::mem::replace(&mut line, " ".repeat(indent)));
+        } else if index > 0 {
+            line.push(' ');
+        }
+        line += word;
+    }
+    lines.push(line);
+    lines.join("\n") + "\n"
+}

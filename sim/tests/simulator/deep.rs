@@ -1,0 +1,89 @@
+//! `rehearse --deep`: what it finds, that its scenarios agree, and that it keeps to its budget.
+
+use serde_json::{Value, json};
+use standin_sim::cluster::ClusterKit;
+use standin_sim::rehearsal::deep::Deep;
+use standin_sim::rehearsal::{Outage, Rehearsal, play, seen};
+use standin_sim::world::time::Moment;
+
+const PAIR: &str = "protocol cluster\nnodes 2\nset node-names web1,<i>\nset vips 1\n";
+const REFUSAL: &str = "kernel refuses addresses";
+
+fn search(first: &str, jobs: usize, with_remedies: bool, budget: u64) -> Deep {
+    let (rehearsal, _) = Rehearsal::read(PAIR).unwrap();
+    Deep::search_within(&rehearsal, jobs, with_remedies, |name| name == first, budget)
+}
+
+/// The row that has this second fault.
+fn row_with(report: &Value, second: &Value) -> Value {
+    let mut rows = report["rows"].as_array().unwrap().iter();
+    let row = rows.find(|row| row["second"].as_array().unwrap().contains(second));
+    row.unwrap_or_else(|| panic!("no row has {second}: {report}")).clone()
+}
+
+#[test]
+fn a_pair_without_beacons_splits_with_its_heartbeats_and_a_witness_prevents_that() {
+    let deep = search("beacons are dropped", 2, true, u64::MAX);
+    let report = deep.json();
+    assert_eq!(report["bugs"], json!([]));
+    let row = row_with(&report, &json!({ "fault": "all heartbeats are lost", "on": "a holder" }));
+    assert_eq!(row["harm"], "split brain");
+    assert_eq!(row["status_shows_first"], "everywhere");
+    assert!(row["remedies"].to_string().contains("a witness"), "{row}");
+
+    let outcome = play::<ClusterKit>(row["scenario"].as_str().unwrap()).unwrap();
+    assert!(seen(&outcome, Moment::START, None)[0].twice.as_micros() > 20_000_000, "{row}");
+
+    assert!(deep.html().contains("<td class=\"failed\" title=\"beacons are dropped, then"));
+    let pages = deep.timelines("pair").unwrap();
+    assert_eq!(pages.len(), report["rows"].as_array().unwrap().len());
+    for (file, page) in pages {
+        assert!(deep.html().contains(&format!("href=\"{file}\"")));
+        assert!(!String::from_utf8(page).unwrap().contains("<i>: "), "a host's name is not escaped");
+    }
+    assert!(deep.text().lines().all(|line| line.len() <= 80), "{}", deep.text());
+}
+
+#[test]
+fn a_fault_that_status_cannot_show_is_reported_even_if_no_host_is_left() {
+    let report = search(REFUSAL, 2, false, u64::MAX).json();
+    let row = row_with(&report, &json!({ "fault": "power loss", "on": "a holder" }));
+    assert_eq!(row["first"], json!([{ "fault": REFUSAL, "on": "a standby" }]));
+    assert_eq!(row["harm"], "outage");
+    assert_eq!(row["status_shows_first"], "nowhere");
+
+    let outcome = play::<ClusterKit>(row["scenario"].as_str().unwrap()).unwrap();
+    let mended = Moment(outcome.simulated.0 - report["distance_us"].as_u64().unwrap());
+    assert_eq!(seen(&outcome, Moment(5_000_000), Some(mended))[0].out, Outage::UntilMended);
+}
+
+#[test]
+fn what_exceeds_the_budget_is_named_and_does_not_depend_on_the_cores() {
+    let deep = search(REFUSAL, 1, false, 1);
+    assert_eq!(deep.json()["simulated"], 0);
+    assert_eq!(deep.json()["left_out"].as_array().unwrap().len(), 2);
+    assert!(deep.text().contains("The budget was used up"), "{}", deep.text());
+    assert_eq!(deep.json(), search(REFUSAL, 4, false, 1).json());
+}
+
+#[test]
+fn a_single_node_has_no_peer_to_lose() {
+    let (rehearsal, _) = Rehearsal::read("protocol cluster\nnodes 1\nset vips 1\n").unwrap();
+    let deep = Deep::search_within(&rehearsal, 1, false, |name| name.contains("heartbeats"), u64::MAX);
+    assert_eq!(deep.json()["bugs"], json!([]));
+}
+
+#[test]
+fn a_quick_run_sees_what_a_checked_one_does() {
+    for before in ["", "at 10s power-off n1\n"] {
+        let (rehearsal, _) =
+            Rehearsal::<ClusterKit>::read(&format!("{PAIR}set checks web\n{before}")).unwrap();
+        let (mut troubles, _) = rehearsal.troubles(false);
+        troubles.dedup_by_key(|trouble| trouble.kind);
+        troubles.truncate(if before.is_empty() { usize::MAX } else { 1 });
+        for trouble in &troubles {
+            let checked = rehearsal.rehearse(trouble).unwrap().seen;
+            assert_eq!(rehearsal.rehearse_quickly(trouble), Some(checked), "{}", trouble.what);
+        }
+    }
+}
