@@ -1,4 +1,4 @@
-# Builds the packages and their checksums. It publishes nothing: see "Releasing" in CONTRIBUTING.md.
+# Builds the packages and their checksums. It publishes nothing: see docs/development/releasing.md.
 name: Release build
 
 on:

@@ -9,6 +9,7 @@
 //! | `conf` | `# NAME` | a file in the working directory |
 //! | `sh` | `# On every host`, `# On any host`, `# On 10.0.0.1 and 10.0.0.2` | commands that must succeed there |
 //! | `text`, directly after `sh` | | lines that those commands must print; `…` is any text |
+//! | `terminal`, directly after `sh` | | the same on a terminal, whatever the numbers and the nodes' roles are |
 //!
 //! Commands with expected output are repeated until they print it, and their exit status is ignored.
 
@@ -31,6 +32,7 @@ use crate::common::bed::wait;
 use crate::{LIMIT, STANDIN, hosts, shell};
 
 const FILE: &str = "/etc/standin/standin.toml";
+const WITHOUT_SSH: &str = "guides/without-ssh.md";
 
 /// Gives a host the manual's addresses and a private `/etc`. Its `/etc/standin` is where `scp` and `ssh` can reach it.
 const PREPARE: &str = r#"set -e
@@ -86,7 +88,9 @@ esac
 
 #[test]
 fn getting_started_and_troubleshooting() {
-    let Some(mut reader) = Reader::with_cluster("guide-start", 3) else { return };
+    let Some(mut reader) = Reader::new("guide-start", 3) else { return };
+    reader.follow("getting-started.md");
+    reader.wait_until_healthy();
     reader.follow_text(&section("guides/monitoring.md", "Nagios and Icinga"));
     let page = page("guides/troubleshooting.md");
     let (first, rest) = page.split_once("## Two of three hosts are gone").unwrap();
@@ -130,7 +134,7 @@ fn the_firewall_rule_admits_heartbeats_and_commands() {
     let replies = "nft add rule inet filter input meta l4proto tcp ct state established accept";
     reader.run(&format!("# On every host\nnft add table inet filter; {chain}; {replies}"), None);
     reader.follow_text(&section("guides/network.md", "Firewalls"));
-    reader.follow("getting-started.md");
+    reader.follow_text(&section(WITHOUT_SSH, "Set up a cluster"));
     // The status reports blocked UDP, and a command for another node needs TCP.
     reader.wait_until_healthy();
     reader.on(0, "standin drain 10.0.0.3");
@@ -139,6 +143,7 @@ fn the_firewall_rule_admits_heartbeats_and_commands() {
 #[test]
 fn maintenance_and_health_checks() {
     let Some(mut reader) = Reader::with_cluster("guide-checks", 3) else { return };
+    reader.follow_text(&section(WITHOUT_SSH, "Change the configuration"));
     reader.follow_text(&before("guides/maintenance.md", "Add, remove or replace nodes"));
     reader.follow("guides/health-checks.md");
 }
@@ -159,7 +164,7 @@ fn names_ranges_and_fragments() {
 #[test]
 fn change_nodes() {
     let Some(mut reader) = Reader::with_cluster("guide-nodes", 4) else { return };
-    reader.follow_text(&section("guides/maintenance.md", "Add, remove or replace nodes"));
+    reader.follow_text(&section(WITHOUT_SSH, "Add, remove or replace nodes"));
 }
 
 #[test]
@@ -169,7 +174,7 @@ fn cluster_key() {
     reader.configure(file);
     reader.run("# On every host\nsystemctl start standin", None);
     reader.wait_until_healthy();
-    reader.follow_text(&section("guides/maintenance.md", "The cluster key"));
+    reader.follow_text(&section(WITHOUT_SSH, "The cluster key"));
     reader.wait_until_healthy();
     assert_eq!(shell(&reader.bed, 0, "grep -vc '^#' /etc/standin/key"), "1\n");
 }
@@ -233,10 +238,11 @@ impl Reader {
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
     }
 
-    /// A reader who has finished "Getting started" on the first three hosts.
+    /// A reader who has the cluster of "Getting started" on the first three hosts.
     fn with_cluster(name: &str, count: usize) -> Option<Self> {
         let mut reader = Self::new(name, count)?;
-        reader.follow("getting-started.md");
+        reader.follow_text(&section(WITHOUT_SSH, "Set up a cluster"));
+        reader.configure(&first_file());
         reader.wait_until_healthy();
         Some(reader)
     }
@@ -252,7 +258,11 @@ impl Reader {
             match *language {
                 "toml" => self.configure(text),
                 "conf" => self.create(text),
-                "sh" => self.run(text, blocks.get(at + 1).filter(|next| next.0 == "text").map(|next| next.1)),
+                "sh" => match blocks.get(at + 1) {
+                    Some(("text", expected)) => self.run(text, Some(expected)),
+                    Some(("terminal", expected)) => self.run_on_terminal(text, expected),
+                    _ => self.run(text, None),
+                },
                 _ => {}
             }
         }
@@ -276,7 +286,19 @@ impl Reader {
         fs::write(self.bed.root(0).unwrap().join("run/home").join(name), block).unwrap();
     }
 
+    fn run_on_terminal(&self, block: &str, expected: &str) {
+        let (place, command) = block.split_once('\n').unwrap();
+        let on_terminal =
+            format!("NO_COLOR=1 script -qec 'stty cols 80; {}' /dev/null </dev/null", command.trim());
+        self.run_with(&format!("{place}\n{on_terminal}"), Some(expected), without_what_varies);
+    }
+
     fn run(&self, block: &str, expected: Option<&str>) {
+        self.run_with(block, expected, str::to_owned);
+    }
+
+    /// Both outputs are compared after `normalised`.
+    fn run_with(&self, block: &str, expected: Option<&str>, normalised: fn(&str) -> String) {
         let confirmed = block.replace("standin apply", "standin apply --yes");
         if confirmed != block {
             self.start_sshd(1..self.bed.len());
@@ -305,7 +327,7 @@ impl Reader {
                 continue;
             };
             let matches = || {
-                let matches = prints(&output.borrow().out, expected);
+                let matches = prints(&normalised(&output.borrow().out), &normalised(expected));
                 if !matches {
                     output.replace(self.execute(host, block));
                 }
@@ -402,6 +424,13 @@ fn merged(file: &str, changes: &str) -> String {
     all.extend(changes);
     all.sort_by_key(|(name, _)| name.starts_with('['));
     all.into_iter().map(|(_, text)| text).collect()
+}
+
+/// The words of each line, without numbers and the nodes' roles.
+fn without_what_varies(output: &str) -> String {
+    let words = output.replace("this host", "").replace("leads", "");
+    let words = words.replace(|letter: char| letter.is_ascii_digit() || ",<".contains(letter), "");
+    words.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ") + "\n").collect()
 }
 
 /// Whether the expected lines occur in the output, in order.

@@ -13,7 +13,7 @@ const NAME_MAX: usize = 255;
 const UNITS_MAX: usize = Config::UNITS_MAX;
 
 pub(super) const UNITS: Spec = Spec::new("units")
-    .takes_list("a list of systemd units, each with its type: [\"data.mount\", \"app.service\"]")
+    .takes_list("a list of systemd units, each with its type: [\"cache.service\", \"app.service\"]")
     .unset("none", "[\"haproxy.service\"]")
     .says(&[
         "Units that run only where the address or its group is. They are started in this order, and stopped in reverse.",
