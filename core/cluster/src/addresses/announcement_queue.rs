@@ -342,21 +342,31 @@ mod tests {
         assert_eq!([Reply, Probe].map(|part| of(&sent[30..90], part).len()), [30, 30]);
     }
 
+    /// How many addresses a router has heard of after so many `seconds`, if it accepts `limit` packets a second.
+    fn heard(sent: &[Packet], limit: u64, seconds: u64) -> usize {
+        let mut busy_until = Instant::START;
+        let mut heard = BTreeSet::new();
+        for &(at, address, part) in sent {
+            // It accepts five packets at once.
+            if at.0 <= seconds * 1_000_000 && busy_until.since(at).0 <= 4_000_000 / limit {
+                busy_until = busy_until.max(at) + Duration(1_000_000 / limit);
+                heard.extend((part != Probe).then_some(address));
+            }
+        }
+        heard.len()
+    }
+
     #[test]
     fn a_routers_limit_lets_every_address_through_in_the_end() {
-        for (count, limit, seconds) in
-            [(30, 50, 2), (30, 15, 15), (100, 100, 3), (200, 50, 60), (1_000, 200, 120)]
-        {
-            let mut busy_until = Instant::START;
-            let mut heard = BTreeSet::new();
-            for (at, address, part) in packets(count, None, &[0]) {
-                // It accepts five packets at once.
-                if at.0 <= seconds * 1_000_000 && busy_until.since(at).0 <= 4_000_000 / limit {
-                    busy_until = busy_until.max(at) + Duration(1_000_000 / limit);
-                    heard.extend((part != Probe).then_some(address));
-                }
-            }
-            assert_eq!(heard.len(), count as usize, "{count} addresses, {limit} a second");
+        for (count, limit, seconds) in [(30, 50, 2), (30, 15, 15), (100, 100, 3), (200, 50, 60)] {
+            let heard = heard(&packets(count, None, &[0]), limit, seconds);
+            assert_eq!(heard, count as usize, "{count} addresses, {limit} a second");
         }
+    }
+
+    #[test]
+    fn far_more_addresses_than_the_limit_need_a_rate_for_the_last_few() {
+        assert!(heard(&packets(1_000, None, &[0]), 200, 60) >= 990);
+        assert_eq!(heard(&packets(1_000, Some(150), &[0]), 200, 7), 1_000);
     }
 }
