@@ -17,6 +17,8 @@ use crate::host;
 const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Beyond the usual reaction: when `nodes-wait` is overdue.
 const FILE_GRACE: Duration = Duration::from_millis(500);
+/// How long after a repair TCP's back-off can still hold old heartbeats back.
+const RETRANSMISSION_DELAY: Duration = Duration::from_secs(7);
 
 #[derive(Default)]
 pub(super) struct ListReports {
@@ -40,11 +42,13 @@ fn wrong_status(seen: &Observer, at: HostId, status: &Status, from: Moment) -> O
     let (it, own, has_left) = (seen.hosts.get(at), seen.lists.of(at)?, seen.lists.get(at).has_left);
     let (has_lease, others) = (status.majority == Some(true), seen.hosts.running.without(at));
     let heard = others.filter(|other| seen.lists.sends_to(&seen.hosts, other, at, from));
-    // The kernel of a dead daemon may still retransmit its heartbeats.
+    // The kernel of a dead daemon may still retransmit its heartbeats, also if the link was repaired just before its death.
     let reachable = seen.hosts.everyone().without(at).filter(|other| {
         let (link, daemon) = (seen.hosts.link(at, other), seen.hosts.get(other).daemon);
+        let may_retransmit = link.since > daemon.since
+            || link.since > Moment::START && link.since + RETRANSMISSION_DELAY > from;
         !link.was(Link::Severed, from)
-            && (daemon.value != Daemon::Down || link.value != Link::Clear || link.since > daemon.since)
+            && (daemon.value != Daemon::Down || link.value != Link::Clear || may_retransmit)
     });
     let is_idle = |other| {
         seen.lists.of(other).is_some_and(|its| its.leased_at.is_none_or(|at| at < from))
