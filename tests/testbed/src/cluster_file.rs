@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 
 use crate::shell::{CommandOutput, io, run};
 use crate::status::Status;
-use crate::switch::private_address;
+use crate::switch::Network;
 use crate::{Error, Program, Result, Testbed, files};
 
 /// The path of `standin.toml` on a node, in the one configuration directory that each node has.
@@ -18,7 +18,12 @@ pub const CLUSTER_FILE: &str = "/etc/ctdb/standin.toml";
 impl Testbed {
     /// The file of a new user: these options, nodes and addresses.
     pub fn cluster_file(&self, options: &str) -> String {
-        let nodes: Vec<String> = (0..self.len()).map(private_address).collect();
+        self.cluster_file_on(Network::Private, options)
+    }
+
+    /// The same with the heartbeats on this network.
+    pub fn cluster_file_on(&self, network: Network, options: &str) -> String {
+        let nodes: Vec<String> = (0..self.len()).map(|node| network.host(node)).collect();
         let address = |one| format!("[[address]]\naddress = \"{one}/16\"\ninterface = \"eth1\"\n");
         format!("nodes = {nodes:?}\n{options}\n{}", self.addresses().iter().map(address).collect::<String>())
     }

@@ -25,15 +25,16 @@ const REALTIME: &str =
 
 impl Testbed {
     /// From its next start every keepalived has real-time scheduling and locked memory, as `standind` has by default.
+    /// It sends its adverts over `network`.
     ///
     /// # Errors
     ///
     /// A file cannot be read or written.
-    pub fn prioritise_keepalived(&self, advert_ms: u32) -> Result<()> {
+    pub fn prioritise_keepalived(&self, network: Network, advert_ms: u32) -> Result<()> {
         (0..self.len()).try_for_each(|node| {
             let etc = self.folder(node).join("etc");
             let addresses = files::read(&etc.join("public_addresses"))?;
-            let text = configuration(node, self.len(), &addresses, advert_ms);
+            let text = configuration(node, self.len(), &addresses, network, advert_ms);
             files::put(&etc.join(GIVEN), &(text + REALTIME))
         })
     }
@@ -58,7 +59,7 @@ impl Testbed {
         }
         let track = format!("track_file fault {{\n  file {FAULT_FILE}\n  init_file 0\n}}\n");
         (0..self.len()).try_for_each(|node| {
-            let router = instance(0, node, self.len(), advert_ms, &body);
+            let router = instance(0, node, self.len(), Network::Private, advert_ms, &body);
             let text = globals(node, advert_ms) + REALTIME + &track + &router;
             files::put(&self.folder(node).join("etc").join(GIVEN), &text)
         })
@@ -75,16 +76,16 @@ pub(crate) fn configure(etc: &Path, node: usize, advert_ms: u32) -> Result<()> {
     if addresses.lines().count() > ROUTERS_MAX {
         return Err(Error::new(format!("keepalived has at most {ROUTERS_MAX} virtual routers")));
     }
-    files::put(&etc.join(FILE), &configuration(node, nodes, &addresses, advert_ms))
+    files::put(&etc.join(FILE), &configuration(node, nodes, &addresses, Network::Private, advert_ms))
 }
 
-fn configuration(node: usize, nodes: usize, addresses: &str, advert_ms: u32) -> String {
+fn configuration(node: usize, nodes: usize, addresses: &str, network: Network, advert_ms: u32) -> String {
     let mut text = globals(node, advert_ms);
     for (at, line) in addresses.lines().enumerate() {
         let (address, public) =
             (line.split_whitespace().next().unwrap_or_default(), Network::Public.interface());
         let body = format!("  virtual_ipaddress {{\n    {address} dev {public}\n  }}\n");
-        text += &instance(at, node, nodes, advert_ms, &body);
+        text += &instance(at, node, nodes, network, advert_ms, &body);
     }
     text
 }
@@ -100,12 +101,12 @@ fn globals(node: usize, advert_ms: u32) -> String {
     format!("global_defs {{\n  router_id n{node}\n  {options}\n}}\n")
 }
 
-fn instance(at: usize, node: usize, nodes: usize, advert_ms: u32, body: &str) -> String {
+fn instance(at: usize, node: usize, nodes: usize, network: Network, advert_ms: u32, body: &str) -> String {
     let rank = (node + nodes - preferred(at, nodes)) % nodes;
     format!(
         "vrrp_instance address{at} {{\n  interface {}\n  state BACKUP\n  virtual_router_id {}\n  \
          priority {}\n  advert_int {}\n{body}}}\n",
-        Network::Private.interface(),
+        network.interface(),
         at + 1,
         PRIORITY_MAX - rank * PRIORITY_STEP.min(200 / nodes),
         f64::from(advert_ms) / 1_000.0,
@@ -129,12 +130,13 @@ mod tests {
     #[test]
     fn each_node_prefers_its_share() {
         let addresses = "10.78.1.1/16 eth1\n10.78.1.2/16 eth1\n";
-        let text = configuration(1, 3, addresses, 100);
+        let text = configuration(1, 3, addresses, Network::Private, 100);
         assert!(text.contains("vrrp_version 3") && text.contains("advert_int 0.1\n"), "{text}");
         let priorities: Vec<&str> = text.lines().filter(|line| line.contains(" priority ")).collect();
         assert_eq!(priorities, ["  priority 200", "  priority 250"]);
         let all = [Ipv4Addr::new(10, 78, 1, 1), Ipv4Addr::new(10, 78, 1, 2)];
         assert_eq!(share(1, 3, &all), [all[1]]);
-        assert!(configuration(1, 3, addresses, 1_000).contains("advert_int 1\n"));
+        let text = configuration(1, 3, addresses, Network::Public, 1_000);
+        assert!(text.contains("advert_int 1\n") && text.contains("interface eth1\n"), "{text}");
     }
 }

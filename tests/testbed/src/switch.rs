@@ -27,8 +27,16 @@ impl Network {
     /// A node's own address there, with its mask.
     pub fn address(self, node: usize) -> String {
         match self {
-            Self::Private => format!("{}/24", private_address(node)),
-            Self::Public => format!("10.78.0.{}/16", node + 1),
+            Self::Private => format!("{}/24", self.host(node)),
+            Self::Public => format!("{}/16", self.host(node)),
+        }
+    }
+
+    /// The same without the mask.
+    pub(crate) fn host(self, node: usize) -> String {
+        match self {
+            Self::Private => private_address(node),
+            Self::Public => format!("10.78.0.{}", node + 1),
         }
     }
 

@@ -28,13 +28,14 @@ impl Cluster {
     ) -> Result<Self, Error> {
         let bed = up(name, args, program)?;
         let key_file = if key { bed.make_key()? } else { "" };
-        bed.write_files(&bed.cluster_file(&format!("timing = {timing:?}\n{key_file}")))?;
+        let options = format!("timing = {timing:?}\n{key_file}");
+        bed.write_files(&bed.cluster_file_on(args.heartbeats(), &options))?;
         Ok(Self { title: format!("Standin, `{timing}`{}", if key { ", with a key" } else { "" }), bed })
     }
 
     pub(super) fn keepalived(name: &str, args: &Args, advert_ms: u32) -> Result<Self, Error> {
         let bed = up(name, args, &Program::Keepalived { advert_ms })?;
-        bed.prioritise_keepalived(advert_ms)?;
+        bed.prioritise_keepalived(args.heartbeats(), advert_ms)?;
         Ok(Self { title: format!("keepalived, {advert_ms} ms"), bed })
     }
 

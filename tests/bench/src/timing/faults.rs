@@ -1,10 +1,10 @@
-//! CPU use and memory at rest, and downtime when the holder loses power or its daemon is killed.
+//! CPU use and memory at rest, and downtime when the holder loses its power, its daemon or its cable.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Error, Observer, Program};
+use standin_testbed::{Client, Error, Network, Observer, Program};
 
 use super::cluster::Cluster;
 use super::{Args, INTERVAL, Measure, for_each, load_average};
@@ -35,9 +35,11 @@ pub(super) fn run(mut clusters: Vec<Cluster>, other: Option<Cluster>, args: &Arg
         at_rest(&clusters, Duration::from_secs(args.seconds.into()))?;
         clusters.truncate(count);
     }
-    for (fault, title) in
-        [(Measure::Power, "the holder loses power"), (Measure::Killed, "its daemon is killed")]
-    {
+    for (fault, title) in [
+        (Measure::Power, "the holder loses power"),
+        (Measure::Killed, "its daemon is killed"),
+        (Measure::Cable, "its cable to the clients is pulled"),
+    ] {
         if !args.measure.contains(&fault) {
             continue;
         }
@@ -94,7 +96,10 @@ fn round(clusters: &mut [Cluster], fault: Measure, hit_leader: bool) -> Result<V
             bed.power_on(holder)?;
         }
     }
-    for_each(clusters, |place, cluster| cluster.bed.start(runs[place].holder))?;
+    for_each(clusters, |place, Cluster { bed, .. }| {
+        let holder = runs[place].holder;
+        if fault == Measure::Cable { bed.cable(holder, Network::Public, true) } else { bed.start(holder) }
+    })?;
     sleep(SETTLE);
     Ok(runs)
 }
@@ -108,7 +113,12 @@ fn fail(cluster: &Cluster, fault: Measure, hit_leader: bool) -> Result<Run, Erro
     let holder = client.answers(address).ok_or_else(|| Error::new("the address is down before the fault"))?;
     client.hurry(HURRY);
     let start = Instant::now();
-    if fault == Measure::Power { bed.mute(&[holder]) } else { bed.kill(holder) }?;
+    match fault {
+        Measure::Power => bed.mute(&[holder])?,
+        Measure::Killed => bed.kill(holder)?,
+        Measure::Cable => bed.cable(holder, Network::Public, false)?,
+        Measure::Start | Measure::Rest => unreachable!("not a fault"),
+    }
     client.wait(start, FAILOVER_TIMEOUT, |all| all[0].1.is_some_and(|host| host != holder))?;
     sleep(AFTERWARDS);
     Ok(Run {

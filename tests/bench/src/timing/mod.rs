@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::ValueEnum;
-use standin_testbed::{Error, Program, has_keepalived, usable};
+use standin_testbed::{Error, Network, Program, has_keepalived, usable};
 
 use self::cluster::Cluster;
 use crate::build;
@@ -34,6 +34,9 @@ pub(crate) struct Args {
     /// Add a cluster with a cluster key for each timing.
     #[arg(long)]
     key: bool,
+    /// Send heartbeats and adverts over the clients' network, so that each host has one cable.
+    #[arg(long, conflicts_with = "minutes")]
+    one_network: bool,
     /// The hosts of each cluster.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=30))]
     nodes: u8,
@@ -43,7 +46,7 @@ pub(crate) struct Args {
     /// What to measure.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "rest,power,killed")]
     measure: Vec<Measure>,
-    /// Number of power losses, and of killed daemons. They hit the leader and a follower in turn.
+    /// Number of runs of each fault. They hit the leader and a follower in turn.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u16).range(1..))]
     runs: u16,
     /// For how many seconds CPU use at rest is measured.
@@ -75,6 +78,13 @@ pub(crate) struct Args {
     name: String,
 }
 
+impl Args {
+    /// The network of the heartbeats and adverts.
+    const fn heartbeats(&self) -> Network {
+        if self.one_network { Network::Public } else { Network::Private }
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Measure {
     /// Time from the start of all daemons until all addresses answer
@@ -85,6 +95,8 @@ enum Measure {
     Power,
     /// Downtime when the holder's daemon is killed
     Killed,
+    /// Downtime when the holder's cable to the clients is pulled
+    Cable,
 }
 
 /// How often the client and the observer ask.
