@@ -43,8 +43,11 @@ pub fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
 pub(crate) fn named_simulator(root: &Path, name: &str, profile: &str) -> Result<PathBuf, String> {
     with(root, name, &["--profile", profile, "--package", name, "--bin", name], |cargo| {
         cargo.args(OPTIMISED.map(|package| format!("--config=profile.dev.package.{package}.opt-level=0")));
-        // The report of a crash lists the callers with their lines.
+        // The report of a crash lists the callers in the machine with their lines.
         cargo.arg("--config=profile.dev.debug='line-tables-only'");
+        for package in ["standin-sim-engine", "standin-sim-cluster"] {
+            cargo.arg(format!("--config=profile.dev.package.{package}.debug=false"));
+        }
     })
 }
 

@@ -15,10 +15,12 @@ const OFFLINE: &[&str] = &["cli", "ctdb_machine", "gossip", "machines", "program
 /// Those among them that `cargo xtask test` leaves to the gate.
 const GATE_PROGRAMS: &[&str] = &["ctdb_machine", "gossip"];
 
-/// The packages whose tests it leaves to the gate: tools, examples, and the simulator's internals.
+/// The packages whose tests it leaves to the gate: tools, examples, CTDB mode, and the simulator's internals.
 const GATE_PACKAGES: &[&str] = &[
     "foca-example",
     "standin-bench",
+    "standin-ctdb",
+    "standin-ctdb-tools",
     "standin-frozen",
     "standin-fuzz",
     "standin-live-scenarios",
@@ -35,9 +37,7 @@ const GATE_PACKAGES: &[&str] = &[
 /// Parts of the names of the exhaustive tests that it leaves to the gate.
 const EXHAUSTIVE: &[&str] = &[
     "arbitrary_requests_do_not_panic",
-    "as_the_description_says",
     "fuzz_corpora::",
-    "imbalances_that_overflow",
     "large_answers_are_spread_over_inputs",
     "rehearsals_are_right_about_units",
     "request_size_is_limited",
