@@ -54,7 +54,7 @@ impl Access {
 
     /// The mode for a file that has the mode `existing`: only its owner may gain the right to read or write.
     pub(super) const fn narrowed(&self, existing: u32) -> u32 {
-        // Whoever can read a script could run a copy of it.
+        // A user who can read a script could run a copy of it.
         let runnable = if self.is_directory { 0 } else { (existing & 0o044) >> 2 };
         self.mode & (existing | 0o700 | runnable)
     }

@@ -55,7 +55,9 @@ impl ClusterFile {
         let probes = Rc::new(probes);
         // No task runs before `block_on`, so inspecting a command counts against no timeout.
         let start = |check: &CheckConfig| {
-            let (known, probes, check) = (inspect(check, may_run(check)), Rc::clone(&probes), check.clone());
+            let known = inspect(check, may_run(check));
+            let probes = Rc::clone(&probes);
+            let check = check.clone();
             runtime.spawn_local(async move {
                 match known {
                     Some(end) => (end, Vec::new()),

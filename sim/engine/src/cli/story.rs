@@ -45,7 +45,7 @@ struct Line {
     text: String,
 }
 
-/// The story of a recorded run. Unless it is told `in_full`, a long one is cut down to its worst moments.
+/// The story of a recorded run. Without `in_full`, a long one is shortened to its worst moments.
 pub(super) fn tell(outcome: &Outcome, in_full: bool) -> String {
     let Some(recording) = &outcome.recording else { return String::new() };
     // The lengths of the faults already say when all were healed.
