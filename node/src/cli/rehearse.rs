@@ -230,6 +230,11 @@ fn simulate(scenario: &str, options: &[OsString]) -> Outcome {
     simulator(&[&["rehearse", "-"].map(OsString::from)[..], options].concat(), Some(scenario))
 }
 
+const NO_SIMULATOR: &str = "\
+the simulator is not installed: expected standin-sim beside this program, or in the PATH
+To add it, install the full package, which `cargo xtask package` builds in a clone of Standin.
+Or run this there: cargo install --locked --root /usr/local --path sim";
+
 /// Runs the simulator, and returns its exit status. Without `input` it reads this program's.
 pub(super) fn simulator(arguments: &[OsString], input: Option<&str>) -> Outcome {
     const NAME: &str = "standin-sim";
@@ -239,9 +244,11 @@ pub(super) fn simulator(arguments: &[OsString], input: Option<&str>) -> Outcome 
     let started =
         command.args(arguments).stdin(input.map_or_else(Stdio::inherit, |_| Stdio::piped())).spawn();
     let mut simulator = started.map_err(|error| {
-        let is_missing = error.kind() == ErrorKind::NotFound;
-        let where_from = if is_missing { " (expected it beside this program, or in the PATH)" } else { "" };
-        Failure::refused(format!("{}: {error}{where_from}", program.display()))
+        if error.kind() == ErrorKind::NotFound {
+            Failure::refused(NO_SIMULATOR)
+        } else {
+            Failure::refused(format!("{}: {error}", program.display()))
+        }
     })?;
     if let Some((mut pipe, text)) = simulator.stdin.take().zip(input) {
         // A simulator that refuses its options says so itself, and reads nothing.

@@ -46,3 +46,24 @@ fn rehearsals_are_right_about_units_and_checks_on_the_holder() {
         assert!(report.contains("no difference: `new-cluster`, `status-group`."), "{report}");
     }
 }
+
+#[test]
+fn commands_say_how_to_add_a_missing_simulator() {
+    let directory = Folder::new("no-simulator");
+    let standin = directory.file("standin");
+    // A copy by another process: a file that we have open for writing could not be executed.
+    assert!(Command::new("cp").arg(STANDIN).arg(&standin).status().unwrap().success());
+    directory.write(
+        "standin.toml",
+        &format!("{PAIR}[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n"),
+    );
+    for arguments in [["rehearse", "standin.toml"], ["replay", "incident.rec"]] {
+        let mut command = Command::new(&standin);
+        command.args(arguments).current_dir(directory.path()).env("PATH", directory.path());
+        let output = command.output().unwrap();
+        let message = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        assert!(message.contains("the simulator is not installed"), "{message}");
+        assert!(message.contains("cargo install --locked --root /usr/local --path sim"), "{message}");
+    }
+}

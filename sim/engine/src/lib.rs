@@ -3,6 +3,9 @@
 //!
 //! **This crate is internal, and promises no stability.** Depend on `standin-sim`, which re-exports its stable items.
 
+// The large generic functions through which a run is entered are `#[inline(never)]`. Other crates then call the optimised
+// copy in the protocol's crate, instead of compiling the whole engine again.
+
 // What only the command line uses.
 #![cfg_attr(not(feature = "cli"), allow(dead_code))]
 

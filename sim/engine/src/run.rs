@@ -213,6 +213,7 @@ impl<K: Kit> Run<K> {
     }
 
     /// Traces and checks what happened.
+    #[inline(never)]
     fn digest(&mut self) {
         let now = self.world.now();
         while !self.world.news.is_empty() && self.broken.is_none() {
@@ -299,6 +300,7 @@ impl<K: Kit> Run<K> {
     }
 
     /// Does something to the cluster now.
+    #[inline(never)]
     pub fn apply(&mut self, action: &StepAction<K::Action>) {
         if let StepAction::Joined(all) = action {
             return all.iter().for_each(|one| self.apply(one));
@@ -439,6 +441,7 @@ pub(crate) fn play_aimed<K: Kit>(run: Run<K>, plan: &mut Plan<K::Action>, aims: 
 }
 
 /// [`play_aimed`], with what a campaign counts besides the outcome.
+#[inline(never)]
 pub(crate) fn play_with_evidence<K: Kit>(
     mut run: Run<K>,
     plan: &mut Plan<K::Action>,

@@ -52,6 +52,7 @@ pub(crate) fn needs_its_seed<K: Kit>(text: &str) -> bool {
 }
 
 /// Reads a scenario's first run, and how the others differ from it.
+#[inline(never)]
 pub(super) fn parse_variants<K: Kit>(text: &str) -> Result<(ScenarioOf<K>, Variants<'_>), Problems> {
     if text.len() > SIZE_MAX {
         return Err(BEGINNING.problem("this is too long for a scenario", "at most 1 MiB").into());

@@ -53,6 +53,7 @@ pub fn play_in<K: Kit>(run: Run<K>, scenario: &Scenario<K::Action, K::Fact>) -> 
 }
 
 /// [`play_in`], which also records the names that the steps and expectations use, and those that exist.
+#[inline(never)]
 pub(super) fn play_noting_names<K: Kit>(
     mut run: Run<K>,
     scenario: &Scenario<K::Action, K::Fact>,

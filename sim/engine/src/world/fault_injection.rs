@@ -28,6 +28,7 @@ pub(super) struct Flapping {
 
 impl<M: Machine> World<M> {
     /// Carries out a fault, or its undoing, now.
+    #[inline(never)]
     pub fn inject(&mut self, fault: &Fault) {
         match fault {
             Fault::PowerOff(who) => self.each(*who, Self::power_off),

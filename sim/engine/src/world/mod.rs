@@ -491,6 +491,7 @@ impl<M: Machine> World<M> {
     }
 
     /// [`advance`](Self::advance), which also returns true once the run has had so many inputs.
+    #[inline(never)]
     pub(crate) fn advance_within(&mut self, until: Moment, inputs: u64) -> bool {
         while self.news.is_empty() && self.counts.events < inputs && self.write_begun.is_none() {
             let Some((at, event)) = self.schedule.pop_until(until) else {

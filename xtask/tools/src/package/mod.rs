@@ -26,6 +26,10 @@ pub struct Args {
     /// Package debug builds: quick to build, slow to run, and linked against this host's glibc.
     #[arg(long)]
     debug: bool,
+    /// Leave out standin-sim, which nearly halves the build time. `standin rehearse` and `standin replay` need it. The packages
+    /// go into target/package/without-simulator.
+    #[arg(long, conflicts_with = "trial")]
+    without_simulator: bool,
     /// The packages' version; by default the workspace's.
     #[arg(long, value_name = "VERSION", value_parser = version)]
     version: Option<String>,
@@ -38,7 +42,7 @@ pub struct Args {
 impl Args {
     /// As CI tries it.
     pub(crate) const fn trial() -> Self {
-        Self { debug: true, version: None, trial: true }
+        Self { debug: true, without_simulator: false, version: None, trial: true }
     }
 }
 
@@ -50,7 +54,7 @@ const DESCRIPTION: &str = "\
 Standin keeps floating IP addresses available when hosts fail. Nodes agree
 by majority which of them serves each address, and fail over within a
 second. It is an alternative to keepalived, can replace ctdbd, and can act
-as a witness in a Redis Cluster. The included deterministic simulator
+as a witness in a Redis Cluster. Its deterministic simulator, standin-sim,
 shows the effect of each fault on a configuration.";
 
 /// Packs the tree, and returns the path of the package.
@@ -78,8 +82,13 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
             Err(error) => tools::warn_unless_ci(error, "leaving out the package that it makes")?,
         }
     }
-    let programs = programs::build(root, args.debug).map_err(io::Error::other)?;
-    let mut tree = Tree::fill(root, &programs, version, args.debug)?;
+    let programs = programs::build(root, args).map_err(io::Error::other)?;
+    let mut output = crate::target(root).join("package");
+    if args.without_simulator {
+        // The files have the same names, so that either package upgrades the other.
+        output.push("without-simulator");
+    }
+    let mut tree = Tree::fill(root, output, &programs, version, args.debug)?;
     let mut packages = Vec::new();
     for format in &formats {
         let package = format(&tree)?;

@@ -3,16 +3,27 @@
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use super::glibc;
+use super::{Args, glibc};
 use crate::{build, cargo, simulator};
 
-/// Each program's name, crate, release profile and directory. The simulator's profile keeps its assertions: they are
-/// what it finds bugs with.
-const PROGRAMS: [[&str; 4]; 3] = [
-    ["standind", "standin-node", "dist", "usr/sbin"],
-    ["standin", "standin-node", "dist", "usr/bin"],
-    ["standin-sim", "standin-sim", "sim", "usr/bin"],
-];
+/// How a program is built, and where it is installed.
+struct Recipe {
+    name: &'static str,
+    package: &'static str,
+    profile: &'static str,
+    /// For the compiler's last step, which links the program.
+    flags: &'static [&'static str],
+    directory: &'static str,
+}
+
+const DAEMON: Recipe =
+    Recipe { name: "standind", package: "standin-node", profile: "dist", flags: &[], directory: "usr/sbin" };
+
+/// Its libraries are the daemon's, and already optimised. Optimising the whole once more would take minutes.
+const COMMAND: Recipe = Recipe { name: "standin", flags: &["-Copt-level=0"], directory: "usr/bin", ..DAEMON };
+
+const SIMULATOR: Recipe =
+    Recipe { name: "standin-sim", package: "standin-sim", profile: "sim", flags: &[], directory: "usr/bin" };
 
 /// A program that has been built.
 pub(super) struct Program {
@@ -21,37 +32,34 @@ pub(super) struct Program {
     pub(super) installed: PathBuf,
 }
 
-pub(super) fn build(root: &Path, debug: bool) -> Result<Vec<Program>, String> {
-    let linker = if debug { None } else { glibc::linker().map_err(|error| error.to_string())? };
-    let linker = linker.as_deref();
+pub(super) fn build(root: &Path, args: &Args) -> Result<Vec<Program>, String> {
+    let linker = if args.debug { None } else { glibc::linker().map_err(|error| error.to_string())? };
+    let build = |recipe: &Recipe| {
+        let built = if args.debug {
+            build::tool(root, recipe.name)?
+        } else {
+            optimised(root, recipe, linker.as_deref())?
+        };
+        Ok(Program { built, installed: Path::new(recipe.directory).join(recipe.name) })
+    };
+    let recipes: &[Recipe] =
+        if args.without_simulator { &[DAEMON, COMMAND] } else { &[DAEMON, COMMAND, SIMULATOR] };
     // Each build ends with one large crate on one core. Cargo lets builds of different profiles run side by side.
     thread::scope(|scope| {
-        let builds = PROGRAMS.map(|[name, package, profile, directory]| {
-            scope.spawn(move || {
-                let built = if debug {
-                    build::tool(root, name)?
-                } else {
-                    optimised(root, [name, package, profile], linker)?
-                };
-                Ok(Program { built, installed: Path::new(directory).join(name) })
-            })
-        });
+        let builds: Vec<_> = recipes.iter().map(|recipe| scope.spawn(|| build(recipe))).collect();
         builds.into_iter().map(|build| build.join().expect("running cargo does not panic")).collect()
     })
 }
 
 /// Builds one package alone, so that the simulator does not enable the planted bugs in the daemon.
-fn optimised(
-    root: &Path,
-    [name, package, profile]: [&str; 3],
-    linker: Option<&Path>,
-) -> Result<PathBuf, String> {
+fn optimised(root: &Path, recipe: &Recipe, linker: Option<&Path>) -> Result<PathBuf, String> {
+    let Recipe { name, package, profile, flags, .. } = *recipe;
     let mut cargo = cargo(root);
     cargo.args(["rustc", "--locked", "--profile", profile, "--package", package, "--bin", name]);
     cargo.arg(build::JSON_MESSAGES);
     // Only the program gets these flags, so its libraries are shared with ordinary builds. Cargo would strip
     // the debug information, and Zig's linker takes that for all symbols. The build ID links a stripped program to them.
-    cargo.args(["--", "-Cstrip=none", "-Clink-arg=-Wl,--build-id=sha1"]);
+    cargo.args(["--", "-Cstrip=none", "-Clink-arg=-Wl,--build-id=sha1"]).args(flags);
     if let Some(linker) = linker {
         cargo.args(["-Clinker-flavor=gcc", &format!("-Clinker={}", linker.display())]);
     }

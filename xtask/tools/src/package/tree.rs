@@ -52,8 +52,13 @@ pub(super) struct Tree {
 }
 
 impl Tree {
-    pub(super) fn fill(root: &Path, programs: &[Program], version: &str, is_debug: bool) -> io::Result<Self> {
-        let output = crate::target(root).join("package");
+    pub(super) fn fill(
+        root: &Path,
+        output: PathBuf,
+        programs: &[Program],
+        version: &str,
+        is_debug: bool,
+    ) -> io::Result<Self> {
         let mut tree = Self {
             files: output.join("tree"),
             sources: root.join("xtask/package"),
