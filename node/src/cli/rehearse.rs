@@ -232,8 +232,8 @@ fn simulate(scenario: &str, options: &[OsString]) -> Outcome {
 
 const NO_SIMULATOR: &str = "\
 the simulator is not installed: expected standin-sim beside this program, or in the PATH
-To add it, install the full package, which `cargo xtask package` builds in a clone of Standin.
-Or run this there: cargo install --locked --root /usr/local --path sim";
+To add it, run `cargo install --locked --path sim` in a clone of the same version of Standin.
+Or install the full package, which `cargo xtask package` builds; that restarts the daemon.";
 
 /// Runs the simulator, and returns its exit status. Without `input` it reads this program's.
 pub(super) fn simulator(arguments: &[OsString], input: Option<&str>) -> Outcome {

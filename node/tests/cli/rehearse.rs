@@ -64,6 +64,6 @@ fn commands_say_how_to_add_a_missing_simulator() {
         let message = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(1), "{output:?}");
         assert!(message.contains("the simulator is not installed"), "{message}");
-        assert!(message.contains("cargo install --locked --root /usr/local --path sim"), "{message}");
+        assert!(message.contains("cargo install --locked --path sim"), "{message}");
     }
 }

@@ -26,7 +26,7 @@ pub struct Args {
     /// Package debug builds: quick to build, slow to run, and linked against this host's glibc.
     #[arg(long)]
     debug: bool,
-    /// Leave out standin-sim, which nearly halves the build time. `standin rehearse` and `standin replay` need it. The packages
+    /// Leave out standin-sim, which saves nearly half the build's CPU time. `standin rehearse` and `standin replay` need it. The packages
     /// go into target/package/without-simulator.
     #[arg(long, conflicts_with = "trial")]
     without_simulator: bool,

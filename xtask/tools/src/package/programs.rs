@@ -19,7 +19,8 @@ struct Recipe {
 const DAEMON: Recipe =
     Recipe { name: "standind", package: "standin-node", profile: "dist", flags: &[], directory: "usr/sbin" };
 
-/// Its libraries are the daemon's, and already optimised. Optimising the whole once more would take minutes.
+/// It shares the daemon's optimised libraries, but gets no link-time optimisation and only quick code generation.
+/// That saves minutes, and no failover waits for this program.
 const COMMAND: Recipe = Recipe { name: "standin", flags: &["-Copt-level=0"], directory: "usr/bin", ..DAEMON };
 
 const SIMULATOR: Recipe =
