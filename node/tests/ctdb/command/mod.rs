@@ -226,7 +226,7 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
         let file = cluster.base(0).join("standin.toml");
         std::fs::write(&file, &text).unwrap();
         let moved = |address: &str, from: &str, to: Option<&str>| json!({ "address": address, "from": from, "to": to, "new": false, "removed": to.is_none() });
-        let expected = json!({
+        let mut expected = json!({
             "version": 1,
             "nodes_added": [],
             "nodes_removed": [],
@@ -236,7 +236,13 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
             ],
             "needs_restart": null,
         });
-        assert_eq!(cluster.json(0, &format!("plan {}", file.display())), expected);
+        let plan = format!("plan {}", file.display());
+        let status = cluster.json(0, "status");
+        let leader = (0..3).find(|&node| status["nodes"][node]["leads"] == true).unwrap();
+        assert_eq!(cluster.json(leader, &plan), expected);
+        // Only the leader knows that the failback need not wait.
+        expected["moves"][0]["waits_for"] = json!("return-home-after");
+        assert_eq!(cluster.json((leader + 1) % 3, &plan), expected);
 
         cluster.kill(0);
         let check = format!("check {}", file.display());
