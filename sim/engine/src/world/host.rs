@@ -53,6 +53,9 @@ pub struct Host<M: Machine> {
     /// How often its guard has cleaned up after a daemon that died.
     #[doc(hidden, alias = "internal")]
     pub guard_cleanups: u32,
+    /// When its daemon last received what the dead daemon of each other host had left in a TCP connection.
+    #[doc(hidden, alias = "internal")]
+    pub received_from_dead: SortedMap<HostId, Moment>,
     /// Whether the daemon is started again once it has ended by itself.
     pub(super) returns: bool,
     pub(super) guard: Guard,
@@ -107,6 +110,7 @@ impl<M: Machine> Host<M> {
             lives: 0,
             power_losses: 0,
             guard_cleanups: 0,
+            received_from_dead: SortedMap::default(),
             returns: false,
             guard: Guard::default(),
             expires: false,

@@ -17,8 +17,6 @@ use crate::host;
 const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Beyond the usual reaction: when `nodes-wait` is overdue.
 const FILE_GRACE: Duration = Duration::from_millis(500);
-/// How long after a repair TCP's back-off can still hold old heartbeats back.
-const RETRANSMISSION_DELAY: Duration = Duration::from_secs(7);
 
 #[derive(Default)]
 pub(super) struct ListReports {
@@ -38,17 +36,22 @@ struct Host {
 }
 
 /// The part of a status that is wrong, if nothing has changed since `from`.
-fn wrong_status(seen: &Observer, at: HostId, status: &Status, from: Moment) -> Option<&'static str> {
+fn wrong_status(
+    seen: &Observer,
+    world: &World<impl Simulated>,
+    at: HostId,
+    status: &Status,
+    from: Moment,
+) -> Option<&'static str> {
     let (it, own, has_left) = (seen.hosts.get(at), seen.lists.of(at)?, seen.lists.get(at).has_left);
     let (has_lease, others) = (status.majority == Some(true), seen.hosts.running.without(at));
     let heard = others.filter(|other| seen.lists.sends_to(&seen.hosts, other, at, from));
-    // The kernel of a dead daemon may still retransmit its heartbeats, also if the link was repaired just before its death.
     let reachable = seen.hosts.everyone().without(at).filter(|other| {
         let (link, daemon) = (seen.hosts.link(at, other), seen.hosts.get(other).daemon);
-        let may_retransmit = link.since > daemon.since
-            || link.since > Moment::START && link.since + RETRANSMISSION_DELAY > from;
+        // The kernel of a dead daemon can still retransmit its heartbeats.
+        let is_heard = world.host(at).received_from_dead.get(&other).is_some_and(|last| *last > from);
         !link.was(Link::Severed, from)
-            && (daemon.value != Daemon::Down || link.value != Link::Clear || may_retransmit)
+            && (daemon.value != Daemon::Down || link.value != Link::Clear || is_heard)
     });
     let is_idle = |other| {
         seen.lists.of(other).is_some_and(|its| its.leased_at.is_none_or(|at| at < from))
@@ -201,7 +204,7 @@ impl Rule for ListReports {
         for at in steady.iter() {
             self.looked += 1;
             if let Some(what) =
-                host::status(world, at).and_then(|status| wrong_status(seen, at, &status, from))
+                host::status(world, at).and_then(|status| wrong_status(seen, world, at, &status, from))
             {
                 return Err(Violation::safety("quorum-status-is-true", format!("the status on {at} {what}")));
             }

@@ -143,11 +143,15 @@ impl<M: Machine> World<M> {
             way.heard = now;
         }
         let (owner, host) = (way.reader, way.to);
+        let sender = way.from;
         let is_fin = matches!(piece, Piece::Fin);
         match (owner, piece) {
             (Owner::Machine(link), Piece::Bytes(bytes)) => {
                 if let Err(bytes) = self.deliver_bytes(host, link, bytes) {
                     return self.lost(id, from, Piece::Bytes(bytes), again);
+                }
+                if self.hosts[sender.index()].process.is_none() {
+                    self.hosts[host.index()].received_from_dead.insert(sender, now);
                 }
             }
             (Owner::Gone, Piece::Fin) => self.end_gone(EndRef { conn: id, side: from }),
