@@ -212,7 +212,8 @@ impl<'l> Script<'l> {
         self.say(&format!("start {host}"));
     }
 
-    /// The edits that make a file name these nodes. A valid file names no other host as a witness, or as preferred.
+    /// The edits that make a file name these nodes. A valid file names no other host as a witness, or as preferred,
+    /// and limits no address to such hosts.
     pub(super) fn naming(&self, nodes: &[HostId]) -> Vec<String> {
         let mut nodes = nodes.to_vec();
         nodes.sort_unstable();
@@ -227,6 +228,10 @@ impl<'l> Script<'l> {
                 (!hosts.is_empty()).then(|| format!("{}@{}", one.address, joined(hosts, "+")))
             });
             edits.push(format!("prefer {}", joined(preferences, ",")));
+        }
+        let stays = |node: &IpAddr| self.layout.host_at(*node).is_some_and(|host| nodes.contains(&host));
+        if self.config().addresses.iter().any(|one| !one.nodes.is_empty() && !one.nodes.iter().any(stays)) {
+            edits.push("address-nodes none".into());
         }
         edits
     }

@@ -138,7 +138,12 @@ impl Lists {
     }
 
     pub(crate) fn notice(&mut self, host: HostId, notice: &Notice) {
-        self.hosts[host.index()].has_left |= matches!(notice, Notice::LeftCluster);
+        let it = &mut self.hosts[host.index()];
+        it.has_left |= matches!(notice, Notice::LeftCluster);
+        // A daemon that catches up on its inputs can give an address up again before it is next observed.
+        if matches!(notice, Notice::Acquiring { .. }) {
+            it.served_under = it.last;
+        }
     }
 
     fn follow_lease(&mut self, world: &World<impl Simulated>, hosts: &Hosts, host: HostId) -> bool {

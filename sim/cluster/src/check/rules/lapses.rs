@@ -53,6 +53,11 @@ fn is_static(file: &Config) -> bool {
         })
 }
 
+/// Whether `keep-connections` has passed after a stall of this length. The sockets are then destroyed, without their address.
+fn ends_connections(file: &Config, stall: Duration) -> bool {
+    file.keep_connections > Duration::ZERO && file.keep_connections <= stall
+}
+
 impl Stall {
     /// Whether the network has stalled and returned as a whole, and nothing else has happened to any node.
     fn is_harmless(&self, seen: &Observer, world: &World<impl Simulated>) -> bool {
@@ -64,6 +69,7 @@ impl Stall {
                 && it.stopping.is_none()
                 && it.loaded <= from
                 && is_static(&it.file)
+                && !ends_connections(&it.file, world.now().since(until))
                 && (seen.is_eligible(host, from) || it.file.witnesses.contains(&seen.layout.address(host)))
                 && seen.requests.is_steady(host, from)
                 && !seen.requests.was_moved(&addresses)

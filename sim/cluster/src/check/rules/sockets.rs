@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use standin_base::time::Duration;
-use standin_cluster::Notice;
+use standin_cluster::{Config, Notice};
 use standin_leases::lists::Lists;
 use standin_leases::message::Message;
 use standin_sim_engine::check::Violation;
@@ -108,15 +108,27 @@ fn has_own_reason(
 fn informant(
     seen: &Observer,
     world: &World<impl Simulated>,
-    host: HostId,
+    (address, host): (IpAddr, HostId),
     (successor, since): (HostId, Moment),
 ) -> Option<&'static str> {
     let voters = seen.membership.settled().filter(|_| seen.membership.has_never_changed())?;
     let steady = seen.hosts.steady(since);
     let heard_from = before(world.now(), REACTION)?;
-    if !seen.membership.is_one_cluster(since) || !voters.contains(host) || !voters.contains(successor) {
+    // A host that has lost its node list may have begun a cluster of its own.
+    let is_peer = seen.lists.of(host).is_some_and(|own| own.voters.contains(successor));
+    // A node remembers the holders only of the addresses in its file.
+    let remembers = |voter: HostId| {
+        let it = seen.hosts.get(voter);
+        let has = |file: &Config| file.addresses.iter().any(|one| one.address == address);
+        steady.contains(voter) && has(&it.file) && (it.loaded <= since || has(&it.previous_file))
+    };
+    if !seen.membership.is_one_cluster(since)
+        || !voters.contains(host)
+        || !voters.contains(successor)
+        || !is_peer
+    {
         None
-    } else if voters.len() > 2 && voters.without(host) & steady == voters.without(host) {
+    } else if voters.len() > 2 && voters.without(host).iter().all(remembers) {
         Some("a majority has permitted that")
     } else {
         let is_heard = steady.contains(successor)
@@ -180,7 +192,7 @@ impl Sockets {
         // With `keep-connections = "0s"` only a release destroys them, and a short lapse is none.
         let keeps = host::active_config(world, host).keep_connections > Duration::ZERO;
         if let Some(successor) = old.and_then(|old| old.successor).filter(|_| keeps)
-            && let Some(why) = informant(seen, world, host, successor)
+            && let Some(why) = informant(seen, world, key, successor)
         {
             let (other, since) = successor;
             let what = format!(
@@ -274,7 +286,7 @@ impl Sockets {
                 && seen.hosts.link(host, successor.0).was(Link::Clear, from)
                 && unclaimed.get(&(address, successor.0)).is_none_or(|until| *until <= from)
                 && is_believed(successor.0)
-                && informant(seen, world, host, successor).is_some()
+                && informant(seen, world, key, successor).is_some()
         });
         let time = host::active_config(world, host).keep_connections;
         let is_over =
