@@ -14,6 +14,7 @@ use super::services::Standing;
 use crate::api::service_types::ServiceState;
 use crate::changes::Changed;
 use crate::context::Context;
+use crate::health::criteria::Criteria;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
 use crate::shutdown::Shutdown;
@@ -101,6 +102,7 @@ impl Addresses {
         lists: &mut Lists,
         (moved, is_paused): (&BTreeSet<IpAddr>, bool),
         peers: &Peers,
+        criteria: &Criteria,
     ) -> BTreeSet<IpAddr> {
         let mut next = BTreeSet::new();
         let mut last = BTreeSet::new();
@@ -109,6 +111,10 @@ impl Addresses {
             let is_next = match standing {
                 Standing::Waiting => false,
                 Standing::Retrying => true,
+                Standing::Marked { .. } if self.is_only_failover(group, lists, peers, criteria) => continue,
+                Standing::Marked { since } => {
+                    !peers.iter().any(|(_, peer)| self.precedes(peer, group, since, false))
+                }
                 Standing::Due { since, has_just_failed } => {
                     !peers.iter().any(|(_, peer)| self.precedes(peer, group, since, has_just_failed))
                 }
@@ -135,6 +141,28 @@ impl Addresses {
         movable
     }
 
+    /// Whether there are peers whose service has not failed, and each is a last resort or has worse weighted checks than this node.
+    /// A failed start prevents a failback, but not such a failover.
+    fn is_only_failover(&self, group: &[IpAddr], own: &Lists, peers: &Peers, criteria: &Criteria) -> bool {
+        let Some(&first) = group.first() else { return false };
+        let mut is_needed = false;
+        for (_, peer) in peers.iter().filter(|(_, peer)| peer.leased) {
+            let retries = peer.details.as_ref().map_or(&[][..], |(details, _)| &details.retries);
+            if self.services.retries_of(first, retries).next().is_some() {
+                continue;
+            }
+            if peer.lists.offers.contains(&first) {
+                if !criteria.group_of(first).is_some_and(|it| it.has_fallen(&own.checks, &peer.lists.checks))
+                {
+                    return false;
+                }
+                is_needed = true;
+            }
+            is_needed |= peer.lists.failed.contains(&first);
+        }
+        is_needed
+    }
+
     /// Whether a peer goes before this node, whose retry has been due `since` then.
     fn precedes(&self, peer: &Peer, group: &[IpAddr], since: Instant, has_just_failed: bool) -> bool {
         if !peer.leased {
@@ -151,7 +179,7 @@ impl Addresses {
         // Standing back only at the holder's timeout would be too late: the leader learns of that at the same time.
         let mut services = details.into_iter().flat_map(|it| self.services.of_address(first, &it.services));
         let is_starting =
-            services.any(|one| one.state == ServiceState::Starting) || retries().any(|one| one.is_slow);
+            services.any(|one| one.state == ServiceState::Starting) || retries().any(|one| one.keeps_turn);
         is_holder && has_just_failed && is_starting
     }
 

@@ -273,7 +273,13 @@ impl OwnReport {
         addresses.withhold_unreachable(&mut lists, settings);
         addresses.withhold_refused_claims(&mut lists, settings);
         let is_paused = maintenance.is_paused();
-        self.movable = addresses.withhold_failed_services(now, &mut lists, (&self.pinned, is_paused), peers);
+        self.movable = addresses.withhold_failed_services(
+            now,
+            &mut lists,
+            (&self.pinned, is_paused),
+            peers,
+            health.criteria(),
+        );
         if self.state.stopping && settings.plants.has(Plant::StopReleasesAtOnce) {
             lists = Lists::default();
         } else if self.state.stopping {

@@ -120,8 +120,8 @@ pub(crate) struct Retry {
     pub(crate) is_check: bool,
     /// When its next start is due, in microseconds by the clock in that node's heartbeats.
     pub(crate) due: u64,
-    /// Its start has only taken too long, and may still finish.
-    pub(crate) is_slow: bool,
+    /// Its start has only taken too long and may still finish, or a second one is to follow.
+    pub(crate) keeps_turn: bool,
 }
 
 /// A stream to or from the reporting node that does not open, although heartbeats arrive.
@@ -310,7 +310,7 @@ layouts! {
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
         + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall }
     Stall { ended, length, tolerated }
-    Retry { name, is_check, due, is_slow }
+    Retry { name, is_check, due, keeps_turn }
     Remark { name, is_check, kind, detail }
     FailedHook { hook, address, problem, others }
     BlockedStream { from, to }

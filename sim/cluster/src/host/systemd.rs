@@ -31,7 +31,7 @@ const EVENTS: [(UnitEvent, &str); 7] = [
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum UnitEvent {
     Kill,
-    /// A unit that it wraps crashes. It stays active itself, so a start does nothing.
+    /// A unit that it wraps crashes. It stays active itself, and a start brings that part back.
     KillPart,
     /// Someone else starts it.
     Start,
@@ -213,9 +213,7 @@ pub(super) fn expect_address(world: &mut World<impl Simulated>, host: HostId) {
 pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, unit: String) -> (Duration, Done) {
     poll_guard(world, host);
     let (now, [takes, _], before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
-    if before.is_some_and(|run| run.has_lost_part && run.down.is_none()) {
-        return answer(world, host, &unit, COMMAND.0);
-    }
+    let before = before.filter(|run| !run.has_lost_part || run.down.is_some());
     if fails_to_start(world, host, &unit) {
         return (takes, Done::Command(CommandEnd::Exited(1), String::new()));
     }

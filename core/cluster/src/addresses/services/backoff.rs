@@ -50,6 +50,8 @@ pub(super) struct Member<'a> {
     pub(super) is_up: bool,
     /// It should be up, has failed, and is not being started again.
     pub(super) is_down: bool,
+    /// It has had only one start since its address arrived. What hooks prepare for it may not have been ready then.
+    pub(super) awaits_second_start: bool,
     /// It is not installed, or does not stop.
     pub(super) cannot_start: bool,
     pub(super) remark: Option<(RemarkKind, &'a String)>,

@@ -3,8 +3,9 @@
 //! | this node | list | so it gets or keeps the address |
 //! |---|---|---|
 //! | has no failure to report; or holds the address after a back-off, and has a failed start | `offers` | as usual |
+//! | has a failed start after its back-off, and the nodes without one are worse for other reasons | `offers` | as usual |
 //! | holds it, and is starting the service again | `failed` | unless a healthy node can serve |
-//! | does not hold it, its retry is due, and no other node's was due earlier | `failed` | if no healthy node can serve, and the holder is not starting |
+//! | does not hold it, its retry is due, and no other node's was due earlier | `failed` | if no healthy node can serve, and the holder has had its turn |
 //! | waits for its retry, or for its turn | `refused` | if no other node can serve at all |
 //!
 //! So failed nodes take turns, and none gets a failback. A leader needs only the lists, which earlier releases understand.
@@ -32,8 +33,10 @@ pub(in crate::addresses) enum Standing {
     Waiting,
     /// It holds the address, and the service is starting again or has only just recovered.
     Retrying,
-    /// It could try again `since` then. If a start `has_just_failed` here, it does not interrupt one on the holder, however slow.
+    /// It could try again `since` then. If a start `has_just_failed` here, it does not interrupt the holder's turn.
     Due { since: Instant, has_just_failed: bool },
+    /// The same after its back-off, when only a failed start is remembered.
+    Marked { since: Instant },
 }
 
 /// A member's line among the stored failed starts.
@@ -75,7 +78,8 @@ impl Services {
     fn standing(&self, now: Instant, group: &Group, is_moved: impl Fn() -> bool) -> Option<Standing> {
         let retry = self.members_of(group).filter_map(Member::retry).max()?;
         let is_here = self.is_here(group);
-        if !self.members_of(group).any(Member::has_failed) && (is_here || is_moved()) {
+        let has_failed = self.members_of(group).any(Member::has_failed);
+        if !has_failed && (is_here || is_moved()) {
             return None;
         }
         let is_down = self.members_of(group).any(|one| one.is_down || one.cannot_start);
@@ -83,6 +87,8 @@ impl Services {
             Standing::Waiting
         } else if is_here {
             Standing::Retrying
+        } else if now >= retry && !has_failed {
+            Standing::Marked { since: retry }
         } else if now >= retry {
             let has_just_failed =
                 self.members_of(group).any(|one| one.has_failed() && one.backoff.failed_start.is_some());
@@ -113,7 +119,9 @@ impl Services {
 
     /// Whether this node's offers depend on whose turn it is.
     pub(crate) fn awaits_turn(&self) -> bool {
-        self.standings.iter().any(|standing| matches!(standing, Some(Standing::Due { .. })))
+        self.standings
+            .iter()
+            .any(|standing| matches!(standing, Some(Standing::Due { .. } | Standing::Marked { .. })))
     }
 
     /// Whether a `move` may try the service of an address here, whatever has happened before.
@@ -195,7 +203,7 @@ impl Services {
                 due: one.retry()?.0,
                 name: one.name.into(),
                 is_check: one.is_check,
-                is_slow: one.backoff.is_slow,
+                keeps_turn: one.backoff.is_slow || one.awaits_second_start,
             })
         };
         if self.forgets_failed_starts { Vec::new() } else { self.members().filter_map(retry).collect() }

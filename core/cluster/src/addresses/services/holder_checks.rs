@@ -124,6 +124,7 @@ impl HolderChecks {
             backoff: &check.backoff,
             is_up: check.status.up == Some(true),
             is_down: check.status.up == Some(false),
+            awaits_second_start: false,
             cannot_start: false,
             remark: check.cannot_run.as_ref().map(|why| (RemarkKind::CannotRun, why)),
         })

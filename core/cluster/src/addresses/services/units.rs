@@ -78,9 +78,9 @@ struct Unit {
     stop_timeout: Duration,
     backoff: Backoff,
     stop_problem: Option<String>,
-    /// It has failed, but not all of it is down. `systemctl start` may then do nothing, so a stop comes first.
+    /// How often it has been started since its address arrived.
     #[cfg_attr(feature = "serde", serde(default))]
-    needs_stop: bool,
+    starts: u32,
     /// Its start has outlasted `start-timeout`, and may still go on.
     #[cfg_attr(feature = "serde", serde(default))]
     is_overdue: bool,
@@ -242,15 +242,11 @@ impl Unit {
             backoff: &self.backoff,
             is_up,
             is_down: self.is_overdue || matches!(self.phase, Phase::Failed { .. }),
+            awaits_second_start: self.starts == 1 && self.backoff.failed_start.is_some() && !is_up,
             cannot_start: self.stop_problem.is_some()
                 || self.is_unavailable && self.backoff.problem.is_some(),
             remark: if is_up { self.remark.as_ref().map(|(kind, detail)| (*kind, detail)) } else { None },
         }
-    }
-
-    /// Whether it has failed, and its next start is due.
-    fn is_retry_due(&self, now: Instant) -> bool {
-        matches!(self.phase, Phase::Failed { retry } if now >= retry)
     }
 }
 
@@ -288,15 +284,14 @@ impl Units {
         for (name, unit) in &mut self.all {
             unit.is_wanted = demand.wanted.contains(name);
             if !unit.is_wanted {
-                (unit.needs_stop, unit.is_overdue) = (false, false);
-                unit.request_stop(cx);
-            } else if unit.needs_stop && unit.is_retry_due(cx.now) && !self.is_paused {
+                unit.starts = 0;
+                unit.is_overdue = false;
                 unit.request_stop(cx);
             }
             if matches!(unit.phase, Phase::Stopping(limit) if cx.now >= limit) {
                 unit.stop_failed(cx, name, OVERDUE.into());
             }
-            let is_down = unit.needs_stop || matches!(unit.phase, Phase::Starting | Phase::Failed { .. });
+            let is_down = matches!(unit.phase, Phase::Starting | Phase::Failed { .. });
             due = due.min(unit.backoff.poll(cx.now, is_down));
         }
         self.stop_next(cx, demand.is_exiting);
@@ -320,12 +315,12 @@ impl Units {
                 }
             } else if unit.phase != Phase::Stopped {
                 continue;
-            } else if !unit.needs_stop {
+            } else {
                 // After a failure it keeps its place, since the later units still run.
                 self.last_rank += 1;
                 unit.rank = self.last_rank;
             }
-            unit.needs_stop = false;
+            unit.starts = unit.starts.saturating_add(1);
             unit.backoff.is_on_trial = true;
             let job = cx.start(Purpose::Unit(name.clone()), Job::StartUnit(name.clone()));
             (unit.phase, unit.job) = (Phase::Starting, Some(job));
@@ -398,7 +393,6 @@ impl Units {
                 continue;
             }
             let state = states.remove(name).map(|report| unit.take_report(cx.now, report));
-            let is_partly_down = state.as_ref().map(|state| matches!(state, State::Failing(_)));
             match (unit.phase, state) {
                 (Phase::Starting, state) => unit.judge_start(cx, name, state, self.may_mark),
                 (Phase::Stopping(_), state) => unit.judge_stop(cx, name, state.as_ref()),
@@ -417,7 +411,6 @@ impl Units {
                 }
                 (Phase::Failed { .. }, Some(State::Active(restarts))) if self.is_paused => {
                     unit.run(cx, name, restarts);
-                    unit.needs_stop = false;
                     unit.backoff.reset(cx.now);
                 }
                 (_, Some(state)) => {
@@ -425,9 +418,6 @@ impl Units {
                         unit.fail(cx, name, problem, self.may_mark);
                     }
                 }
-            }
-            if let (Phase::Failed { .. }, Some(is_partly_down)) = (unit.phase, is_partly_down) {
-                unit.needs_stop = is_partly_down;
             }
         }
     }
