@@ -54,6 +54,11 @@ fn has_no_process(unit: &Shown) -> bool {
     unit.id().ends_with(".target") || unit.get("Type") == "oneshot"
 }
 
+/// Whether it has the shape of an init script. With another `Type`, `RemainAfterExit` marks a script that is meant to end.
+fn stays_active(unit: &Shown) -> bool {
+    unit.get("Type") == "forking" && unit.get("RemainAfterExit") == "yes"
+}
+
 fn is_wrapper(unit: &Shown) -> bool {
     let does_own_work = !unit.get("ExecStop").is_empty() && !required_parts(unit).is_empty();
     (has_no_process(unit) || unit.get("SubState") == "exited") && !does_own_work
@@ -101,11 +106,17 @@ impl<'a> Service<'a> {
         self.counting().chain(self.ignored.iter().copied())
     }
 
+    /// The parts that count while the unit is not active. A required part that merely runs may be serving other units.
+    fn leftovers(&self) -> Vec<&'a Shown> {
+        let wanted: BTreeSet<String> = self.members().flat_map(wanted_parts).collect();
+        let is_settled = |part: &Shown| matches!(part.state(), UnitState::Active(_)) && !part.has_job();
+        self.members().skip(1).filter(|part| wanted.contains(&part.name) || !is_settled(part)).collect()
+    }
+
     /// Its state. `has_run` tells whether a unit has had processes since its start.
     pub(super) fn state(&self, has_run: impl Fn(&Shown) -> bool) -> UnitState {
         let is_active = matches!(self.unit.state(), UnitState::Active(_));
-        let parts: Vec<&Shown> =
-            if is_active { self.watched.clone() } else { self.members().skip(1).collect() };
+        let parts = if is_active { self.watched.clone() } else { self.leftovers() };
         let state = combined(self.unit, &parts);
         if let UnitState::Active(restarts) = state
             && let Some((remark, part)) = self.remark(has_run)
@@ -124,7 +135,8 @@ impl<'a> Service<'a> {
     }
 
     fn remark(&self, has_run: impl Fn(&Shown) -> bool) -> Option<(RemarkKind, &'a Shown)> {
-        let exited = self.counting().find(|one| one.get("SubState") == "exited" && has_run(one));
+        let exited =
+            self.counting().find(|one| stays_active(one) && one.get("SubState") == "exited" && has_run(one));
         let failed = self.ignored.iter().copied().find(|part| part.has_failed());
         exited.map(|one| (RemarkKind::Exited, one)).or(failed.map(|part| (RemarkKind::PartFailed, part)))
     }
@@ -135,7 +147,7 @@ impl<'a> Service<'a> {
         let lacks_main_process = |one: &&Shown| {
             one.get("Type") == "forking" && one.get("GuessMainPID") == "no" && one.get("PIDFile").is_empty()
         };
-        if let Some(one) = with_processes().find(|one| one.get("RemainAfterExit") == "yes") {
+        if let Some(one) = with_processes().find(|one| stays_active(one)) {
             Some(BlindSpot::StaysActive(one.id()))
         } else if let Some(one) = with_processes().find(lacks_main_process) {
             Some(BlindSpot::NoMainProcess(one.id()))

@@ -6,6 +6,7 @@ const DAEMON: &str = "Type=notify";
 const INIT_SCRIPT: &str = "Type=forking GuessMainPID=no RemainAfterExit=yes";
 const NO_MAIN_PROCESS: &str = "Type=forking GuessMainPID=no";
 const KERNEL_ONLY: &str = "Type=oneshot RemainAfterExit=yes ExecStop=down";
+const SETUP_SCRIPT: &str = "Type=simple RemainAfterExit=yes";
 const WRAPPER: &str = "Type=oneshot RemainAfterExit=yes Wants=part.service ConsistsOf=part.service";
 const TARGET: &str = "Id=app.target Wants=part.service ConsistsOf=part.service";
 const WITH_HELPER: &str = "Type=notify Wants=part.service ConsistsOf=part.service";
@@ -28,7 +29,7 @@ fn answers(unit: &str, part: &str) -> Answers {
 }
 
 fn verdict(unit: &str, part: &str) -> String {
-    let has_run = |one: &Shown| one.get("Type") == "forking";
+    let has_run = |one: &Shown| one.get("Type") != "oneshot";
     match Service::of("app.service", &answers(unit, part)).unwrap().state(has_run) {
         UnitState::Active(0) => "alive".into(),
         UnitState::Active(restarts) => format!("restarted {restarts}"),
@@ -51,6 +52,7 @@ fn each_shape_is_judged_by_its_unit_and_its_watched_parts() {
         (INIT_SCRIPT, RUNNING, STOPPED, "alive"),
         (INIT_SCRIPT, EXITED, STOPPED, "alive, Exited app.service"),
         (KERNEL_ONLY, EXITED, STOPPED, "alive"),
+        (SETUP_SCRIPT, EXITED, STOPPED, "alive"),
         (WRAPPER, EXITED, RUNNING, "alive"),
         (WRAPPER, EXITED, "ActiveState=active NRestarts=2", "restarted 2"),
         (WRAPPER, EXITED, CRASHED, "dead"),
@@ -70,6 +72,8 @@ fn each_shape_is_judged_by_its_unit_and_its_watched_parts() {
         (WITH_HELPER, RUNNING, "ActiveState=activating Job=7", "alive"),
         (WITH_HELPER, STOPPED, "ActiveState=deactivating Job=7", "changing"),
         (WITH_REQUIRED, RUNNING, CRASHED, "dead"),
+        (WITH_REQUIRED, STOPPED, RUNNING, "down"),
+        (WITH_REQUIRED, STOPPED, "ActiveState=active Job=7", "changing"),
         (WITH_DEPENDENCY, RUNNING, CRASHED, "alive"),
         (NFS, EXITED, RUNNING, "alive, PartFailed optional.service"),
         (NFS, EXITED, CRASHED, "dead"),
@@ -104,6 +108,7 @@ fn the_shapes_whose_death_is_invisible_are_named_before_they_run() {
         (TARGET, DAEMON, None),
         (WITH_HELPER, INIT_SCRIPT, None),
         (SOCKET, DAEMON, None),
+        (SETUP_SCRIPT, DAEMON, None),
         (INIT_SCRIPT, DAEMON, Some(BlindSpot::StaysActive("app.service"))),
         (WRAPPER, NO_MAIN_PROCESS, Some(BlindSpot::NoMainProcess("part.service"))),
         (NFS, DAEMON, Some(BlindSpot::NoProcess("app.service"))),
