@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::extras::{Access, Extras};
+use super::extras::{Access, Extras, for_host};
 use super::files::Files;
 use super::protocol::{Record, Script, Scripts};
 use super::survey::Survey;
@@ -83,8 +83,9 @@ impl Copies {
                 }
                 continue;
             };
-            copies.extras.insert(*node, wanted.clone());
-            copies.compare_modes(*node, &wanted.access, &existing.access);
+            let access = for_host(&wanted.access, &existing.access);
+            copies.compare_modes(*node, &access, &existing.access);
+            copies.extras.insert(*node, Extras { access, ..wanted.clone() });
             let texts: BTreeMap<_, _> = host.on_disk.named().collect();
             for (name, text) in files.named() {
                 if texts.get(&name) == Some(&text) && existing.bytes(&name, text) != wanted.bytes(&name, text)
@@ -169,9 +170,16 @@ impl Copies {
                 }
             };
             is_shared = true;
+            let mut access = for_host(&access, &host.access);
+            if difference.is_none()
+                && let Some((wanted, existing)) = access.get_mut(&name).zip(host.access.get(&name))
+            {
+                // No trial runs an unchanged script, so whoever can run it must still be able to.
+                wanted.mode |= existing.mode;
+            }
             self.compare_modes(*node, &access, &host.access);
             let extras = self.extras.entry(*node).or_default();
-            extras.access.extend(access.clone());
+            extras.access.extend(access);
             if let Some(difference) = difference {
                 extras.scripts.insert(name, ours);
                 self.note(*node, difference);
@@ -214,6 +222,26 @@ mod tests {
                 .map(|(at, _)| at)
                 .collect(),
         )
+    }
+
+    #[test]
+    fn an_unchanged_script_loses_no_right() {
+        let nodes = [1, 2].map(|number| IpAddr::from([10, 0, 0, number]));
+        let host = HostState { extras: Some(Extras::default()), ..HostState::default() };
+        let survey = Survey { local: nodes[0], hosts: nodes.map(|node| (node, host.clone())).into() };
+        let scripts = |mode| Scripts {
+            found: [(NAME.into(), Script { bytes: Some(Vec::new()), record: Record::Unchanged })].into(),
+            access: [(NAME.into(), Access::with_mode(mode))].into(),
+        };
+        for (own, theirs, expected) in [(0o644, 0o755, 0o755), (0o700, 0o755, 0o755), (0o755, 0o644, 0o755)] {
+            let all = [(nodes[0], scripts(own)), (nodes[1], scripts(theirs))].into();
+            let copies = Copies::new((&Files::default(), &Extras::default()), &survey, &all);
+            assert_eq!(
+                copies.extras[&nodes[1]].access[NAME].narrowed(theirs),
+                expected,
+                "{own:o} over {theirs:o}"
+            );
+        }
     }
 
     #[test]

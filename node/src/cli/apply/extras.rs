@@ -95,6 +95,27 @@ pub(super) fn protect_hidden(all: &mut BTreeMap<String, Access>, main: &Path) {
     }
 }
 
+/// The `wanted` modes for a host that has the `existing` ones. Its directories stay as they are, since its checks may run as other
+/// users. A file that only a private directory protects gets a private mode instead.
+pub(super) fn for_host(
+    wanted: &BTreeMap<String, Access>,
+    existing: &BTreeMap<String, Access>,
+) -> BTreeMap<String, Access> {
+    let mut all = wanted.clone();
+    for (directory, access) in wanted.iter().filter(|(_, access)| access.is_directory) {
+        let Some(theirs) = existing.get(directory) else { continue };
+        all.remove(directory);
+        // The rights of those who can enter it only there.
+        let exposed = (theirs.mode & !access.mode & 0o011) * 0o7;
+        for (name, inside) in &mut all {
+            if directory == TOP || Path::new(name).starts_with(directory) {
+                inside.mode &= !exposed;
+            }
+        }
+    }
+    all
+}
+
 impl Extras {
     /// Those of a daemon's files.
     pub(super) fn read(files: &Files, main: &Path) -> Self {
@@ -175,6 +196,22 @@ mod tests {
             let access = Access { is_directory, ..Access::with_mode(wanted) };
             assert_eq!(access.narrowed(existing), expected, "{wanted:o} over {existing:o}");
         }
+    }
+
+    #[test]
+    fn an_existing_directory_stays_and_its_files_become_private_instead() {
+        let directory = |mode| Access { is_directory: true, ..Access::with_mode(mode) };
+        let modes = |wanted, existing: Option<u32>| {
+            let wanted = [("standin.d", directory(wanted)), ("standin.d/db.toml", Access::with_mode(0o644))];
+            let existing = existing.map(|mode| ("standin.d".to_owned(), directory(mode)));
+            let all =
+                for_host(&wanted.map(|(name, it)| (name.into(), it)).into(), &existing.into_iter().collect());
+            Vec::from_iter(all.values().map(|access| access.mode))
+        };
+        assert_eq!(modes(0o700, None), [0o700, 0o644]);
+        assert_eq!(modes(0o700, Some(0o700)), [0o644]);
+        assert_eq!(modes(0o700, Some(0o755)), [0o600]);
+        assert_eq!(modes(0o750, Some(0o755)), [0o640]);
     }
 
     #[test]

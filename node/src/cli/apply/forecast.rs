@@ -166,12 +166,13 @@ impl Forecast {
             }
             return;
         };
-        // Otherwise the file may start the service, and the reload judges the check.
+        // Otherwise the file may start the service, with any address of this host, and the reload judges the check.
         let active = active_config(host);
         let is_running = active.is_some_and(|active| {
-            let is_same = |old: &&standin_core::cluster::AddressConfig| old.address == held.address;
-            active.hooks == config.hooks
-                && active.addresses.iter().find(is_same).is_some_and(|old| old.units == held.units)
+            let units: BTreeMap<_, _> =
+                active.addresses.iter().map(|old| (old.address, &old.units)).collect();
+            let mut here = config.addresses.iter().filter(|one| now.get(&one.address) == Some(&Some(node)));
+            active.hooks == config.hooks && here.all(|one| units.get(&one.address) == Some(&&one.units))
         });
         match check.up {
             Some(true) => {}
