@@ -144,7 +144,8 @@ pub(super) fn restore_options(
 
 /// The `held` addresses of a subnet whose primary address is one of them, although the host has its own there. The primary
 /// one is the source of outgoing connections. All have to be added anew, or the next of them would take its place.
-/// None while masqueraded connections use one of them: the kernel forgets those when their address is deleted.
+/// None while masqueraded connections use one of them, unless the host's own has been the primary one before: the kernel forgets
+/// those when their address is deleted.
 fn ahead_of_own_address<'a>(
     kernel: &mut Kernel,
     held: &'a [Placed],
@@ -153,12 +154,13 @@ fn ahead_of_own_address<'a>(
     if kernel.translation_seen.is_some_and(|at| at.elapsed() < TRANSLATIONS_EVERY) {
         return Vec::new();
     }
-    let secondaries = kernel
-        .state
-        .addresses
-        .iter()
-        .filter(|(key, message)| !floating.contains(&key.1) && is_secondary(message));
-    for (&(index, own, bits, _), _) in secondaries {
+    let of_host =
+        kernel.state.addresses.iter().filter(|(key, _)| key.1.is_ipv4() && !floating.contains(&key.1));
+    for (&(index, own, bits, _), message) in of_host {
+        if !is_secondary(message) {
+            kernel.former_primaries.insert(own);
+            continue;
+        }
         let Some(link) = kernel.state.links.get(&index) else { continue };
         let is_beside = |at: &&Placed| {
             (&at.interface, at.prefix) == (&link.name, bits)
@@ -174,7 +176,7 @@ fn ahead_of_own_address<'a>(
         if !try_to_promote_secondaries(index) {
             continue;
         }
-        if !conntrack::is_any_a_translated_source(&addresses) {
+        if kernel.former_primaries.contains(&own) || !conntrack::is_any_a_translated_source(&addresses) {
             return beside;
         }
         if kernel.translation_seen.replace(Instant::now()).is_none() {

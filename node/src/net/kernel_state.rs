@@ -78,6 +78,8 @@ pub(crate) struct Kernel {
     pub(super) labels: BTreeMap<IpAddr, String>,
     /// When translated connections last kept addresses from being reordered.
     pub(super) translation_seen: Option<std::time::Instant>,
+    /// The host's own IPv4 addresses that have been the first of their subnet.
+    pub(super) former_primaries: BTreeSet<IpAddr>,
 }
 
 impl Kernel {
@@ -96,6 +98,7 @@ impl Kernel {
             fence: None,
             labels: BTreeMap::new(),
             translation_seen: None,
+            former_primaries: BTreeSet::new(),
         })
     }
 

@@ -63,6 +63,27 @@ fn the_hosts_own_address_ends_up_primary_and_its_loss_moves_the_floating_one() {
 }
 
 #[test]
+fn a_returning_own_address_becomes_the_source_again_beside_masqueraded_connections() {
+    let Some(it) = pair("masqueraded", |bed| bed.add_router().unwrap()) else { return };
+    let table =
+        "table ip nat { chain out { type nat hook postrouting priority 100; oifname eth1 masquerade; }; }";
+    shell(&it.bed, 0, &format!("nft '{table}'; ip address add 172.17.0.1/32 dev lo"));
+    // Longer than the interval in which the daemon looks at the addresses.
+    sleep(Duration::from_secs(3));
+    let own = own();
+    let ping = format!("ping -q -c 1 -W 1 -I 172.17.0.1 {GATEWAY} >/dev/null || true");
+    shell(
+        &it.bed,
+        0,
+        &format!(
+            "sysctl -qw net.ipv4.conf.eth1.promote_secondaries=1; ip address del {own} dev eth1
+             ({ping}) & sleep 0.1; ip address add {own} dev eth1; ip route replace default via {GATEWAY}"
+        ),
+    );
+    wait_for_own_source(&it.bed);
+}
+
+#[test]
 fn a_link_that_returns_without_the_default_route_is_the_last_resort() {
     let Some(it) = pair("lost-route", |bed| bed.add_router().unwrap()) else { return };
     // A router's advertisement restores only the route of IPv6.
