@@ -19,7 +19,7 @@ use crate::api::config::{AddressConfig, HookConfig};
 use crate::api::host::Job;
 use crate::context::{Context, Purpose};
 use crate::quorum::Quorum;
-use crate::reachability::default_route::Found;
+use crate::reachability::default_route::{Found, has_commands};
 use crate::reachability::gateway::Need;
 use crate::reachability::gateway_choice::{Floating, Question, Role};
 use crate::reachability::gateway_reports::{self, Finding, LinkId, Report};
@@ -74,8 +74,7 @@ pub(crate) struct Reachability {
 
 impl Reachability {
     pub(crate) fn configure(&mut self, hooks: &HookConfig, served: &[&AddressConfig]) {
-        let has_hooks = hooks.address_up.is_some() || !hooks.own_up.is_empty();
-        self.has_commands = has_hooks || served.iter().any(|one| !one.units.is_empty());
+        self.has_commands = has_commands(hooks, served.iter().copied());
         self.ids.clear();
         self.told = None;
         self.floating.clear();
@@ -263,14 +262,15 @@ impl Beacons {
             neighbours.follow(link);
             let is_apart = overdue.is_some_and(|at| now >= leases.apart_at() && !link.is_mutual(now, at));
             link.gateway.follow_partner(now, is_apart, both_hold);
-            let is_isolated = link.gateway.is_silent() && partner.is_some_and(|(_, peer)| !peer.up);
+            let is_isolated = link.gateway.suggests_isolation() && partner.is_some_and(|(_, peer)| !peer.up);
             if is_apart && is_isolated && !link.probation.is_running() {
                 link.probation = Probation::Pending;
             }
         }
         if overdue.is_some() && partner.is_some_and(|(_, peer)| !peer.has_stopped()) {
             for one in parts.local.interfaces() {
-                if !one.up || self.links.get(&one.name).is_some_and(|link| link.gateway.is_silent()) {
+                if !one.up || self.links.get(&one.name).is_some_and(|link| link.gateway.suggests_isolation())
+                {
                     self.reachability.isolated.insert(one.name, now);
                 }
             }
@@ -301,11 +301,21 @@ impl Beacons {
         cx.start(Purpose::ProbeGateway(link.name.clone()), job);
     }
 
-    /// Takes in a listing that follows a change of the link's addresses. A default route may have come later than its address.
-    pub(crate) fn routes_listed(&mut self, now: Instant, interface: &str, routes: &LinkRoutes) {
-        if let Some(link) = self.links.get_mut(interface)
-            && link.default_route.is_news(routes)
-        {
+    /// Takes in a listing that follows a start, or a change of the link's addresses. A default route may have come later than its address.
+    pub(crate) fn routes_listed(
+        &mut self,
+        now: Instant,
+        interface: &str,
+        routes: &LinkRoutes,
+        parts: &Parts<'_>,
+    ) {
+        let Some(link) = self.links.get_mut(interface) else { return };
+        // A daemon can acquire an address before its first probe.
+        let is_bare = parts.local.has_own_address(interface) && !self.reachability.have_commands_run(parts);
+        if is_bare && routes.default_gateways.is_empty() {
+            link.default_route.note_absence();
+        }
+        if link.default_route.is_news(routes) {
             link.default_route.doubt();
             link.gateway.outdate(now);
         }
@@ -360,6 +370,7 @@ impl Beacons {
         }
         let Some(link) = self.links.get_mut(interface) else { return };
         link.follow_host(parts.local);
+        link.gateway.is_configured = is_configured;
         if matches!(result, GatewayProbe::Silent | GatewayProbe::OtherSilent) {
             link.unanswered = link.unanswered.wrapping_add(1);
         }

@@ -326,7 +326,7 @@ impl Node {
             (Purpose::ListRoutes(interface), Done::LinkRoutes(routes)) => {
                 if let Some(routes) = routes {
                     self.addresses.routes_listed(cx, &interface, &routes);
-                    self.beacons.routes_listed(cx.now, &interface, &routes);
+                    self.beacons.routes_listed(cx.now, &interface, &routes, &beacon_parts!(self));
                 }
             }
             (Purpose::ProbeGateway(interface), Done::LinkRoutes(routes)) => {

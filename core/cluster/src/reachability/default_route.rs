@@ -6,6 +6,15 @@
 use standin_base::time::Instant;
 
 use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
+use crate::api::config::{AddressConfig, HookConfig};
+
+/// Whether any hook or unit runs when one of these addresses arrives. It may add a default route.
+pub(crate) fn has_commands<'a>(
+    hooks: &HookConfig,
+    mut served: impl Iterator<Item = &'a AddressConfig>,
+) -> bool {
+    hooks.address_up.is_some() || !hooks.own_up.is_empty() || served.any(|one| !one.units.is_empty())
+}
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
@@ -70,11 +79,16 @@ impl DefaultRoute {
             self.is_expected |= !is_holders;
             self.was_absent = is_holders;
         } else if found.has_own_address && !found.may_be_by_commands {
-            self.was_absent = !self.is_expected;
+            self.note_absence();
         }
         if !self.is_expected || !matches!(result, GatewayProbe::NoDefaultRoute) {
             self.checked = Some(asked);
         }
+    }
+
+    /// The host has its own address and no default gateway, and no hook or unit has run.
+    pub(crate) const fn note_absence(&mut self) {
+        self.was_absent = !self.is_expected;
     }
 
     pub(crate) const fn is_expected(&self) -> bool {

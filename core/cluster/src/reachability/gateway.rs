@@ -82,6 +82,8 @@ pub(crate) struct Gateway {
     /// When the partner was last out of reach.
     apart_at: Instant,
     is_muted: bool,
+    /// Only an address's `routes` name it. Its silence alone does not make this node count as isolated.
+    pub(crate) is_configured: bool,
 }
 
 impl Gateway {
@@ -205,7 +207,7 @@ impl Gateway {
             let is_silent = now < self.silent_until;
             self.apart_at = now;
             self.while_apart = if is_silent { Finding::Silent } else { self.finding() };
-            self.is_muted = is_silent && now.since(self.failing_since) < MUTED_MAX;
+            self.is_muted = is_silent && !self.is_configured && now.since(self.failing_since) < MUTED_MAX;
         } else if self.while_apart != Finding::Unknown
             && now.since(self.apart_at) >= COMPARES_WITHIN
             && !both_hold()
@@ -251,6 +253,11 @@ impl Gateway {
     /// Whether more than a single probe of the default gateway was lost.
     pub(crate) fn is_silent(&self) -> bool {
         self.last == Some(GatewayProbe::Silent) && self.failures > 1
+    }
+
+    /// Whether a node that also misses its partner may be the one that is cut off.
+    pub(crate) fn suggests_isolation(&self) -> bool {
+        self.is_silent() && !self.is_configured
     }
 
     /// Whether the default gateway has not been probed, or has not answered.

@@ -9,7 +9,7 @@
 //! | The default route is gone after a change of its link ([`default_route`]), and a peer reaches the gateway | lost route | last resort for that interface's groups; IPv6 only if its route has gone too | the route's return; a restart |
 //! | Five probes of the [`gateway`] fail, and between two of them a peer that is missed on the link gets an answer | cut off | last resort for that interface's groups | an answer of the gateway, or of that peer |
 //! | Pings show that this node is on the smaller side of its link, and no next hop answers (`beacons/dead_ports.rs`) | cut off | the same | a reply, or an answer of a next hop |
-//! | The gateway is silent while a pair is apart | isolated | announces again only after 3 and 10 s, and resets nobody; the partner keeps what both hold | their reunion, an answer, or a minute |
+//! | The default gateway is silent while a pair is apart | isolated | announces again only after 3 and 10 s, and resets nobody; the partner keeps what both hold | their reunion, an answer, or a minute |
 //! | The daemon has started, or a link works again (`beacons/probation.rs`) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
 //!
 //! [`gateway_choice`] says whom a probe asks, [`relay`] passes reports on, and [`withholding`] applies the verdicts to this node's

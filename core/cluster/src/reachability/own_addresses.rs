@@ -78,6 +78,9 @@ pub(crate) struct OwnAddresses {
     /// The interfaces that have a link but lack an expected one, with its family, and from when on that counts.
     #[cfg_attr(feature = "serde", serde(default, with = "standin_leases::serde_as::pairs"))]
     lacking: BTreeMap<(String, bool), Instant>,
+    /// The same with or without a link, each with whether the address went while the link was down.
+    #[cfg_attr(feature = "serde", serde(default, with = "standin_leases::serde_as::pairs"))]
+    missing: BTreeMap<(String, bool), bool>,
     due: Option<Instant>,
     /// The interfaces and families of which the host has an address now.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -147,6 +150,14 @@ impl OwnAddresses {
             }
         }
         self.lacking.clone_from(&before.lacking);
+        self.missing.clone_from(&before.missing);
+    }
+
+    /// Has the routes of all interfaces with an own address listed.
+    pub(crate) fn list_routes(&mut self, now: Instant) {
+        if let Some(listings) = &mut self.listings {
+            listings.extend(self.present.iter().map(|(name, _)| (now, name.clone())));
+        }
     }
 
     /// An interface whose routes are to be listed now.
@@ -164,7 +175,10 @@ impl OwnAddresses {
         for (&address, &bits) in &routes.addresses {
             let family = self.served.get(&(interface.into(), Reach::Family(address.is_ipv6())));
             let is_first = family.is_some_and(Vec::is_empty);
-            let has_next_hop = routes.next_hops.iter().any(|hop| is_in_network(*hop, address, bits));
+            // The gateway of a /32, as from a cloud's DHCP server, is outside its subnet.
+            let is_single = address.is_ipv4() && bits == 32;
+            let is_near = |hop: &IpAddr| is_in_network(*hop, address, bits) || is_single && hop.is_ipv4();
+            let has_next_hop = routes.next_hops.iter().any(is_near);
             let is_lasting = has_next_hop || self.unconfirmed.contains(&address);
             if is_first && is_lasting && !routes.autoconfigured.contains(&address) {
                 self.counted.insert(address);
@@ -194,7 +208,7 @@ impl OwnAddresses {
         }
         self.present = present;
         let counting: BTreeSet<IpAddr> = own.iter().filter(|one| self.counts(one)).map(|one| one.0).collect();
-        let mut lacking = Vec::new();
+        let mut missing = BTreeMap::new();
         for ((name, reach), known) in &mut self.served {
             let there =
                 || own.iter().filter(|(address, on, _)| on == name && address.is_ipv6() == reach.is_ipv6());
@@ -206,18 +220,30 @@ impl OwnAddresses {
                 known.clear();
             } else if matches!(reach, Reach::Family(_)) && there().next().is_some() {
                 // A new address has replaced the expected one, and may not have its route yet.
-            } else if !known.is_empty() && is_up(name) {
-                lacking.push((name.clone(), reach.is_ipv6()));
+            } else if !known.is_empty() {
+                let key = (name.clone(), reach.is_ipv6());
+                let went_with_link = self.missing.get(&key).copied().unwrap_or_else(|| !is_up(name));
+                missing.insert(key, went_with_link);
             }
         }
+        self.missing = missing;
+        let lacking = self.missing.keys().filter(|(name, _)| is_up(name));
         let counts_from = |key| self.lacking.get(key).copied().unwrap_or(now + GRACE);
-        self.lacking = lacking.iter().map(|key| (key.clone(), counts_from(key))).collect();
+        self.lacking = lacking.map(|key| (key.clone(), counts_from(key))).collect();
         self.due = self.lacking.values().copied().filter(|at| now < *at).min();
     }
 
     /// The interfaces that have lost an address, each with whether that was of IPv6.
     pub(crate) fn lost(&self, now: Instant) -> impl Iterator<Item = &(String, bool)> {
         self.lacking.iter().filter(move |(_, from)| now >= **from).map(|(key, _)| key)
+    }
+
+    /// Whether the loss of an address leaves the other family usable. A link that goes down takes the routes of both along, and
+    /// without an own address of the other family, nothing shows that it has kept its routes.
+    pub(crate) fn spares_other_family(&self, interface: &str, is_ipv6: bool) -> bool {
+        self.is_dual_stack(interface)
+            && self.present.contains(&(interface.into(), !is_ipv6))
+            && self.missing.get(&(interface.into(), is_ipv6)) == Some(&false)
     }
 
     /// Whether addresses of both families may float on an interface.
@@ -282,6 +308,27 @@ mod tests {
     fn after_change(before: &[&str], after: &[&str]) -> (bool, bool) {
         let mut own = started_with(before);
         (change_to(&mut own, after), own.is_numbered("eth0"))
+    }
+
+    #[test]
+    fn a_late_single_address_counts_if_its_link_has_a_gateway() {
+        let address: IpAddr = [198, 51, 100, 1].into();
+        let mut own = started_with(&[]);
+        let mut routes = LinkRoutes::default();
+        routes.addresses.insert(address, 32);
+        routes.next_hops.extend([IpAddr::from([172, 31, 1, 1])]);
+        own.count_listed("eth0", &routes);
+        own.follow(Instant::START, &[(address, "eth0".into(), 32)], |_| true);
+        assert!(change_to(&mut own, &[]));
+    }
+
+    #[test]
+    fn a_loss_spares_the_other_family_only_if_the_host_has_an_address_of_that() {
+        for (left, is_spared) in [(&["fd00::1"][..], true), (&[], false)] {
+            let mut own = started_with(&[left, &["192.0.2.1"]].concat());
+            assert!(change_to(&mut own, left));
+            assert_eq!(own.spares_other_family("eth0", false), is_spared);
+        }
     }
 
     #[test]

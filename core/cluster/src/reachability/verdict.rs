@@ -35,8 +35,8 @@ impl Verdict {
 }
 
 /// The text for the loss of the host's own address of one family.
-pub(crate) const fn lost_address(is_ipv6: bool, is_dual_stack: bool) -> &'static str {
-    match (is_dual_stack, is_ipv6) {
+pub(crate) const fn lost_address(is_ipv6: bool, spares_other_family: bool) -> &'static str {
+    match (spares_other_family, is_ipv6) {
         (false, _) => ADDRESS_LOST,
         (true, false) => IPV4_ADDRESS_LOST,
         (true, true) => IPV6_ADDRESS_LOST,

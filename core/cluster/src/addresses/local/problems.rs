@@ -14,6 +14,7 @@ use crate::api::beacon_types::LinkRoutes;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
+use crate::reachability::default_route::has_commands;
 use crate::reachability::own_addresses::{Own, OwnAddresses};
 use crate::reachability::verdict::{self, Verdict};
 use crate::settings::Settings;
@@ -73,7 +74,7 @@ impl LocalAddresses {
             found.insert(name, verdict.text(self.own.is_dual_stack(name)));
         }
         for (name, is_ipv6) in self.own.lost(cx.now) {
-            let lost = verdict::lost_address(*is_ipv6, self.own.is_dual_stack(name));
+            let lost = verdict::lost_address(*is_ipv6, self.own.spares_other_family(name, *is_ipv6));
             let problem = found.get(name).map_or(lost, |other| verdict::combine(other, lost));
             found.insert(name, problem);
         }
@@ -131,6 +132,10 @@ impl LocalAddresses {
             additional.copied().chain([node]),
             settings.lists_routes,
         );
+        if has_commands(&settings.config.hooks, self.configured.values()) {
+            // Shows whether the host has a default route without them.
+            own.list_routes(cx.now);
+        }
         own.keep_losses(&self.own);
         self.own = own;
         self.follow_own_addresses(cx);
