@@ -10,13 +10,14 @@ use crate::failure::{Failure, at};
 use crate::package::tools::output;
 
 /// Saved results count only while these are unchanged.
-const INPUTS: [&str; 7] = [
+const INPUTS: [&str; 8] = [
     "Cargo.lock",
     "Cargo.toml",
     "core",
     "sim",
     "scenarios",
     "tests/simulation/leases",
+    "tests/simulation/outcomes",
     "xtask/tools/src/mutants",
 ];
 
@@ -24,6 +25,7 @@ const INPUTS: [&str; 7] = [
 pub(super) struct Program(&'static str, &'static str);
 /// Built by way of its test, so that it shares its libraries with the model checker.
 pub(super) const SIMULATOR: Program = Program("program", "standin-sim-cluster");
+pub(super) const OUTCOMES: Program = Program("outcomes", "outcomes");
 pub(super) const MODEL_CHECKER: Program = Program("leases", "leases");
 
 pub(super) struct Tree {

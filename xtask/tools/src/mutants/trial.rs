@@ -1,4 +1,5 @@
-//! What a mutant has to survive: seeds, scenarios and the model checker. No step compares a hash or a snapshot.
+//! What a mutant has to survive: seeds, scenarios, bursts, the table of outcomes and the model checker.
+//! No step compares a hash or a snapshot.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -10,14 +11,15 @@ use nix::sys::time::TimeValLike as _;
 
 use super::outcome::{Outcome, Verdict};
 use super::sample::Mutant;
-use super::tree::{MODEL_CHECKER, SIMULATOR, Tree};
+use super::tree::{MODEL_CHECKER, OUTCOMES, SIMULATOR, Tree};
 use crate::failure::Failure;
 use crate::package::tools::output;
 use crate::shell_status;
 
-/// The work is fixed, so that every machine finds the same mutants. It takes about one CPU minute.
+/// The work is fixed, so that every machine finds the same mutants. It takes about three CPU minutes.
 const ROUNDS: u64 = 12;
 const SEEDS_PER_STEP: u64 = 5;
+const BURSTS_PER_STEP: u64 = 100;
 const SCENARIOS_PER_STEP: usize = 10;
 /// Seeds that no planted bug has been tuned on.
 const FIRST_SEED: u64 = 98_000_000;
@@ -27,14 +29,22 @@ const MODELS: [&str; 4] = [
     "lost_disks_are_safe_while",
     "membership::changes_of_the_nodes",
 ];
-/// Ends a step that loops: 20 CPU seconds, and 4 GiB.
-const LIMITS: &str = r#"ulimit -c 0; ulimit -St 20; ulimit -Sv 4194304; exec "$0" "$@""#;
+/// A step that loops is ended after so many CPU seconds. The whole table of outcomes is one step.
+const STEP_SECONDS: u32 = 20;
+const OUTCOMES_SECONDS: u32 = 300;
 
 pub(super) fn run(tree: &Tree, mutant: Option<&Mutant>, directory: &Path) -> Result<Outcome, Failure> {
     let (copy, log) = (directory.join("program"), directory.join("last-step.log"));
     let mut outcome = Outcome { verdict: Verdict::Survived, seconds: 0.0, detail: String::new() };
     let models = MODELS.map(|name| vec![name.to_owned()]).into();
-    'trial: for (program, steps) in [(SIMULATOR, simulations(&tree.results)?), (MODEL_CHECKER, models)] {
+    let stages = [
+        (SIMULATOR, simulations(&tree.results)?, STEP_SECONDS),
+        (OUTCOMES, vec![vec!["clients_get_what_the_table_says".to_owned()]], OUTCOMES_SECONDS),
+        (MODEL_CHECKER, models, STEP_SECONDS),
+    ];
+    'trial: for (program, steps, seconds) in stages {
+        // The memory is limited to 4 GiB.
+        let limits = format!(r#"ulimit -c 0; ulimit -St {seconds}; ulimit -Sv 4194304; exec "$0" "$@""#);
         if !tree.build(mutant, &program, &copy)? {
             return Ok(Outcome { verdict: Verdict::Unviable, ..outcome });
         }
@@ -42,7 +52,7 @@ pub(super) fn run(tree: &Tree, mutant: Option<&Mutant>, directory: &Path) -> Res
             let (file, before) = (File::create(&log)?, children_seconds()?);
             let mut command = Command::new("sh");
             command
-                .args(["-c", LIMITS])
+                .args(["-c", &limits])
                 .arg(&copy)
                 .args(&step)
                 .current_dir(&tree.results)
@@ -71,7 +81,11 @@ fn simulations(root: &Path) -> Result<Vec<Vec<String>>, Failure> {
     let seeds = |round: u64| {
         let from = FIRST_SEED + round * SEEDS_PER_STEP;
         let sim = format!("sim --protocol cluster --jobs 1 --seeds {SEEDS_PER_STEP} --from {from}");
-        [line(&sim, &[]), line(&sim, &["--nodes", "2", "--set", "nodes=n0 n1"])]
+        let first_burst = FIRST_SEED + round * BURSTS_PER_STEP;
+        let bursts = format!(
+            "sim --protocol cluster --jobs 1 --bursts --seeds {BURSTS_PER_STEP} --from {first_burst}"
+        );
+        [line(&sim, &[]), line(&sim, &["--nodes", "2", "--set", "nodes=n0 n1"]), line(&bursts, &[])]
     };
     let grep = ["-rlE", "--include=*.scn", "^([^#]*; *)?protocol cluster", "scenarios"];
     let files = output(Command::new("grep").args(grep).current_dir(root))?;
@@ -92,6 +106,13 @@ fn judge(status: i32, printed: &str) -> Option<(Verdict, String)> {
         let is_scenario = ["safety: ", "liveness: ", "crash"].iter().any(|kind| line.starts_with(kind));
         if let Some(path) = line.strip_prefix("left: Some(") {
             return Some((Verdict::Found, format!("model checker: {path:.160}")));
+        } else if let Some(row) = line.strip_prefix("WORSE ") {
+            return Some((Verdict::Found, format!("outcomes: {row:.160}")));
+        } else if line.starts_with("# safety: ")
+            || line.starts_with("# liveness: ")
+            || line.starts_with("# crash")
+        {
+            return Some((Verdict::Found, format!("burst: {:.160}", &line[2..])));
         } else if is_seed || is_scenario || line.contains("panicked at core/") {
             return Some((Verdict::Found, format!("{scenario}{line:.160}")));
         }
@@ -99,9 +120,9 @@ fn judge(status: i32, printed: &str) -> Option<(Verdict, String)> {
     match status {
         0 if printed.contains("running 0 tests") => None,
         0 => Some((Verdict::Survived, String::new())),
-        // The model checker's tests also count states, and look for planted bugs. That is no violation.
+        // These tests also count states, look for planted bugs, and fail for a better outcome. That is no violation.
         101 if printed.contains("panicked at tests/simulation/") => {
-            Some((Verdict::Survived, "a test of the model checker failed".into()))
+            Some((Verdict::Survived, "a test failed without a violation".into()))
         }
         _ if status == 128 + SIGXCPU => Some((Verdict::Hung, "a step ran out of time".into())),
         _ if status == 128 + SIGABRT => Some((Verdict::Hung, "a step ran out of memory or stack".into())),
@@ -125,6 +146,8 @@ mod tests {
             (101, "panicked at tests/simulation/a.rs\n  left: Some(\"two hosts\")", Some(Verdict::Found)),
             (101, "panicked at core/leases/src/check.rs", Some(Verdict::Found)),
             (101, "panicked at tests/simulation/a.rs\nonly 9 states", Some(Verdict::Survived)),
+            (2, "# liveness: address-returns: …", Some(Verdict::Found)),
+            (101, "WORSE pair/unit/calm/power: …\npanicked at tests/simulation/a.rs", Some(Verdict::Found)),
             (0, "passed", Some(Verdict::Survived)),
             (128 + SIGXCPU, "", Some(Verdict::Hung)),
             (1, "the run (+) differs from the snapshot (-)", None),
