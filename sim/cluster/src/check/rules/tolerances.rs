@@ -326,6 +326,12 @@ impl Rule for Tolerances {
             return self.acquiring(seen, host, *address);
         } else if matches!(notice, Notice::LeaseAcquired) {
             self.unrest = world.now();
+        } else if let Notice::Releasing { address } = notice {
+            self.follow_faults(seen, world);
+            // An address that has left since the last tick does not fail over with its former holder.
+            if let (Some(calm), None) = (&mut self.calm, &self.failover) {
+                calm.holders.retain(|(one, _)| one != address);
+            }
         }
         if !matches!(notice, Notice::LeaseLost | Notice::LeaseEnded { .. } | Notice::Elected) {
             return Ok(());
