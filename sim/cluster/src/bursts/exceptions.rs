@@ -14,13 +14,16 @@ use crate::oracle::{Finding, Harm, Socket};
 
 /// The words of `cluster`, each with its test.
 type Condition = (&'static str, fn(&Burst, &Finding) -> bool);
-const CONDITIONS: [Condition; 13] = [
+const CONDITIONS: [Condition; 14] = [
     ("any", |_, _| true),
     ("pair", |burst, _| burst.setup.nodes == 2),
     ("majority", |burst, _| burst.setup.nodes > 2),
     ("one-network", |burst, _| has(burst, "networks", "1")),
     ("two-networks", |burst, _| !has(burst, "networks", "1")),
     ("failback", |burst, _| has(burst, "return-home", "true")),
+    ("instant-failback", |burst, _| {
+        has(burst, "return-home", "true") && has(burst, "return-home-after", "0s")
+    }),
     ("no-failback", |burst, _| !has(burst, "return-home", "true")),
     ("planned-move", |burst, _| {
         has(burst, "return-home", "true") || burst.faults.iter().any(|fault| fault.kind.name == "move")

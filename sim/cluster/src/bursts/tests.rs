@@ -117,9 +117,11 @@ fn the_manual_lists_the_exceptions() {
     let page = fs::read_to_string(PAGE).unwrap();
     let mut generated = page.split("\n## ").next().unwrap().to_owned();
     for (heading, is_defect) in [("Accepted limits", false), ("Known defects", true)] {
-        generated += &format!("\n## {heading}\n\n| what happens | at worst | name |\n|---|---|---|\n");
-        generated
-            .extend(exceptions::all().iter().filter(|entry| entry.exception.is_defect == is_defect).map(row));
+        let entries = exceptions::all().iter().filter(|entry| entry.exception.is_defect == is_defect);
+        let rows: String = entries.map(row).collect();
+        let table = format!("| what happens | at worst | name |\n|---|---|---|\n{rows}");
+        generated +=
+            &format!("\n## {heading}\n\n{}", if rows.is_empty() { "None is open.\n" } else { &table });
     }
     if env::var_os("STANDIN_RECORD").is_some() {
         fs::write(PAGE, generated).unwrap();
