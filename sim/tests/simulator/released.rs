@@ -11,7 +11,8 @@ use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
-use standin_sim::rehearsal::is_for;
+use standin_sim::rehearsal::deep::Deep;
+use standin_sim::rehearsal::{Rehearsal, is_for};
 use standin_sim::scenario::parse::{parse, protocol};
 use standin_sim::scenario::parse_fault;
 
@@ -104,6 +105,16 @@ fn json_fields_of_scenarios_and_rehearsals_stay() {
             ("allocate", "allocate problem"),
         ],
     );
+}
+
+/// The field `pairs` of `rehearse --deep --json`, for one first fault.
+#[test]
+fn json_fields_of_a_deep_rehearsal_stay() {
+    let (rehearsal, _) = Rehearsal::read("protocol cluster\nnodes 2\nset vips 1\n").unwrap();
+    let deep = Deep::search_within(&rehearsal, 2, false, |name| name == "kernel refuses addresses", u64::MAX);
+    let mut fields = Entries::new();
+    json::add_fields(&mut fields, "pairs", &deep.json(), &[]);
+    verify([List::open("standin-sim.pairs.json").compare(&fields)]);
 }
 
 /// `--figures`, `--allocation` and `--gossip packets,large,thousand` are left out: they compute for too long.

@@ -551,3 +551,11 @@ impl Default for HookConfig {
         }
     }
 }
+
+/// Whether any hook or unit runs when one of these addresses arrives. It may add a default route.
+pub(crate) fn has_commands<'a>(
+    hooks: &HookConfig,
+    mut served: impl Iterator<Item = &'a AddressConfig>,
+) -> bool {
+    hooks.address_up.is_some() || !hooks.own_up.is_empty() || served.any(|one| !one.units.is_empty())
+}

@@ -6,15 +6,6 @@
 use standin_base::time::Instant;
 
 use crate::api::beacon_types::{GatewayProbe, LinkRoutes};
-use crate::api::config::{AddressConfig, HookConfig};
-
-/// Whether any hook or unit runs when one of these addresses arrives. It may add a default route.
-pub(crate) fn has_commands<'a>(
-    hooks: &HookConfig,
-    mut served: impl Iterator<Item = &'a AddressConfig>,
-) -> bool {
-    hooks.address_up.is_some() || !hooks.own_up.is_empty() || served.any(|one| !one.units.is_empty())
-}
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]

@@ -11,10 +11,10 @@ use standin_base::time::{Duration, Instant};
 
 use super::LocalAddresses;
 use crate::api::beacon_types::LinkRoutes;
+use crate::api::config::has_commands;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
-use crate::reachability::default_route::has_commands;
 use crate::reachability::own_addresses::{Own, OwnAddresses};
 use crate::reachability::verdict::{self, Verdict};
 use crate::settings::Settings;
