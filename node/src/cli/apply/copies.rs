@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::extras::{Access, Extras, for_host};
+use super::extras::{Access, Extras, TOP, for_host};
 use super::files::Files;
 use super::protocol::{Record, Script, Scripts};
 use super::survey::Survey;
@@ -96,7 +96,7 @@ impl Copies {
         }
         if let Some(own) = scripts.get(&survey.local) {
             for (name, script) in &own.found {
-                copies.add_script((name, script), survey.local, scripts);
+                copies.add_script((name, script), wanted, survey, scripts);
             }
         }
         copies
@@ -135,12 +135,16 @@ impl Copies {
     fn add_script(
         &mut self,
         (name, own): (&String, &Script),
-        local: IpAddr,
+        wanted: &Extras,
+        survey: &Survey,
         scripts: &BTreeMap<IpAddr, Scripts>,
     ) {
+        let local = survey.local;
+        let top = |extras: &Extras| extras.access.get(TOP).map(|access| (TOP.to_owned(), access.clone()));
         // The script's own, and those of its directories.
         let mut access = scripts[&local].access.clone();
         access.retain(|path, _| std::path::Path::new(name).starts_with(path));
+        access.extend(top(wanted));
         let mut is_shared = false;
         for (node, host) in scripts.iter().filter(|(node, _)| **node != local) {
             let theirs = host.found.get(name);
@@ -170,7 +174,9 @@ impl Copies {
                 }
             };
             is_shared = true;
-            let mut access = for_host(&access, &host.access);
+            let mut existing = host.access.clone();
+            existing.extend(survey.hosts.get(node).and_then(|it| it.extras.as_ref()).and_then(top));
+            let mut access = for_host(&access, &existing);
             if difference.is_none()
                 && let Some((wanted, existing)) = access.get_mut(&name).zip(host.access.get(&name))
             {
@@ -242,6 +248,26 @@ mod tests {
                 "{own:o} over {theirs:o}"
             );
         }
+    }
+
+    #[test]
+    fn a_script_that_only_the_top_directory_protects_arrives_private() {
+        let nodes = [1, 2].map(|number| IpAddr::from([10, 0, 0, number]));
+        let extras = |mode| Extras {
+            access: [(TOP.into(), Access { is_directory: true, ..Access::with_mode(mode) })].into(),
+            ..Extras::default()
+        };
+        let host = |mode| HostState { extras: Some(extras(mode)), ..HostState::default() };
+        let survey =
+            Survey { local: nodes[0], hosts: [(nodes[0], host(0o700)), (nodes[1], host(0o755))].into() };
+        let own = Scripts {
+            found: [(NAME.into(), Script { bytes: Some(Vec::new()), record: Record::None })].into(),
+            access: [(NAME.into(), Access::with_mode(0o755))].into(),
+        };
+        let none = Scripts { found: BTreeMap::new(), access: BTreeMap::new() };
+        let all = [(nodes[0], own), (nodes[1], none)].into();
+        let copies = Copies::new((&Files::default(), &extras(0o700)), &survey, &all);
+        assert_eq!(copies.extras[&nodes[1]].access, [(NAME.into(), Access::with_mode(0o700))].into());
     }
 
     #[test]

@@ -16,7 +16,7 @@ use crate::os::instance;
 use crate::runtime::jobs::files::read_now;
 
 /// The name of the configuration's directory.
-const TOP: &str = ".";
+pub(super) const TOP: &str = ".";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Extras {
@@ -105,11 +105,14 @@ pub(super) fn for_host(
     for (directory, access) in wanted.iter().filter(|(_, access)| access.is_directory) {
         let Some(theirs) = existing.get(directory) else { continue };
         all.remove(directory);
-        // The rights of those who can enter it only there.
-        let exposed = (theirs.mode & !access.mode & 0o011) * 0o7;
+        let admits_others = theirs.mode & 0o001 != 0;
+        let admits_group = theirs.mode & 0o010 != 0;
+        let is_same_group = access.mode & 0o010 != 0 && access.group == theirs.group;
+        let is_exposed = access.is_private() && (admits_others || admits_group && !is_same_group);
         for (name, inside) in &mut all {
-            if directory == TOP || Path::new(name).starts_with(directory) {
-                inside.mode &= !exposed;
+            if is_exposed && (directory == TOP || Path::new(name).starts_with(directory)) {
+                inside.mode &= 0o700;
+                inside.user.clone_from(&access.user);
             }
         }
     }
@@ -211,7 +214,9 @@ mod tests {
         assert_eq!(modes(0o700, None), [0o700, 0o644]);
         assert_eq!(modes(0o700, Some(0o700)), [0o644]);
         assert_eq!(modes(0o700, Some(0o755)), [0o600]);
-        assert_eq!(modes(0o750, Some(0o755)), [0o640]);
+        assert_eq!(modes(0o700, Some(0o750)), [0o600]);
+        assert_eq!(modes(0o750, Some(0o750)), [0o644]);
+        assert_eq!(modes(0o750, Some(0o755)), [0o600]);
     }
 
     #[test]
