@@ -145,6 +145,10 @@ impl Addresses {
     /// A failed start prevents a failback, but not such a failover.
     fn is_only_failover(&self, group: &[IpAddr], own: &Lists, peers: &Peers, criteria: &Criteria) -> bool {
         let Some(&first) = group.first() else { return false };
+        if !own.offers.contains(&first) {
+            // This node is a last resort itself, and so no better.
+            return false;
+        }
         let mut is_needed = false;
         for (_, peer) in peers.iter().filter(|(_, peer)| peer.leased) {
             let retries = peer.details.as_ref().map_or(&[][..], |(details, _)| &details.retries);

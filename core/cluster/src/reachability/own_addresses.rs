@@ -222,7 +222,10 @@ impl OwnAddresses {
                 // A new address has replaced the expected one, and may not have its route yet.
             } else if !known.is_empty() {
                 let key = (name.clone(), reach.is_ipv6());
-                let went_with_link = self.missing.get(&key).copied().unwrap_or_else(|| !is_up(name));
+                let before = self.missing.get(&key).copied();
+                // The host may report the loss just before the link's.
+                let is_new = before.is_none() || self.lacking.get(&key).is_some_and(|from| now < *from);
+                let went_with_link = before == Some(true) || is_new && !is_up(name);
                 missing.insert(key, went_with_link);
             }
         }
@@ -320,6 +323,19 @@ mod tests {
         own.count_listed("eth0", &routes);
         own.follow(Instant::START, &[(address, "eth0".into(), 32)], |_| true);
         assert!(change_to(&mut own, &[]));
+    }
+
+    #[test]
+    fn a_loss_just_before_that_of_the_link_affects_both_families() {
+        for (link_lost, is_spared) in [(Instant::START, false), (Instant::START + GRACE, true)] {
+            let mut own = started_with(&["192.0.2.1", "fd00::1"]);
+            let left = on_eth0(&["192.0.2.1"]);
+            own.follow(Instant::START, &left, |_| true);
+            for is_up in [false, false, true] {
+                own.follow(link_lost, &left, |_| is_up);
+            }
+            assert_eq!(own.spares_other_family("eth0", true), is_spared);
+        }
     }
 
     #[test]

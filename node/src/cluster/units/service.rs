@@ -7,7 +7,7 @@
 //!
 //! A wrapper is a target, or a service that has no process of its own. A service with both `ExecStop` and a required part is
 //! none: it does its own work in the kernel, as `nfs-server` does. Parts that have finished or were skipped do not count. A stop
-//! waits for all parts.
+//! waits for all parts that systemd stops with the unit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -108,7 +108,12 @@ impl<'a> Service<'a> {
 
     /// The parts that count while the unit is not active. A required part that merely runs may be serving other units.
     fn leftovers(&self) -> Vec<&'a Shown> {
-        let wanted: BTreeSet<String> = self.members().flat_map(wanted_parts).collect();
+        let mut wanted = BTreeSet::from_iter(wanted_parts(self.unit));
+        for _ in 1..DEPTH_MAX {
+            let nested = self.members().filter(|part| wanted.contains(&part.name)).flat_map(wanted_parts);
+            let nested: Vec<String> = nested.collect();
+            wanted.extend(nested);
+        }
         let is_settled = |part: &Shown| matches!(part.state(), UnitState::Active(_)) && !part.has_job();
         self.members().skip(1).filter(|part| wanted.contains(&part.name) || !is_settled(part)).collect()
     }
