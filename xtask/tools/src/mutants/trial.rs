@@ -16,7 +16,7 @@ use crate::failure::Failure;
 use crate::package::tools::output;
 use crate::shell_status;
 
-/// The work is fixed, so that every machine finds the same mutants. It takes about three CPU minutes.
+/// The work is fixed, so that every machine finds the same mutants.
 const ROUNDS: u64 = 12;
 const SEEDS_PER_STEP: u64 = 5;
 const BURSTS_PER_STEP: u64 = 100;
