@@ -10,11 +10,11 @@ use standin_sim_engine::world::ids::HostId;
 
 use super::burst::{Burst, Fault};
 use super::table::{CLIENTS, KINDS, Kind, PEERS};
-use crate::oracle::{Finding, Harm, Socket};
+use crate::oracle::{AT_ONCE, Finding, Harm, Socket};
 
 /// The words of `cluster`, each with its test.
 type Condition = (&'static str, fn(&Burst, &Finding) -> bool);
-const CONDITIONS: [Condition; 14] = [
+const CONDITIONS: [Condition; 16] = [
     ("any", |_, _| true),
     ("pair", |burst, _| burst.setup.nodes == 2),
     ("majority", |burst, _| burst.setup.nodes > 2),
@@ -32,10 +32,14 @@ const CONDITIONS: [Condition; 14] = [
     ("socket-intact", |_, finding| finding.socket == Some(Socket::Intact)),
     ("socket-closed", |_, finding| finding.socket == Some(Socket::Closed)),
     ("socket-superseded", |_, finding| finding.socket == Some(Socket::Superseded)),
-    ("fault-follows-repair", |burst, _| follows_a_repair(burst)),
+    ("fault-follows-repair", |burst, _| follows_a_repair(burst, JUST_REPAIRED)),
+    ("fault-follows-return", |burst, _| follows_a_repair(burst, JUST_RETURNED)),
+    ("brief-gap", |_, finding| finding.evident.since(finding.time.start) <= AT_ONCE),
 ];
 /// Within this time a repaired host has exchanged heartbeats, and probed its gateway.
 const JUST_REPAIRED: Duration = Duration::from_millis(250);
+/// Within this time a repaired voter has also granted a lease.
+const JUST_RETURNED: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -146,11 +150,9 @@ fn is_called(kind: &Kind, word: &str) -> bool {
     kind.name == word || kind.takes.contains(&word)
 }
 
-fn follows_a_repair(burst: &Burst) -> bool {
+fn follows_a_repair(burst: &Burst, within: Duration) -> bool {
     let mut repairs = burst.faults.iter().filter_map(|fault| fault.end);
-    repairs.any(|repair| {
-        burst.faults.iter().any(|fault| (repair..repair + JUST_REPAIRED).contains(&fault.begin))
-    })
+    repairs.any(|repair| burst.faults.iter().any(|fault| (repair..repair + within).contains(&fault.begin)))
 }
 
 fn has(burst: &Burst, name: &str, value: &str) -> bool {

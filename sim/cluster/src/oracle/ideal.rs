@@ -8,7 +8,7 @@ use super::faults::{Faults, Trouble};
 use crate::settings::Layout;
 
 /// What the manual calls "at once". With the 433 ms of `timing = "normal"`, a failover takes "half a second".
-pub(super) const AT_ONCE: Duration = Duration::from_millis(100);
+pub(crate) const AT_ONCE: Duration = Duration::from_millis(100);
 /// `docs/guides/reachability.md`.
 const DEAD_PORT: Duration = Duration::from_millis(3_500);
 /// `docs/guides/services.md`: how soon a unit's crash is noticed.

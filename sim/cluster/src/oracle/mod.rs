@@ -22,6 +22,7 @@ use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
 pub(crate) use self::faults::Orders;
+pub(crate) use self::ideal::AT_ONCE;
 pub(crate) use self::lasting::lasting_harm;
 pub use self::lasting::{Damage, LastingHarm};
 pub(crate) use self::record::{RECOVERY, Record};
