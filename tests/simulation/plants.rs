@@ -173,7 +173,7 @@ fn every_bug_planted_in_a_cluster_is_found() {
 }
 
 /// With permits, the seeds of these bugs do no harm. Most are safety rules of the leases, which permits make a second guard.
-const MASKED_BY_PERMITS: [&str; 11] = [
+const MASKED_BY_PERMITS: [&str; 10] = [
     "clone-is-believed",
     "early-query-waits",
     "gives-unheard",
@@ -181,7 +181,6 @@ const MASKED_BY_PERMITS: [&str; 11] = [
     "incarnation-is-reused",
     "lease-revives",
     "lease-without-margin",
-    "one-file-suffices",
     "outdated-report-is-a-move",
     "placement-outlives-restart",
     "reckless-leader-is-obeyed",
