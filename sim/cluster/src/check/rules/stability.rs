@@ -25,6 +25,8 @@ use crate::options::group_of;
 const HANDOVER: Duration = Duration::from_millis(500);
 /// Addresses are spread over the nodes of a new cluster until all have been there for this long.
 const START_UP: Duration = Duration::from_secs(3);
+/// A daemon cannot tell that a younger heartbeat has waited in a queue, so it obeys its claims even if the sender has died since.
+const STALE_AFTER: Duration = Duration::from_millis(150);
 
 #[derive(Clone, Debug, Default)]
 struct HostState {
@@ -119,6 +121,7 @@ impl Stability {
                 && Rc::ptr_eq(&there.file, &it.file)
                 && seen.membership.counts(other)
                 && has_served(there.started)
+                && world.now().since(there.started) > STALE_AFTER
         });
         let was_split =
             self.reunion.served_since(host, address).zip(partner(seen, host)).is_some_and(|(from, other)| {
