@@ -112,7 +112,6 @@ pub(super) fn for_host(
         for (name, inside) in &mut all {
             if is_exposed && (directory == TOP || Path::new(name).starts_with(directory)) {
                 inside.mode &= 0o700;
-                inside.user.clone_from(&access.user);
             }
         }
     }
@@ -217,6 +216,15 @@ mod tests {
         assert_eq!(modes(0o700, Some(0o750)), [0o600]);
         assert_eq!(modes(0o750, Some(0o750)), [0o644]);
         assert_eq!(modes(0o750, Some(0o755)), [0o600]);
+    }
+
+    #[test]
+    fn a_file_that_becomes_private_keeps_its_owner() {
+        let owned = |user: &str, mode| Access { user: Some(user.into()), ..Access::with_mode(mode) };
+        let directory = |user, mode| ("pg".to_owned(), Access { is_directory: true, ..owned(user, mode) });
+        let wanted = [directory("postgres", 0o700), ("pg/hook".into(), owned("root", 0o755))];
+        let all = for_host(&wanted.into(), &[directory("root", 0o755)].into());
+        assert_eq!(all["pg/hook"], owned("root", 0o700));
     }
 
     #[test]

@@ -25,7 +25,7 @@ use crate::options::group_of;
 const HANDOVER: Duration = Duration::from_millis(500);
 /// Addresses are spread over the nodes of a new cluster until all have been there for this long.
 const START_UP: Duration = Duration::from_secs(3);
-/// A daemon cannot tell that a younger heartbeat has waited in a queue, so it obeys its claims even if the sender has died since.
+/// For so long after a restart, a heartbeat of the previous daemon can be too young to count as stale. Its claims are then obeyed.
 const STALE_AFTER: Duration = Duration::from_millis(150);
 
 #[derive(Clone, Debug, Default)]
