@@ -204,6 +204,14 @@ fn fail_over(site: &mut Site) {
     assert_unless_stalled(&site.bed, !is_broken, "a connection broke after the failover");
 
     site.bed.power_off(STANDBY).unwrap();
-    site.connect_to(HOLDER);
+    // The holder's `return-home-after` still runs, so a third host may come first.
+    let survivors: Vec<_> = site.nodes().filter(|node| *node != STANDBY).collect();
+    let mut successor = None;
+    let has_moved = comes_true(LIMIT, || {
+        successor = survivors.iter().copied().find(|node| !site.held(*node).is_empty());
+        successor.is_some()
+    });
+    assert_in_time!(has_moved, "no host has taken over from the standby");
+    site.connect_to(successor.unwrap());
     println!("{}: the failover works", site.layout.name);
 }
