@@ -10,7 +10,10 @@ use crate::failure::{Failure, no_cargo, not_started};
 
 /// The packages and features of every debug build of the tests. Cargo merges the features of the selected packages, so
 /// another selection may compile the libraries again. Choose among the targets instead.
-pub const WORKSPACE: [&str; 4] = ["--workspace", "--exclude", "standin-simulation", "--all-features"];
+pub const WORKSPACE: [&str; 4] = ["--workspace", "--exclude", SIMULATION, "--all-features"];
+
+/// The package of the optimised tests. Every build in their profile `sim` selects it too, and so gets the same features.
+pub const SIMULATION: &str = "standin-simulation";
 
 /// Builds a program with the same libraries as the tests.
 pub fn tool(root: &Path, name: &str) -> Result<PathBuf, String> {
@@ -41,7 +44,11 @@ pub fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {
 
 /// The same for the simulator in the package `name`.
 pub(crate) fn named_simulator(root: &Path, name: &str, profile: &str) -> Result<PathBuf, String> {
-    with(root, name, &["--profile", profile, "--package", name, "--bin", name], |cargo| {
+    let mut args = vec!["--profile", profile, "--package", name, "--bin", name];
+    if profile == "sim" {
+        args.extend(["--package", SIMULATION]);
+    }
+    with(root, name, &args, |cargo| {
         cargo.args(OPTIMISED.map(|package| format!("--config=profile.dev.package.{package}.opt-level=0")));
         // The report of a crash lists the callers in the machine with their lines.
         cargo.arg("--config=profile.dev.debug='line-tables-only'");
@@ -103,6 +110,8 @@ fn json_string(text: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]
@@ -127,6 +136,23 @@ mod tests {
         let (_, profiles) = include_str!("../../Cargo.toml").split_once("[profile.dev.package]\n").unwrap();
         let names: Vec<_> = profiles.lines().map_while(|line| line.strip_suffix(".opt-level = 1")).collect();
         assert_eq!(names, OPTIMISED);
+    }
+
+    /// Otherwise one edit would optimise the same crate for each of them.
+    #[test]
+    fn the_optimised_simulators_and_tests_use_the_same_features() {
+        let features = |packages: &[&str]| -> BTreeSet<String> {
+            let mut tree = cargo(&crate::root());
+            tree.args(["tree", "--prefix=none", "--edges=no-dev", "--format={p} {f}"]);
+            let tree = tree.args(packages.iter().flat_map(|name| ["--package", name])).output().unwrap();
+            assert!(tree.status.success(), "{tree:?}");
+            let tree = String::from_utf8(tree.stdout).unwrap();
+            tree.lines().map(|line| line.trim_end_matches("(*)").trim().into()).collect()
+        };
+        for simulator in ["standin-sim", "standin-sim-cluster"] {
+            let changed = &features(&[SIMULATION]) - &features(&[SIMULATION, simulator]);
+            assert_eq!(changed, BTreeSet::new(), "{simulator}");
+        }
     }
 
     #[test]

@@ -23,8 +23,13 @@ const DAEMON: Recipe =
 /// That saves minutes, and no failover waits for this program.
 const COMMAND: Recipe = Recipe { name: "standin", flags: &["-Copt-level=0"], directory: "usr/bin", ..DAEMON };
 
-const SIMULATOR: Recipe =
-    Recipe { name: "standin-sim", package: "standin-sim", profile: "sim", flags: &[], directory: "usr/bin" };
+const SIMULATOR: Recipe = Recipe {
+    name: "standin-sim",
+    package: "standin-sim",
+    profile: "sim-dist",
+    flags: &[],
+    directory: "usr/bin",
+};
 
 /// A program that has been built.
 pub(super) struct Program {
