@@ -1,6 +1,7 @@
 //! What was made for earlier releases keeps working: sessions with the stock `ctdb` tool, and the files they have stored.
 
 use std::fs;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use standin_testbed::{Testbed, has_ctdb, test_has};
@@ -103,6 +104,36 @@ fn a_node_of_a_pair_of_6d48baaa_serves_alone() {
     assert!(list.contains("cluster 1798842815744873 12562147620710869862 quorum 1"), "{list}");
     assert!(standin(&bed, 0, "why 10.89.1.10 --json").contains("2027-01-01T22:33:37.060413Z"));
     shell(&bed, 0, "test ! -e /var/lib/standin/kept-connections");
+}
+
+/// Its last move had failed the second host's check, and then both daemons had stopped.
+#[test]
+fn a_pair_of_b17b3e73_remembers_its_failed_start_and_when_it_stopped() {
+    let Some(bed) = hosts("pair-0-6", 2) else { return };
+    let sample = format!("{}/../tests/frozen/files/b17b3e73", env!("CARGO_MANIFEST_DIR"));
+    let file = fs::read_to_string(format!("{sample}/1/etc/standin.toml")).unwrap();
+    write(&bed, &file.replace("/etc/standin/", &format!("{sample}/1/etc/")));
+    for (node, host) in [(0, 1), (1, 2)] {
+        shell(&bed, node, &format!("ip address add 10.89.0.{host}/24 dev eth0"));
+        shell(&bed, node, &format!("cp -r '{sample}/{host}/state/.' /var/lib/standin"));
+    }
+    bed.start_all().unwrap();
+    shows(|| shell(&bed, 0, "ip address"), "10.89.1.10");
+    shows(|| standin(&bed, 0, "status --json"), "failed_start");
+    // A clock that is behind the sample gives no bound.
+    if SystemTime::now() > UNIX_EPOCH + Duration::from_secs(1_798_973_583) {
+        shows(|| standin(&bed, 0, "why 10.89.1.10"), " at most");
+    }
+    assert!(standin(&bed, 0, "why 10.89.1.10").contains("check web has failed"));
+    assert!(
+        shell(&bed, 1, "cat /var/lib/standin/nodes").contains("cluster 1798973559006835 6714712497769129905")
+    );
+    // The sample's mark is of another boot, so this start-up is a new one.
+    wait(
+        LIMIT,
+        || bed.shell(0, "cmp /var/lib/standin/started /proc/sys/kernel/random/boot_id").unwrap().ok(),
+        || log(&bed, 0),
+    );
 }
 
 #[test]

@@ -172,3 +172,30 @@ fn a_run_that_6d48baaa_left_unfinished_is_completed() {
     reader.on(0, &format!("test ! -e /var/lib/standin/apply.json; printf '{backups}' | sha256sum --check"));
     reader.on(1, "until standin status; do sleep 0.1; done");
 }
+
+/// That release had copied the script, and had reached the second host as `admin@10.89.0.2`.
+#[test]
+fn the_scripts_and_destinations_of_b17b3e73_are_known() {
+    let Some(reader) = Reader::new("apply-0-6", 2) else { return };
+    let sample = format!("{}/../tests/frozen/files/b17b3e73", env!("CARGO_MANIFEST_DIR"));
+    for host in 0..2 {
+        reader.on(host, &format!("ip address add 10.89.0.{}/24 dev eth0", host + 1));
+        reader.on(
+            host,
+            &format!("cd '{sample}/{}'; cp -r etc/. /etc/standin; cp -r state/. /var/lib/standin", host + 1),
+        );
+        reader.on(host, "systemctl start standin");
+    }
+    reader.on(0, "until standin status | grep '2 of 2 nodes are up'; do sleep 0.1; done");
+    reader.on(0, "until ip address | grep 10.89.1.10; do sleep 0.1; done");
+    reader.on(0, &format!("install -D -m 644 -t /run/state/standin '{sample}/destinations.json'"));
+    reader.start_sshd([1]);
+    // Only that login leads to the host.
+    reader.substitute(
+        "ssh",
+        &CLIENT.replace("sys.argv[-2]", r#"{"admin@10.89.0.2": "10.0.0.2"}[sys.argv[-2]]"#),
+    );
+
+    reader.on(0, "echo '# edited' >>/etc/standin/web.sh; XDG_STATE_HOME=/run/state standin apply --yes");
+    assert!(reader.on(1, "cat /etc/standin/web.sh").contains("# edited"));
+}

@@ -3,7 +3,7 @@
 mod obsolete;
 mod rolling;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use standin_testbed::{CommandOutput, Program, Testbed};
 
@@ -14,9 +14,12 @@ use crate::transcript;
 /// The oldest release that a cluster can be upgraded from node by node.
 const OLDEST: &str = "908dc854";
 
+/// The releases that tell a graceful stop from a loss in every role.
+const KNOW_GRACEFUL_STOPS: [&str; 2] = ["6d48baaa", "b17b3e73"];
+
 /// The daemon of an earlier release.
 pub(crate) fn release(commit: &str) -> Program {
-    let built = || Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("releases");
+    let built = || std::env::home_dir().expect("there is a home directory").join(".cache/standin/releases");
     let path =
         std::env::var_os("STANDIN_RELEASES").map_or_else(built, PathBuf::from).join(commit).join("standind");
     assert!(path.exists(), "{} is missing: run `cargo xtask releases`", path.display());
@@ -42,12 +45,16 @@ fn slow_the_recorded_session_of_the_ctdb_tool_is_that_of_908dc854() {
 
 #[test]
 #[ignore = "slow: needs builds of earlier releases"]
-fn slow_6d48baaa_does_not_report_a_graceful_stop_of_this_build_as_a_loss() {
-    stop_as_leader_and_as_follower("stop-new", &standind(), &release("6d48baaa"));
+fn slow_earlier_releases_do_not_report_a_graceful_stop_of_this_build_as_a_loss() {
+    for commit in KNOW_GRACEFUL_STOPS {
+        stop_as_leader_and_as_follower("stop-new", &standind(), &release(commit));
+    }
 }
 
 #[test]
 #[ignore = "slow: needs builds of earlier releases"]
-fn slow_this_build_does_not_report_a_graceful_stop_of_6d48baaa_as_a_loss() {
-    stop_as_leader_and_as_follower("stop-old", &release("6d48baaa"), &standind());
+fn slow_this_build_does_not_report_a_graceful_stop_of_earlier_releases_as_a_loss() {
+    for commit in KNOW_GRACEFUL_STOPS {
+        stop_as_leader_and_as_follower("stop-old", &release(commit), &standind());
+    }
 }

@@ -243,3 +243,4 @@ tests_from!(from_908dc854, "908dc854");
 tests_from!(from_231268b9, "231268b9");
 tests_from!(from_55affbe2, "55affbe2");
 tests_from!(from_6d48baaa, "6d48baaa");
+tests_from!(from_b17b3e73, "b17b3e73");
