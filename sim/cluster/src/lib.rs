@@ -52,13 +52,14 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
+use standin_base::machine::Level;
 use standin_base::rng::Rng;
 use standin_base::text::{Piece, Problem};
 use standin_base::time::Duration;
-use standin_cluster::{CheckStatus, Cluster, Fence};
+use standin_cluster::{CheckStatus, Cluster, Fence, Notice};
 use standin_leases::Plant;
 use standin_sim_engine::check::{Checker, Promise};
-use standin_sim_engine::kit::{ColumnMeaning, Duty, Kit, WrongSetting};
+use standin_sim_engine::kit::{ColumnMeaning, Duty, HolderChange, Kit, WrongSetting};
 use standin_sim_engine::plan::{Family, Setup, Step};
 use standin_sim_engine::scenario::names::{Name, Statement};
 use standin_sim_engine::world::ids::HostId;
@@ -311,6 +312,17 @@ impl Kit for ClusterKit {
             + recoveries.max().unwrap_or_default()
             + failback
             + provider::recovery_time(config)
+    }
+
+    fn holder_change(notice: &Notice) -> Option<HolderChange> {
+        if let Notice::Acquired { address, .. } = notice {
+            return Some(HolderChange::Took(*address));
+        }
+        if let Notice::Released { address } = notice { Some(HolderChange::Released(*address)) } else { None }
+    }
+
+    fn log_level(machine: &Cluster, notice: &Notice) -> Level {
+        machine.log_level(notice)
     }
 
     fn column(&self, world: &World<Cluster>, host: HostId) -> char {

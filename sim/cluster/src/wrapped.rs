@@ -6,12 +6,13 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
+use standin_base::machine::Level;
 use standin_base::rng::Rng;
 use standin_base::text::{Piece, Problem};
 use standin_base::time::Duration;
-use standin_cluster::Cluster;
+use standin_cluster::{Cluster, Notice};
 use standin_sim_engine::check::{Checker, Promise};
-use standin_sim_engine::kit::{ColumnMeaning, Duty, Kit, WrongSetting};
+use standin_sim_engine::kit::{ColumnMeaning, Duty, HolderChange, Kit, WrongSetting};
 use standin_sim_engine::plan::{Family, Setup, Step};
 use standin_sim_engine::scenario::names::{Name, Statement};
 use standin_sim_engine::world::ids::HostId;
@@ -142,6 +143,14 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
 
     fn settles_within(&self) -> Duration {
         self.0.settles_within()
+    }
+
+    fn holder_change(notice: &Notice) -> Option<HolderChange> {
+        ClusterKit::holder_change(notice)
+    }
+
+    fn log_level(machine: &W::Machine, notice: &Notice) -> Level {
+        ClusterKit::log_level(machine.cluster(), notice)
     }
 
     fn column(&self, world: &World<W::Machine>, host: HostId) -> char {

@@ -32,11 +32,14 @@ use standin_base::text::{Piece, Problem, Problems};
 use standin_base::time::Duration;
 use standin_ctdb::Ctdb;
 use standin_ctdb::config::Config;
+use standin_ctdb::notice::Notice;
 use standin_ctdb::plant::Plant;
 use standin_ctdb::types::Pnn;
 use standin_leases::Plant as LeasePlant;
 use standin_sim_engine::check::{Checker, Promise};
-use standin_sim_engine::kit::{ColumnMeaning, ConfigFile, Configured, Duty, IdleRate, Kit, WrongSetting};
+use standin_sim_engine::kit::{
+    ColumnMeaning, ConfigFile, Configured, Duty, HolderChange, IdleRate, Kit, WrongSetting,
+};
 use standin_sim_engine::plan::{Family, Setup, Tuning};
 use standin_sim_engine::scenario::names::{Name, Statement};
 use standin_sim_engine::world::World;
@@ -265,6 +268,17 @@ impl Kit for CtdbKit {
             + Duration::from_secs(5 + 20)
             + tunables.takeover_timeout().times(3)
             + check::QUIET
+    }
+
+    fn holder_change(notice: &Notice) -> Option<HolderChange> {
+        if let Notice::Taken { address, .. } = notice {
+            return Some(HolderChange::Took(*address));
+        }
+        if let Notice::Released { address, .. } = notice {
+            Some(HolderChange::Released(*address))
+        } else {
+            None
+        }
     }
 
     /// `.` all peers connected, `o` some are missing, `?` still without a number.

@@ -5,12 +5,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use standin_base::machine::{Level, Machine, Noticed};
 use standin_base::time::Duration;
 
 use crate::check::Checker;
 use crate::history::ClientOperation;
 use crate::kit::Kit;
 use crate::outcome::{Exit, Outcome};
+use crate::scenario::holders::Holders;
 use crate::world::World;
 use crate::world::availability::history::Sighting;
 use crate::world::ids::HostId;
@@ -34,6 +36,8 @@ pub struct Explanation {
     pub(crate) downtime: Option<(IpAddr, Vec<(&'static str, Duration)>)>,
     /// What clients requested, and the answers.
     pub(crate) operations: Vec<ClientOperation>,
+    /// For the snapshot of holders.
+    pub(crate) holders: Holders,
     /// The last warning of each running daemon.
     warnings: BTreeMap<HostId, String>,
     /// For each address, since when which cause applies should it be down.
@@ -94,9 +98,23 @@ impl SplitBrain {
 }
 
 impl Explanation {
-    /// Remembers a daemon's warning, in case it exits.
-    pub(crate) fn warned(&mut self, host: HostId, warning: String) {
-        self.warnings.insert(host, warning);
+    /// Records a change of holder or a warning. A daemon's last warning is kept in case it exits.
+    pub(crate) fn noticed<K: Kit>(
+        &mut self,
+        world: &World<K::Machine>,
+        host: HostId,
+        notice: &<K::Machine as Machine>::Notice,
+    ) {
+        if notice.level() >= Level::Warn {
+            self.warnings.insert(host, notice.to_string());
+        }
+        self.holders.changes.extend(K::holder_change(notice).map(|change| (world.now(), host, change)));
+        // A daemon that has exited since cannot be asked.
+        let level = world.host(host).machine().map_or(notice.level(), |it| K::log_level(it, notice));
+        if level >= Level::Warn {
+            let own_kind = <<K::Machine as Machine>::Notice as Noticed>::KINDS[notice.kind()];
+            self.holders.warnings.insert(K::event_kind(notice).unwrap_or(own_kind.into()).into_owned());
+        }
     }
 
     /// Forgets the warnings of a host's previous daemon.

@@ -6,7 +6,7 @@ use std::fmt::{self, Debug, Display};
 use std::net::IpAddr;
 use std::ops::Range;
 
-use standin_base::machine::Machine;
+use standin_base::machine::{Level, Machine, Noticed as _};
 use standin_base::rng::Rng;
 use standin_base::text::{Piece, Problem, Problems, nearest};
 use standin_base::time::Duration;
@@ -247,6 +247,18 @@ pub trait Kit: Sized {
         None
     }
 
+    /// Whether a notice says that its host has taken or released a floating address.
+    #[doc(hidden, alias = "internal")]
+    fn holder_change(notice: &<Self::Machine as Machine>::Notice) -> Option<HolderChange> {
+        None
+    }
+
+    /// The level at which a daemon logs a notice of its last input.
+    #[doc(hidden, alias = "internal")]
+    fn log_level(machine: &Self::Machine, notice: &<Self::Machine as Machine>::Notice) -> Level {
+        notice.level()
+    }
+
     /// One character for a host in the trace.
     fn column(&self, world: &World<Self::Machine>, host: HostId) -> char;
 
@@ -270,6 +282,16 @@ pub trait Kit: Sized {
     fn idle_rate(nodes: u32) -> Option<IdleRate> {
         None
     }
+}
+
+/// What a host has done with a floating address.
+#[doc(hidden, alias = "internal")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HolderChange {
+    /// It holds the address now.
+    Took(IpAddr),
+    /// It no longer holds it.
+    Released(IpAddr),
 }
 
 /// What a character in the trace says of a host.

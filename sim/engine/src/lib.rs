@@ -21,6 +21,8 @@ mod compat;
 mod cutoff;
 #[doc(hidden, alias = "internal")]
 pub mod explanation;
+#[doc(hidden, alias = "internal")]
+pub mod fan_out;
 pub mod history;
 mod interned;
 pub mod kit;

@@ -255,13 +255,10 @@ impl<K: Kit> Run<K> {
         let columns = || columns(kit, world);
         if let Some(mut explanation) = self.explanation.as_deref().map(RefCell::borrow_mut) {
             match news {
-                News::Notice(host, notice) if notice.level() >= Level::Warn => {
-                    explanation.warned(*host, notice.to_string());
-                }
+                News::Notice(host, notice) => explanation.noticed::<K>(world, *host, notice),
                 News::Started(host) => explanation.started(*host),
                 News::Exited(host, 1..) => explanation.exited(*host),
-                News::Notice(..) | News::Exited(..) | News::Changed | News::Meddled(..) | News::Spins(..) => {
-                }
+                News::Exited(..) | News::Changed | News::Meddled(..) | News::Spins(..) => {}
             }
         }
         match news {

@@ -27,8 +27,8 @@ pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, job: JobId,
         if part.is_none() {
             probe(world, host, address);
         }
-        let takes = world.draw_effort(QUICK);
-        world.finish_after(host, job, takes, Done::AnnouncementDropped(address));
+        // A draw would change the delays of all other jobs.
+        world.finish_after(host, job, QUICK.1, Done::AnnouncementDropped(address));
         return None;
     }
     let now = world.now();

@@ -25,6 +25,7 @@ pub(crate) fn world<M: Simulated>(
     let mut world = World::new(seed, translator);
     world.set_host_model(layout.clone());
     world.one_cable = layout.one_cable;
+    world.separate_announcements();
     if layout.one_network {
         world.share_one_network();
     }

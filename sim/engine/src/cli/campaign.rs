@@ -20,11 +20,11 @@ use super::report::{
     wrapped,
 };
 use super::wall_clock::Stopwatch;
-pub use super::workers::fan_out;
 use super::workers::run_seeds;
 use super::{Program, Refusal, print, report};
 use crate::campaign::{Totals, doubts, examine, examine_twice, failure_groups, prepare};
 use crate::explanation::{Evidence, SplitBrain};
+pub use crate::fan_out::fan_out;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::Overrides;

@@ -10,16 +10,17 @@ use super::option_values::within;
 use super::options::quoted;
 use super::output_file::AtomicFile;
 use super::trace_view::{TraceView, Traced};
-use super::workers::fan_out;
 use super::{BAD_FILE, Program, Refusal, print, shrink};
+use crate::fan_out::fan_out;
 use crate::kit::Kit;
 use crate::page;
 use crate::run::Run;
 use crate::scenario::command::{
-    FOLDER, Protocol, Show, Verb, accept_traces, carry_out, draw, open, prepare, ran, run_seeds, scenarios,
+    FOLDER, Protocol, Show, Verb, accept_as, carry_out, draw, open, prepare, ran, run_seeds, scenarios,
 };
 use crate::scenario::files::locate;
 use crate::scenario::report::report_on;
+use crate::scenario::snapshot::Form;
 use crate::snapshots::Snapshots;
 
 /// Run, check, list, accept or draw scenarios.
@@ -56,6 +57,9 @@ enum Word {
         /// Store the whole trace from now on instead of a summary. To switch back, delete the snapshot.
         #[arg(long)]
         trace: bool,
+        /// Store only which host took and released which address, and the kinds of warnings, from now on.
+        #[arg(long, conflicts_with = "trace")]
+        holders: bool,
         /// Scenario files, or directories of them.
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
@@ -155,11 +159,15 @@ pub(super) fn run(program: Program<'_>, played: &[Protocol], args: &Scenario) ->
     };
     let mut out: Box<dyn Write> =
         if cfg!(test) { Box::new(io::sink()) } else { Box::new(io::stdout().lock()) };
-    let whole = matches!(args.word, Word::Accept { trace: true, .. });
-    let done = if whole {
-        accept_traces(files, played, &mut *out)
-    } else {
-        carry_out(verb, files, played, &mut *out)
+    let done = match args.word {
+        Word::Accept { trace: true, .. } => accept_as(Some(Form::Trace), files, played, &mut *out),
+        Word::Accept { holders: true, .. } => accept_as(Some(Form::Holders), files, played, &mut *out),
+        Word::Accept { .. }
+        | Word::Run { .. }
+        | Word::Check(_)
+        | Word::List(_)
+        | Word::Draw { .. }
+        | Word::Tell(_) => carry_out(verb, files, played, &mut *out),
     };
     match done {
         Ok(status) => Ok(status),

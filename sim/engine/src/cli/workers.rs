@@ -1,7 +1,7 @@
 //! Seeds in threads, watched: a machine may never return from an input.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration as Wall;
@@ -9,7 +9,7 @@ use std::time::Duration as Wall;
 use super::INTERRUPTED;
 use super::campaign_file::Seeds;
 use super::wall_clock::Stopwatch;
-use crate::campaign::ReorderBuffer;
+use crate::fan_out::fan_out;
 
 /// After this a seed that still runs is named, and again whenever its time has doubled.
 const SLOW: Wall = Wall::from_secs(10);
@@ -77,88 +77,4 @@ pub(super) fn run_seeds<T: Send + 'static>(
     }
     under_way.keys().for_each(|seed| eprintln!("seed {seed} is left unfinished"));
     true
-}
-
-/// Does `work` for the places 0 to `count` in `jobs` threads, and hands what comes of it to
-/// `each` in order. No place is begun once `over` or after `each` answered false.
-pub fn fan_out<T: Send>(
-    count: u64,
-    jobs: usize,
-    over: impl Fn() -> bool + Sync,
-    work: impl Fn(u64) -> T + Sync,
-    mut each: impl FnMut(T) -> bool,
-) {
-    let next = AtomicU64::new(0);
-    let stop = AtomicBool::new(false);
-    let (send, receive) = mpsc::channel();
-    thread::scope(|scope| {
-        for _ in 0..jobs.min(usize::try_from(count).unwrap_or(jobs)) {
-            let (send, next, stop, over, work) = (send.clone(), &next, &stop, &over, &work);
-            scope.spawn(move || {
-                while !stop.load(Ordering::Relaxed) && !over() {
-                    let place = next.fetch_add(1, Ordering::Relaxed);
-                    if place >= count || send.send((place, work(place))).is_err() {
-                        return;
-                    }
-                }
-            });
-        }
-        drop(send);
-        let mut order = ReorderBuffer::new();
-        for (place, done) in receive {
-            order.put(place, done);
-            while let Some(done) = order.take() {
-                if !each(done) {
-                    stop.store(true, Ordering::Relaxed);
-                    return;
-                }
-            }
-        }
-    });
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parallel_results_are_delivered_in_order() {
-        let slow_first = |place: u64| {
-            thread::sleep(Wall::from_millis(if place.is_multiple_of(4) { 3 } else { 0 }));
-            place
-        };
-        for jobs in [1, 3, 8] {
-            let mut told = Vec::new();
-            fan_out(
-                40,
-                jobs,
-                || false,
-                slow_first,
-                |place| {
-                    told.push(place);
-                    true
-                },
-            );
-            assert_eq!(told, (0..40).collect::<Vec<_>>(), "{jobs} jobs");
-        }
-    }
-
-    #[test]
-    fn parallel_work_stops_in_order() {
-        for jobs in [1, 4] {
-            let mut told = Vec::new();
-            fan_out(
-                1_000_000_000,
-                jobs,
-                || false,
-                |place| place,
-                |place| {
-                    told.push(place);
-                    place < 6
-                },
-            );
-            assert_eq!(told, (0..=6).collect::<Vec<_>>(), "{jobs} jobs");
-        }
-        fan_out(10, 2, || true, |_| (), |()| panic!("time was over before it began"));
-    }
 }

@@ -13,7 +13,11 @@ use super::parse::{SIZE_MAX, ScenarioOf, parse, protocol, sets, title};
 pub use super::report::Report;
 use super::report::{default_protocol_note, ended, report_on};
 use super::series;
-use super::snapshot::{self, Checked, Form};
+use super::snapshot_commands;
+pub(crate) use super::snapshot_commands::accept_as;
+#[doc(hidden, alias = "internal")]
+pub use super::snapshot_commands::{Recorded, recorded};
+pub use super::snapshot_commands::{accept_traces, snapshot};
 use crate::kit::Kit;
 use crate::outcome::Verdict;
 use crate::picture::{self, Panel};
@@ -134,67 +138,55 @@ pub fn carry_out(
     protocols: &[Protocol],
     out: &mut dyn Write,
 ) -> io::Result<u8> {
-    each(verb, None, files, protocols, out)
+    let list =
+        |file: &Path| Ok((0, format!("{}  {}\n", file.display(), title(&read(file)?).unwrap_or_default())));
+    let run = |file: &Path, show| {
+        played(file, show, protocols).map(|report| (report.outcome.verdict.exit_status(), ran(file, &report)))
+    };
+    let tell = |file: &Path| {
+        let tell = |protocol: Protocol, text: &str| (protocol.tell)(&file.display().to_string(), text);
+        by_protocol(file, protocols, tell).map(|told| (0, told))
+    };
+    match verb {
+        Verb::List => each(files, "", &list, out),
+        Verb::Run(show) => each(files, "\n", &|file| run(file, show), out),
+        Verb::Tell => each(files, "", &tell, out),
+        Verb::Check => snapshot_commands::check(files, protocols, out),
+        Verb::Accept => accept_as(None, files, protocols, out),
+    }
 }
 
-/// [`Verb::Accept`] with the whole trace, whatever form is on record.
-///
-/// # Errors
-/// As [`carry_out`].
-pub fn accept_traces(files: &[PathBuf], protocols: &[Protocol], out: &mut dyn Write) -> io::Result<u8> {
-    each(Verb::Accept, Some(Form::Trace), files, protocols, out)
-}
+/// An exit status, and the text to print.
+pub(super) type Said = (u8, String);
 
+/// Does `work` with one scenario after the other, and prints `separator` between their texts.
 fn each(
-    verb: Verb,
-    form: Option<Form>,
-    files: &[PathBuf],
-    protocols: &[Protocol],
+    given: &[PathBuf],
+    separator: &str,
+    work: &dyn Fn(&Path) -> Result<Said, Said>,
     out: &mut dyn Write,
 ) -> io::Result<u8> {
-    let given = if files.is_empty() { &[PathBuf::from(FOLDER)][..] } else { files };
-    let files = scenarios(given)?;
+    let files = scenarios(&or_default(given))?;
     if files.is_empty() {
-        writeln!(out, "no scenario was found")?;
-        return Ok(REFUSED);
+        return none_found(out);
     }
-    let mut failed: Vec<u8> = Vec::new();
+    let mut first_failure = None;
     for (place, file) in files.iter().enumerate() {
-        if place > 0 && matches!(verb, Verb::Run(_)) {
-            writeln!(out)?;
-        }
-        let (status, text) = one(verb, form, file, protocols);
-        out.write_all(text.as_bytes())?;
-        failed.extend((status != 0).then_some(status));
+        let (status, text) = work(file).unwrap_or_else(|failed| failed);
+        write!(out, "{}{text}", if place > 0 { separator } else { "" })?;
+        first_failure = first_failure.or((status != 0).then_some(status));
     }
-    if verb == Verb::Check {
-        writeln!(out, "{} checked, {} failed", files.len(), failed.len())?;
-    }
-    Ok(failed.first().copied().unwrap_or_default())
+    Ok(first_failure.unwrap_or_default())
 }
 
-/// Plays a scenario's file and answers with its snapshot, of the form on record.
-///
-/// # Errors
-/// Why it has none: it cannot be read or understood, or its run fails.
-pub fn snapshot(file: &Path, protocols: &[Protocol]) -> Result<String, String> {
-    snapshot_and_warnings(file, protocols).map(|(text, _)| text)
+/// The paths that a command was given, or else [`FOLDER`].
+pub(super) fn or_default(given: &[PathBuf]) -> Vec<PathBuf> {
+    if given.is_empty() { vec![PathBuf::from(FOLDER)] } else { given.to_vec() }
 }
 
-/// [`snapshot()`], and the warnings of the run.
-#[doc(hidden, alias = "internal")]
-pub fn snapshot_and_warnings(file: &Path, protocols: &[Protocol]) -> Result<(String, Vec<String>), String> {
-    let report = played(file, Show::Trace, protocols).map_err(|(_, said)| said)?;
-    if report.outcome.verdict != Verdict::Passed {
-        return Err(format!(
-            "{}: {}\n{}",
-            file.display(),
-            ended(&report.outcome.verdict),
-            report.repetition()
-        ));
-    }
-    let text = snapshot::form(file).and_then(|form| snapshot::like_stored(file, &report.snapshot(form)));
-    Ok((text.map_err(|why| unreadable(file, &why))?, report.warnings))
+pub(super) fn none_found(out: &mut dyn Write) -> io::Result<u8> {
+    writeln!(out, "no scenario was found")?;
+    Ok(REFUSED)
 }
 
 /// `scenario run --seeds`: plays a file with so many seeds, from its own on. Returns the exit status and the text to print.
@@ -218,29 +210,6 @@ pub fn run_seeds(file: &Path, seeds: u64, protocols: &[Protocol]) -> (u8, String
     (0, format!("ok      {}: {}\n{}", file.display(), results.join("; "), report.indented_warnings()))
 }
 
-/// One file: its status, and what is said about it.
-fn one(verb: Verb, form: Option<Form>, file: &Path, protocols: &[Protocol]) -> (u8, String) {
-    let shown = file.display();
-    let done = match verb {
-        Verb::List => read(file).map(|text| (0, format!("{shown}  {}\n", title(&text).unwrap_or_default()))),
-        Verb::Tell => {
-            let tell = |protocol: Protocol, text: &str| (protocol.tell)(&shown.to_string(), text);
-            by_protocol(file, protocols, tell).map(|told| (0, told))
-        }
-        Verb::Run(show) => played(file, show, protocols)
-            .map(|report| (report.outcome.verdict.exit_status(), ran(file, &report))),
-        Verb::Check | Verb::Accept => played(file, Show::Trace, protocols).map(|report| {
-            let (status, mut text) =
-                if verb == Verb::Check { checked(file, &report) } else { accepted(file, &report, form) };
-            if report.series.failed > 0 {
-                text += &report.repetition();
-            }
-            (status, text + &report.indented_warnings())
-        }),
-    };
-    done.unwrap_or_else(|failed| failed)
-}
-
 /// What `scenario run` prints of a file.
 #[must_use]
 pub fn ran(file: &Path, report: &Report) -> String {
@@ -248,7 +217,7 @@ pub fn ran(file: &Path, report: &Report) -> String {
     format!("{}{heading}\n{report}", file.display())
 }
 
-fn played(file: &Path, show: Show, protocols: &[Protocol]) -> Result<Report, (u8, String)> {
+pub(super) fn played(file: &Path, show: Show, protocols: &[Protocol]) -> Result<Report, (u8, String)> {
     by_protocol(file, protocols, |protocol, text| (protocol.play)(text, show, 1))
 }
 
@@ -277,53 +246,6 @@ pub(crate) fn open(file: &Path, protocols: &[Protocol]) -> Result<(Protocol, Str
         return Err((REFUSED, format!("{}: unknown protocol; expected one of: {names}\n", file.display())));
     };
     Ok((protocol, text))
-}
-
-fn checked(file: &Path, report: &Report) -> (u8, String) {
-    let shown = file.display();
-    let verdict = &report.outcome.verdict;
-    if *verdict != Verdict::Passed {
-        return (verdict.exit_status(), format!("FAILED  {shown}\n  {}\n", ended(verdict)));
-    }
-    match snapshot::form(file).and_then(|form| snapshot::check(file, &report.snapshot(form))) {
-        Ok(Checked::Same) => (0, format!("ok      {shown}\n")),
-        Ok(Checked::Missing) => {
-            let next = format!("scenario run {shown}, read it, then scenario accept {shown}");
-            (DIFFERS, format!("FAILED  {shown}\n  there is no snapshot: {next}\n"))
-        }
-        Ok(Checked::Differs(lines)) => {
-            let next = format!("if that is intended: scenario accept {shown}");
-            let text =
-                format!("FAILED  {shown}\n  the run (+) differs from the snapshot (-); {next}\n{lines}");
-            (DIFFERS, text)
-        }
-        Err(why) => (REFUSED, format!("FAILED  {shown}\n  {}", unreadable(file, &why))),
-    }
-}
-
-/// Puts a snapshot on record: of this form, or of the one that it has there.
-fn accepted(file: &Path, report: &Report, form: Option<Form>) -> (u8, String) {
-    let shown = file.display();
-    let verdict = &report.outcome.verdict;
-    if *verdict != Verdict::Passed {
-        let why = ended(verdict);
-        return (verdict.exit_status(), format!("{shown}: not accepted, it fails\n  {why}\n"));
-    }
-    let form = form.map_or_else(|| snapshot::form(file), Ok);
-    let is_new = !snapshot::path_beside(file).exists();
-    let text = form
-        .map(|form| report.snapshot(form))
-        .map(|text| if is_new { snapshot::without_hash(&text) } else { text });
-    match text.and_then(|text| snapshot::accept(file, &text)) {
-        Ok(None) => (0, format!("{shown}: unchanged\n")),
-        Ok(Some(lines)) => (0, format!("{shown}: accepted\n{lines}")),
-        Err(why) => (REFUSED, unreadable(file, &why)),
-    }
-}
-
-/// What is wrong with a scenario's snapshot.
-fn unreadable(file: &Path, why: &io::Error) -> String {
-    format!("{}: {why}\n", snapshot::path_beside(file).display())
 }
 
 /// The protocol a scenario names in its head, else the one a folder of the file is named for, else
@@ -359,6 +281,7 @@ mod tests {
     use std::slice::from_ref;
 
     use super::*;
+    use crate::scenario::snapshot::Form;
     use crate::test_protocol::TickerKit;
 
     #[test]

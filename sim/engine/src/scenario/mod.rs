@@ -18,6 +18,7 @@
 pub mod command;
 #[doc(hidden)]
 pub mod files;
+pub(crate) mod holders;
 #[doc(hidden)]
 pub mod json;
 #[doc(hidden)]
@@ -32,9 +33,12 @@ pub(crate) mod parse_action;
 pub mod parse_fault;
 pub(crate) mod report;
 pub mod run;
+#[doc(hidden, alias = "internal")]
+pub mod sentences;
 mod series;
 #[doc(hidden)]
 pub mod snapshot;
+mod snapshot_commands;
 mod variants;
 #[doc(hidden)]
 pub mod words;

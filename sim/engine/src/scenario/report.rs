@@ -94,6 +94,7 @@ impl Report {
         let kept = self.kept_at.iter().zip(&self.kept).map(|(&at, kept)| (at, kept.text.as_str()));
         match form {
             Form::Trace => snapshot::trace_text(&self.outcome),
+            Form::Holders => snapshot::holders_text(&self.outcome, &self.explanation.holders),
             Form::Summary => snapshot::summary(&self.outcome, &kept.collect::<Vec<_>>()),
         }
     }

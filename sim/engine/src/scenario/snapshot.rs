@@ -1,12 +1,13 @@
 //! The snapshot beside a scenario: `lock_lost.snap` beside `lock_lost.scn`.
 //!
-//! A snapshot holds the run's trace or a [`summary`] of it, whichever it held before. `scenario accept` and
+//! A snapshot keeps the [`Form`] that it had before. `scenario accept` and
 //! `cargo insta` write it, `scenario check` and a test compare with it. Each change is reviewed by
 //! itself, so accepting answers with the difference that was accepted.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::holders::{Holders, WARNINGS};
 use super::line_diff::difference;
 use crate::outcome::Outcome;
 use crate::trace::Line;
@@ -34,6 +35,8 @@ pub enum Form {
     Summary,
     /// Every line of the trace.
     Trace,
+    /// Which host took and released which address after each step, and the kinds of warnings.
+    Holders,
 }
 
 /// The whole trace: a comment with the hash, then a line a trace line.
@@ -73,6 +76,11 @@ pub fn summary(outcome: &Outcome, kept: &[(Moment, &str)]) -> String {
     let moments: String = moments.iter().map(|(_, text)| format!("{text}\n")).collect();
     phases.retain(|phase| phase.counts != none);
     format!("{}{moments}\n{}", heading(outcome), table(&phases, &outcome.kinds))
+}
+
+/// [`Form::Holders`]. The trace hash would undo its purpose.
+pub(super) fn holders_text(outcome: &Outcome, holders: &Holders) -> String {
+    without_hash(&heading(outcome)) + &holders.text(outcome)
 }
 
 /// What was noticed since something was done.
@@ -142,8 +150,12 @@ pub enum Checked {
 /// # Errors
 /// If the snapshot cannot be read.
 pub fn form(scenario: &Path) -> io::Result<Form> {
-    let traced = stored(scenario)?.is_some_and(|(_, text)| !text.lines().any(|line| line.ends_with(TABLE)));
-    Ok(if traced { Form::Trace } else { Form::Summary })
+    Ok(match stored(scenario)? {
+        None => Form::Summary,
+        Some((_, text)) if text.lines().any(|line| line.ends_with(TABLE)) => Form::Summary,
+        Some((_, text)) if text.lines().any(|line| line.starts_with(WARNINGS)) => Form::Holders,
+        Some(_) => Form::Trace,
+    })
 }
 
 /// Compares a trace or its summary with the snapshot beside its scenario.
@@ -225,7 +237,8 @@ mod tests {
     fn snapshots_are_read_as_they_were_meant() -> io::Result<()> {
         beside("snapshots-read", |scenario| {
             let header = "---\nsource: any.rs\ninput_file: a.scn\n---\n";
-            for (text, of) in [(TRACE, Form::Trace), (SUMMARY, Form::Summary)] {
+            let holders = "# ticker\nwarnings: none\n";
+            for (text, of) in [(TRACE, Form::Trace), (SUMMARY, Form::Summary), (holders, Form::Holders)] {
                 for stored in [
                     text.to_owned(),
                     format!("{header}{text}"),

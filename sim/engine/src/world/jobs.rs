@@ -39,7 +39,11 @@ impl<M: Machine> World<M> {
                 return self.start_script(host, job, &ScriptRun { path, event, arguments }, *limit);
             }
         };
-        let takes = self.effort.span(low, high);
+        let stream = match (&what, &mut self.announcements) {
+            (Job::Announce { .. }, Some(own)) => own,
+            _ => &mut self.effort,
+        };
+        let takes = stream.span(low, high);
         if self.stops_at_writes && matches!(what, Job::WriteFile { .. }) {
             self.write_begun = Some((host, takes));
         }

@@ -240,6 +240,7 @@ enum Stream {
     Datagrams = 8,
     Guards = 9,
     Frames = 10,
+    Announcements = 11,
 }
 
 /// Simulated hosts, their daemons and the networks between them.
@@ -282,6 +283,8 @@ pub struct World<M: Machine> {
     next_serial: u32,
     next_port: u16,
     effort: Rng,
+    /// Without it, announcements draw from `effort`.
+    announcements: Option<Rng>,
     chance: Rng,
     skew: Rng,
     scripts: Rng,
@@ -345,6 +348,7 @@ impl<M: Machine> World<M> {
             next_serial: 0,
             next_port: 32_768,
             effort: stream(Stream::Effort),
+            announcements: None,
             chance: stream(Stream::Chance),
             skew: stream(Stream::Skew),
             scripts: stream(Stream::Scripts),
@@ -487,7 +491,14 @@ impl<M: Machine> World<M> {
         [self.effort, self.chance, self.scripts, self.datagrams, self.guards] =
             [Stream::Effort, Stream::Chance, Stream::Scripts, Stream::Datagrams, Stream::Guards].map(stream);
         self.frames = stream(Stream::Frames);
+        self.announcements = self.announcements.take().map(|_| stream(Stream::Announcements));
         self.seed = seed;
+    }
+
+    /// Gives the durations of announcements a stream of their own, so that one more of them changes no other delay.
+    #[doc(hidden, alias = "internal")]
+    pub fn separate_announcements(&mut self) {
+        self.announcements = Some(Rng::new(self.seed, Stream::Announcements as u64));
     }
 
     /// [`advance`](Self::advance), which also returns true once the run has had so many inputs.

@@ -26,7 +26,7 @@ fn pairs(repo: &Repo, found: &mut Vec<Finding>) {
         (".snap", ".scn", "belongs to no scenario: it was renamed or removed"),
     ] {
         for (file, _) in repo.below("scenarios/", ending) {
-            if repo.get(&file.replace(ending, other)).is_none() {
+            if repo.get(&file.replace(ending, other)).is_none() && !file.ends_with("-sentences.snap") {
                 found.push(Finding { file: file.into(), line: 0, check: "snapshots", what: what.into() });
             }
         }
