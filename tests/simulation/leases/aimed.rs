@@ -16,6 +16,7 @@ pub(crate) const PLANS: &[(Plant, Plan)] = &[
     (Plant::LivingMajority, in_two),
     (Plant::EarlyOrderKept, ordered_too_early),
     (Plant::TwoVotersAtOnce, two_struck_off),
+    (Plant::NewcomerSpeaks, grantor_restarts),
 ];
 
 const LOST: usize = 4;
@@ -80,6 +81,16 @@ fn two_struck_off(world: &mut World, _: u64, leader: usize, others: [usize; 3]) 
             cut(world, (one, other), true, (100 * MS, 700 * MS));
         }
     }
+}
+
+/// The last node has its lease from two others, which is just enough. One of them restarts, and no longer hears it.
+fn grantor_restarts(world: &mut World, seed: u64, leader: usize, others: [usize; 3]) {
+    let restart_at = (500 + seed % 50) * MS;
+    for other in [leader, others[2]] {
+        cut(world, (other, LOST), true, (0, 1_500 * MS));
+    }
+    cut(world, (others[0], LOST), true, (restart_at, 1_000 * MS));
+    world.at(world.now + restart_at, Event::Fault(Fault::Restart(others[0], MS)));
 }
 
 fn play(plan: Plan, seed: u64, plants: Plants) -> Option<String> {

@@ -122,14 +122,6 @@ fn of_two_that_start_with_other_files_at_the_same_time_one_gives_up() {
     }
 }
 
-/// Bugs that few seeds find, and where the search begins: it takes minutes to find out that the first do not.
-const RARE: [(Plant, u64); 4] = [
-    (Plant::LeaseRevives, 69),
-    (Plant::CountsFromAnswer, 94),
-    (Plant::LateOrderObeyed, 330),
-    (Plant::NewcomerSpeaks, 1_575),
-];
-
 #[test]
 fn planted_bugs_give_an_address_two_hosts() {
     let elsewhere = |plant: &Plant| {
@@ -140,8 +132,7 @@ fn planted_bugs_give_an_address_two_hosts() {
             || *plant as usize >= Plant::AnyTwoVotersAreAPair as usize
     };
     for &plant in Plant::ALL.iter().filter(|plant| !elsewhere(plant)) {
-        let first = RARE.iter().find(|(rare, _)| *rare == plant).map_or(0, |(_, first)| *first);
-        let found = (first..2_000).chain(0..first).find(|seed| {
+        let found = (0..2_000).find(|seed| {
             let nodes = [3, 3, 5][*seed as usize % 3];
             play(*seed, nodes, Timing::FAST, Plants::with(plant), false).0.is_some()
         });
