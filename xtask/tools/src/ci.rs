@@ -77,6 +77,7 @@ pub fn run(root: &Path, args: &Args) -> i32 {
         return supervisor::run().unwrap_or_else(|why| Failure::cannot_run(why).print());
     }
     let failed = |done: &[(_, Ended, _)]| done.iter().any(|(_, ended, _)| matches!(ended, Ended::Failed(_)));
+    let began = Instant::now();
     let mut done = Vec::new();
     let mut beside: Vec<Beside> = Vec::new();
     for step in STEPS.iter().filter(|step| args.selects(step)) {
@@ -113,7 +114,7 @@ pub fn run(root: &Path, args: &Args) -> i32 {
         *ended = report.qualify(ended.clone());
         listed += &report.0;
     }
-    print!("{}", summary(&done, &listed));
+    print!("{}", summary(&done, began.elapsed(), &listed));
     i32::from(failed(&done))
 }
 
@@ -272,7 +273,7 @@ fn names() -> Vec<&'static str> {
 /// The table at the end, the tests that were retried or skipped, and the last line.
 ///
 /// That line does not read like a test run's own count: the last of those belongs to the tests.
-fn summary(done: &[(&str, Ended, Duration)], listed: &str) -> String {
+fn summary(done: &[(&str, Ended, Duration)], total: Duration, listed: &str) -> String {
     let mut text = String::from("\nstep        seconds  result\n");
     let (mut passed, mut skipped, mut failed) = (0, 0, None);
     for (name, ended, took) in done {
@@ -288,6 +289,8 @@ fn summary(done: &[(&str, Ended, Duration)], listed: &str) -> String {
             Ended::Failed(_) => failed = Some(name),
         }
     }
+    // Less than the sum, since some steps run side by side.
+    text += &format!("{:<10} {:>8.1}\n", "in all", total.as_secs_f64());
     text += listed;
     text += &match (failed, skipped) {
         (Some(name), _) => format!("ci: stopped at {name}\n"),
@@ -329,7 +332,8 @@ mod tests {
     #[test]
     fn the_summary_lists_retries_and_a_step_with_skipped_tests_has_not_passed() {
         let report = Report("retried: a after attempt 1: LATE: b\nskipped: c: d\n".into());
-        let text = summary(&[("tests", report.qualify(Ended::Passed), Duration::ZERO)], &report.0);
+        let text =
+            summary(&[("tests", report.qualify(Ended::Passed), Duration::ZERO)], Duration::ZERO, &report.0);
         assert!(text.ends_with(&format!("{}ci: 0 steps passed, 1 skipped\n", report.0)), "{text}");
         assert_eq!(report.qualify(Ended::Failed("e".into())), Ended::Failed("e".into()));
     }
@@ -338,11 +342,12 @@ mod tests {
     fn the_summary_names_the_step_that_failed() {
         let second = Duration::from_secs(1);
         let passed = [("fmt", Ended::Passed, second), ("example", Ended::Skipped("no".into()), second)];
-        assert!(summary(&passed, "").ends_with(
-            "fmt             1.0  passed\nexample         1.0  skipped: no\nci: 1 steps passed, 1 skipped\n"
+        assert!(summary(&passed, second * 2, "").ends_with(
+            "fmt             1.0  passed\nexample         1.0  skipped: no\nin all          2.0\n\
+             ci: 1 steps passed, 1 skipped\n"
         ));
-        assert!(summary(&passed[..1], "").ends_with("\nci: 1 steps passed\n"));
-        let failed = summary(&[("tidy", Ended::Failed("status 1".into()), second)], "");
-        assert!(failed.ends_with("FAILED: status 1\nci: stopped at tidy\n"), "{failed}");
+        assert!(summary(&passed[..1], second, "").ends_with("\nci: 1 steps passed\n"));
+        let failed = summary(&[("tidy", Ended::Failed("status 1".into()), second)], second, "");
+        assert!(failed.ends_with("FAILED: status 1\nin all          1.0\nci: stopped at tidy\n"), "{failed}");
     }
 }

@@ -1,6 +1,7 @@
 //! The steps of the gate, in order.
 
 use super::suites::Suite;
+use crate::build::{SIMULATION, WORKSPACE};
 
 /// One step.
 pub(super) struct Step {
@@ -78,7 +79,8 @@ const COMPUTES: Step = Step { load: Load::Computes, ..COMPILES };
 const LIVE: Step = Step { load: Load::Live, ..COMPILES };
 const SLOW: Step = Step { slow: true, ..COMPILES };
 
-/// Cheap checks first, then everything that compiles, then the tests.
+/// Cheap checks first. Then the two builds, each followed by its comparisons with committed files, which are what most changes
+/// fail. Then everything else that compiles, and then the tests.
 pub(super) const STEPS: &[Step] = &[
     Step {
         name: "fmt",
@@ -94,13 +96,30 @@ pub(super) const STEPS: &[Step] = &[
         tool: Some("cargo deny"),
         ..COMPUTES
     },
-    Step { name: "proof", work: Work::Tool("tests/proof/run"), tool: Some("python3"), ..COMPUTES },
+    // The optimised build is one long chain of crates, and leaves a core to this one.
     Step {
-        name: "build-sim",
-        work: Work::Cargo(&["test", "--no-run", "--profile", "sim", "-p", "standin-simulation"]),
+        name: "prebuild",
+        work: Work::Cargo(&[
+            "build",
+            WORKSPACE[0],
+            WORKSPACE[1],
+            WORKSPACE[2],
+            WORKSPACE[3],
+            "--bins",
+            "--tests",
+        ]),
         beside: Some(19),
         ..COMPILES
     },
+    Step {
+        name: "build-sim",
+        work: Work::Cargo(&["test", "--no-run", "--profile", "sim", "-p", SIMULATION]),
+        ..COMPILES
+    },
+    Step { name: "snapshots", aliases: &["scenarios"], work: Work::Tests(Suite::Snapshots), ..COMPUTES },
+    Step { name: "build", work: Work::Build, ..COMPILES },
+    Step { name: "lists", work: Work::Tests(Suite::Lists), ..COMPUTES },
+    Step { name: "proof", work: Work::Tool("tests/proof/run"), tool: Some("python3"), ..COMPUTES },
     Step {
         name: "clippy",
         work: Work::Cargo(&[
@@ -117,7 +136,6 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step { name: "api", work: Work::Cargo(&["xtask", "api"]), ..COMPILES },
     Step { name: "daemon", work: Work::Daemon, ..COMPILES },
-    Step { name: "build", work: Work::Build, ..COMPILES },
     // Three hosts that mostly wait.
     Step { name: "package", work: Work::Package, beside: Some(-10), ..LIVE },
     // The guest's clock counts instructions, so it has no deadline on the host.
@@ -182,20 +200,23 @@ pub(super) const STEPS: &[Step] = &[
     Step { name: "crates", work: Work::Tool(".ci/crates"), ..SLOW },
     Step { name: "raft", work: Work::Tool("sim/examples/raft/check"), ..SLOW },
     Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), ..SLOW },
-    Step { name: "slow-tests", work: Work::Tests(Suite::Slow), slow: true, ..LIVE },
-    Step { name: "slowreplay", work: Work::Replay, slow: true, ..COMPUTES },
+    // As `kernel`, these use the processor time that the live tests leave.
     Step {
         name: "slowkernel",
         work: Work::Kernel(&[], &["netem", "conntrack", "ipvs", "isolation"]),
+        beside: Some(15),
         slow: true,
         ..COMPUTES
     },
     Step {
         name: "oldkernel",
         work: Work::Kernel(&["--debian-11"], &["fence", "beacons", "failover", "conntrack"]),
+        beside: Some(15),
         slow: true,
         ..COMPUTES
     },
+    Step { name: "slow-tests", work: Work::Tests(Suite::Slow), slow: true, ..LIVE },
+    Step { name: "slowreplay", work: Work::Replay, slow: true, ..COMPUTES },
     Step { name: "arm64", work: Work::Tool(".ci/arm64"), ..SLOW },
     Step { name: "workflows", work: Work::Tool("actionlint"), slow: true, ..COMPUTES },
     Step { name: "site", work: Work::Tool(".ci/site"), tool: Some("mdbook"), slow: true, ..COMPUTES },

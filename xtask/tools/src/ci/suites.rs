@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::output;
-use crate::build::WORKSPACE;
+use crate::build::{SIMULATION, WORKSPACE};
 use crate::cargo;
 
 /// The integration test programs that need neither root nor system packages.
@@ -57,13 +57,27 @@ const LIVE_UNITS: &[&str] = &[
     "tracked_processes_match_their_arguments",
 ];
 
-const SIMULATION: &str = "standin-simulation";
+/// Parts of the names of the debug build's tests that compare the programs with a committed list or page.
+const LISTS: &[&str] = &[
+    "surface::",
+    "the_surface_of_",
+    "released::commands_and_flags",
+    "the_scenario_language_stays",
+    "reference_pages",
+    "the_manual_lists_the_exceptions",
+];
+
+/// The same for the optimised tests that compare runs with a snapshot, a hash or the table of outcomes.
+const SNAPSHOTS: &[&str] =
+    &["snapshots::", "known_traces::", "leaves_a_known_hash", "clients_get_what_the_table_says"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Suite {
     /// `cargo xtask test NAME`: the unit tests and [`OFFLINE`], without [`LIVE_UNITS`].
     Offline,
-    /// `cargo xtask test`: the same without what it leaves to the gate.
+    /// [`LISTS`]. They take seconds, and run again with their suites.
+    Lists,
+    /// `cargo xtask test`: [`Self::Offline`] without what it leaves to the gate.
     Quick,
     /// What it leaves to the gate, and [`LIVE_UNITS`].
     OtherUnits,
@@ -71,7 +85,9 @@ pub(super) enum Suite {
     Remaining,
     /// The slow tests in all programs of the debug build.
     Slow,
-    /// The optimised tests.
+    /// [`SNAPSHOTS`].
+    Snapshots,
+    /// The other optimised tests.
     Simulation,
     /// The slow ones among those.
     SlowSimulation,
@@ -83,9 +99,10 @@ impl Suite {
         let is_wanted: fn(&String) -> bool = match self {
             Self::Quick => |target| is_offline(target) && !is_program_of(GATE_PROGRAMS, target),
             Self::Offline | Self::OtherUnits => |target| is_offline(target),
+            Self::Lists => |target| is_offline(target) || target == "--test=simulator",
             Self::Remaining => |target| !is_offline(target),
             Self::Slow => |_| true,
-            Self::Simulation | Self::SlowSimulation => {
+            Self::Snapshots | Self::Simulation | Self::SlowSimulation => {
                 return Ok(["--profile", "sim", "-p", SIMULATION].map(String::from).into());
             }
         };
@@ -118,7 +135,10 @@ impl Suite {
         match self {
             Self::Offline => LIVE_UNITS.iter().flat_map(|name| ["--skip", name]).collect(),
             Self::Quick => LIVE_UNITS.iter().chain(EXHAUSTIVE).flat_map(|name| ["--skip", name]).collect(),
-            Self::OtherUnits | Self::Remaining | Self::Simulation => Vec::new(),
+            Self::Lists => LISTS.into(),
+            Self::Snapshots => SNAPSHOTS.into(),
+            Self::Simulation => SNAPSHOTS.iter().flat_map(|name| ["--skip", name]).collect(),
+            Self::OtherUnits | Self::Remaining => Vec::new(),
             Self::Slow | Self::SlowSimulation => vec!["--ignored", "slow_"],
         }
     }
@@ -131,8 +151,10 @@ impl Suite {
             }
             Self::Remaining => "cargo test, for all other programs; most run real daemons".into(),
             Self::Slow => format!("cargo test {} -- --ignored slow_", WORKSPACE.join(" ")),
-            Self::Simulation => format!("cargo test --profile sim -p {SIMULATION}"),
-            Self::SlowSimulation => Self::Simulation.description() + " -- --ignored slow_",
+            Self::Lists => "cargo test, for the frozen lists and the generated pages".into(),
+            Self::Snapshots | Self::Simulation | Self::SlowSimulation => {
+                format!("cargo test --profile sim -p {SIMULATION} -- {}", self.filter().join(" "))
+            }
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn build_all(root: &Path) -> Result<i32, String> {
 
 /// The command that runs a suite, by cargo-nextest where it is installed. Without it nothing is retried.
 pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) -> Result<Command, String> {
-    if !matches!(suite, Suite::Simulation | Suite::SlowSimulation) {
+    if !matches!(suite, Suite::Snapshots | Suite::Simulation | Suite::SlowSimulation) {
         // Tests of other packages run these too, which cargo does not know.
         let mut programs = vec!["--bin=standind", "--bin=standin-sim"];
         programs.extend((suite != Suite::Quick).then_some("--bin=standin-bench"));
@@ -68,7 +68,7 @@ pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) ->
     Ok(cargo)
 }
 
-/// One line for each retry and each skipped test of a step.
+/// One line for each retry, each skipped test, and each planted bug that a step has not found.
 pub(super) struct Report(pub(super) String);
 
 impl Report {
