@@ -335,7 +335,7 @@ impl Leader {
         }
         let is_reckless =
             view.plants.has(Plant::RecklessLeader) || view.plants.has(Plant::RecklessLeaderIsObeyed);
-        if is_reckless && view.timeout.is_none() {
+        if is_reckless {
             self.assign_at_random(view);
         } else if core::mem::take(&mut self.replan) {
             let all_reported = view.plants.has(Plant::GivesUnheard)

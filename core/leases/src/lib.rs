@@ -422,6 +422,13 @@ impl Leases {
         self.holdings.serving()
     }
 
+    /// The nodes that this one, if it leads, lets have an address.
+    #[doc(hidden, alias = "internal")]
+    pub fn assignees(&self, address: IpAddr) -> impl Iterator<Item = Member> {
+        let holders = self.election.as_leader().into_iter().flat_map(leader::Leader::holders);
+        holders.filter(move |(_, addresses)| addresses.contains(&address)).map(|(member, _)| member)
+    }
+
     /// Whether the host still has an address that it must release.
     #[must_use]
     pub const fn is_releasing(&self) -> bool {

@@ -192,7 +192,7 @@ plants! {
     BeaconGrantIsCut "beacon-grant-is-cut",
     /// A node of a pair only broadcasts its beacons while heartbeats fail.
     PairOnlyBroadcasts "pair-only-broadcasts",
-    /// A majority's leader assigns addresses at random, also to several nodes. Permits must still prevent split brain.
+    /// A leader assigns addresses at random, also to several nodes. Permits, or a pair's consent, must still prevent split brain.
     RecklessLeader "reckless-leader",
     /// The same, and nodes obey it without permits.
     RecklessLeaderIsObeyed "reckless-leader-is-obeyed",
@@ -210,4 +210,6 @@ plants! {
     StallCountsAsSilence "stall-counts-as-silence",
     /// As in 0.5.0, a failed start counts only during its back-off, and no node gets another turn before that has ended.
     FailedStartIsForgotten "failed-start-is-forgotten",
+    /// A unit that has failed on its holder is never started again.
+    ServiceIsNeverRetried "service-is-never-retried",
 }

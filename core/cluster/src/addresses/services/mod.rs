@@ -86,7 +86,10 @@ pub(crate) struct Services {
 
 impl Services {
     pub(super) fn new(startup: &Startup) -> Self {
+        let mut units = Units::default();
+        units.never_retries = startup.plants.has(Plant::ServiceIsNeverRetried);
         Self {
+            units,
             stored_failures: startup.failed_starts.clone(),
             forgets_failed_starts: startup.plants.has(Plant::FailedStartIsForgotten),
             ..Self::default()

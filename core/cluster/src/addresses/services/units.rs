@@ -121,6 +121,9 @@ pub(super) struct Units {
     /// Whether a failure can count as a failed start now.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) may_mark: bool,
+    /// A planted bug.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(super) never_retries: bool,
 }
 
 impl Unit {
@@ -308,7 +311,7 @@ impl Units {
         for list in demand.lists.iter().filter(|_| !is_retiring) {
             let Some(name) = list.iter().find(|name| !self.runs(name)) else { continue };
             let Some(unit) = self.all.get_mut(name) else { continue };
-            if let (Phase::Failed { retry }, false) = (unit.phase, self.is_paused) {
+            if let (Phase::Failed { retry }, false) = (unit.phase, self.is_paused || self.never_retries) {
                 if cx.now < retry {
                     due = due.min(retry);
                     continue;
