@@ -421,9 +421,12 @@ impl<M: Machine> World<M> {
         let there = &mut self.hosts[host.index()];
         let Some(name) = there.plug(self.network.of_interface(net)) else { return };
         let mut facts = Vec::new();
+        // That fault spares the host's own addresses.
+        let refuses = std::mem::take(&mut there.kernel.refuses_addresses);
         for placed in there.wiring.addresses().filter(|placed| placed.interface == name) {
             facts.extend(there.kernel.at(self.now).add_address(&placed).unwrap_or_default());
         }
+        there.kernel.refuses_addresses = refuses;
         if facts.is_empty() {
             self.schedule_kernel(host);
         } else {
