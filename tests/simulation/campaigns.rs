@@ -46,8 +46,12 @@ fn cluster_seeds_pass() {
 /// Without permits the same leader splits most seeds: that is the planted bug `reckless-leader-is-obeyed`.
 #[test]
 fn a_leader_that_assigns_at_random_causes_no_split_brain() {
-    let reckless = Overrides { plant: Some("reckless-leader".into()), ..Overrides::default() };
-    parallel::for_each(&(1..=40).collect::<Vec<_>>(), |&seed| {
+    // A pair's consent is part of its beacons: without them it trusts its leader. Permits need none.
+    let runs =
+        (1..=40).map(|seed| (seed, None, "true")).chain((41..=50).map(|seed| (seed, Some(5), "false")));
+    parallel::for_each(&Vec::from_iter(runs), |&(seed, nodes, beacons)| {
+        let (plant, settings) = (Some("reckless-leader".into()), vec![("beacons".into(), beacons.into())]);
+        let reckless = Overrides { nodes, settings, plant, ..Overrides::default() };
         passed(seed, &run_seed::<ClusterKit>(seed, &reckless, false).expect("it can be planted"));
     });
 }

@@ -12,7 +12,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use standin_base::time::Duration;
-use standin_cluster::Notice;
+use standin_cluster::{AddressState, Notice};
 use standin_leases::Plants;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
@@ -31,8 +31,7 @@ use crate::check::observe::timeline::before;
 use crate::check::{Rule, TICK, Verdict};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
-use crate::options::group_of;
-use crate::options::permits;
+use crate::options::{group_of, permits, units_of};
 use crate::reach::reaches_client;
 
 /// A dead port costs at most 4 s. This is two ticks less: one to see it fail, and one to see the result.
@@ -61,6 +60,8 @@ pub(super) struct Beacons {
     acquired: BTreeSet<(usize, IpAddr)>,
     /// The host that has had an address alone for a while, and has not released it since.
     senior: BTreeMap<IpAddr, (HostId, Moment)>,
+    /// Those of them that are being given up, and wait for their units.
+    leaving: BTreeSet<(HostId, IpAddr)>,
     /// When beacons had last passed between all nodes for a while.
     intact: Option<Moment>,
     status_due: Moment,
@@ -250,6 +251,41 @@ impl Beacons {
         )
     }
 
+    fn check_giving_up(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        address: IpAddr,
+    ) -> Verdict {
+        self.looked += 1;
+        if self.must_keep(seen, world, host, address) == Some(true) {
+            let what = format!(
+                "{host} gives {address} up while it is apart from its partner, although it is eligible"
+            );
+            return Err(STAYS(what));
+        }
+        Ok(())
+    }
+
+    /// A release that waits for units is judged when it is decided, since it cannot be called off.
+    fn follow_releases(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let is_leaving = |(host, address): &(HostId, IpAddr)| {
+            world.host(*host).cluster().is_some_and(|it| it.address_state(*address) == AddressState::Leaving)
+        };
+        let waits = |(host, address): &(HostId, IpAddr)| {
+            units_of(&seen.hosts.get(*host).file, *address).next().is_some()
+        };
+        self.leaving.retain(is_leaving);
+        let held = self.senior.iter().map(|(address, (host, _))| (*host, *address));
+        for (host, address) in Vec::from_iter(held.filter(is_leaving).filter(waits)) {
+            if self.leaving.insert((host, address)) {
+                self.check_giving_up(seen, world, host, address)?;
+            }
+        }
+        Ok(())
+    }
+
     fn check_dead_ports(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let Some((intact, from)) = self
             .intact
@@ -349,12 +385,8 @@ impl Rule for Beacons {
             let what = format!("{host} acquires {address}, although the heartbeats of {holder} name it");
             return Err(Violation::safety("heard-holder-is-respected", what));
         } else if let Notice::Releasing { address } | Notice::AddressFenced { address } = notice {
-            self.looked += 1;
-            if self.must_keep(seen, world, host, *address) == Some(true) {
-                let what = format!(
-                    "{host} gives {address} up while it is apart from its partner, although it is eligible"
-                );
-                return Err(STAYS(what));
+            if !self.leaving.contains(&(host, *address)) {
+                self.check_giving_up(seen, world, host, *address)?;
             }
             if self.senior.get(address).is_some_and(|(holder, _)| *holder == host) {
                 self.senior.remove(address);
@@ -378,7 +410,7 @@ impl Rule for Beacons {
         if seen.holders.iter().any(|it| it.value == Holders::Several) {
             self.split = Some(world.now());
         }
-        Ok(())
+        self.follow_releases(seen, world)
     }
 
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {

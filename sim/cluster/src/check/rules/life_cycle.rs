@@ -36,6 +36,8 @@ const LIFETIME_LEFT: Duration = Duration::from_millis(100);
 #[derive(Default)]
 pub(super) struct LifeCycle {
     known: BTreeMap<(HostId, IpAddr), Known>,
+    /// When each daemon's beacons could last hold an address.
+    last_held: BTreeMap<(HostId, IpAddr), Moment>,
     looked: u64,
 }
 
@@ -202,13 +204,19 @@ impl LifeCycle {
             if state == AddressState::Open {
                 known.removal = None;
             }
-            let is_open = |other| {
-                other != host
-                    && daemon(world, other)
-                        .is_some_and(|(it, _)| it.address_state(address) == AddressState::Open)
+            let contests = |other| match daemon(world, other) {
+                Some((it, _)) => it.address_state(address) == AddressState::Open,
+                // Its last beacon counts, since no later one withdraws it.
+                None => self
+                    .last_held
+                    .get(&(other, address))
+                    .is_some_and(|at| now.since(*at) <= seen.hosts.longest_grant([host, other])),
             };
-            if matches!(state, AddressState::Open | AddressState::Leaving) && world.members().any(is_open) {
-                known.shared = Some(now);
+            if matches!(state, AddressState::Open | AddressState::Leaving) {
+                if world.members().any(|other| other != host && contests(other)) {
+                    known.shared = Some(now);
+                }
+                self.last_held.insert((host, address), now);
             }
             if let Some(wrong) = (Case { seen, world, host, machine, has_lease, address, known }).mismatch() {
                 let what = format!("{address} is {state:?} on {host}, but {wrong}");

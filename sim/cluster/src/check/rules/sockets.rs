@@ -114,19 +114,13 @@ fn informant(
     let voters = seen.membership.settled().filter(|_| seen.membership.has_never_changed())?;
     let steady = seen.hosts.steady(since);
     let heard_from = before(world.now(), REACTION)?;
-    // A host that has lost its node list may have begun a cluster of its own.
-    let is_peer = seen.lists.of(host).is_some_and(|own| own.voters.contains(successor));
     // A node remembers the holders only of the addresses in its file.
     let remembers = |voter: HostId| {
         let it = seen.hosts.get(voter);
         let has = |file: &Config| file.addresses.iter().any(|one| one.address == address);
         steady.contains(voter) && has(&it.file) && (it.loaded <= since || has(&it.previous_file))
     };
-    if !seen.membership.is_one_cluster(since)
-        || !voters.contains(host)
-        || !voters.contains(successor)
-        || !is_peer
-    {
+    if !seen.membership.is_one_cluster(since) || !voters.contains(host) || !voters.contains(successor) {
         None
     } else if voters.len() > 2 && voters.without(host).iter().all(remembers) {
         Some("a majority has permitted that")

@@ -74,7 +74,9 @@ impl<M: Simulated> Wire<'_, M> {
 
         let began = self.ago(at_least(NOTICE.min(Duration(NOTICE.0 * lease.0 / Timing::NORMAL.lease.0))));
         if self.is_steady(host, earlier(began, REPEAT)) && seen.hosts.long_timing == Duration::ZERO {
-            let wanted = || before().take_while(|it| it.marks(Mark::Wanted, address));
+            // To hold an address is notice too: a node may get it back while it is still releasing it.
+            let claims = |it: &&Round| it.marks(Mark::Wanted, address) || it.marks(Mark::Held, address);
+            let wanted = || before().take_while(claims);
             waits(wanted().any(|it| it.at <= began), WAITS, "without consent or notice")?;
             let mut gaps = wanted().zip(wanted().skip(1)).map(|(next, it)| next.at.since(it.at));
             let repeats = gaps.any(|gap| gap <= at_most(REPEAT));
