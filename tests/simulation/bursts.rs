@@ -1,4 +1,6 @@
 //! Bursts and pairs of faults do no harm beyond the listed exceptions, and find planted bugs.
+//!
+//! The gate's sample of both is in `outcomes/matches.rs`.
 
 use std::ops::RangeInclusive;
 
@@ -21,16 +23,6 @@ fn all_pass(series: Series, numbers: RangeInclusive<u64>) {
             panic!("{series:?} {number}: {}\n{}", failure.verdict.what(), failure.scenario);
         }
     });
-}
-
-#[test]
-fn a_sample_of_bursts_passes() {
-    all_pass(Series::Random, 1..=1_500);
-}
-
-#[test]
-fn a_sample_of_pairs_passes() {
-    all_pass(Series::Pairs, 1..=1_500);
 }
 
 #[test]
@@ -81,9 +73,14 @@ fn bursts_find_planted_bugs() {
         "dead-port-is-kept",
         "gateway-is-ignored",
         "late-peer-gets-no-connections",
+        "lease-revives",
+        "lease-without-margin",
+        "notice-before-fence",
         "pair-leader-keeps-all",
+        "reckless-leader-is-obeyed",
         "release-destroys-sockets",
         "unreachable-address-is-kept",
+        "wants-block-nothing",
     ];
     parallel::for_each(&plants, |plant| {
         let fails = |number, plant| run(Series::Random, number, plant).failure().is_some();
@@ -92,4 +89,12 @@ fn bursts_find_planted_bugs() {
             "{plant} was not found"
         );
     });
+}
+
+/// The unit of a pair's only eligible host crashes. No exception hides that it must be started again.
+#[test]
+fn a_pair_finds_a_service_that_is_never_retried() {
+    assert_eq!(run(Series::Pairs, 201, None).findings, []);
+    let report = run(Series::Pairs, 201, Some("service-is-never-retried"));
+    assert_eq!(report.failure().expect("it fails").verdict.signature(), "liveness: address-returns");
 }

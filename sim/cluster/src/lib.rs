@@ -209,6 +209,7 @@ impl Kit for ClusterKit {
         Plant::StartCountsAsAvailable.name(),
         Plant::StallCountsAsSilence.name(),
         Plant::FailedStartIsForgotten.name(),
+        Plant::ServiceIsNeverRetried.name(),
     ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),

@@ -45,6 +45,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("groups", "`10.1.0.10+10.1.0.11` with commas between them, or `none`"),
     ("routes", "`10.1.0.10 default via 10.1.0.1` with commas between them, or `none`"),
     ("rules", "`10.1.0.10 from 10.1.0.10 table 100` with commas between them, or `none`"),
+    ("address-interface", "with `interfaces 2`: `10.1.0.11 eth2` with commas between them"),
     ("both-links", "an address that is on both interfaces at once, with `interfaces 2`: `fe80::1`"),
     ("return-home", "`true` or `false`"),
     ("return-home-after", "a time up to `1h`"),
@@ -171,6 +172,13 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
         }
         "routes" => set_lines(config, value, |one| &mut one.routes)?,
         "rules" => set_lines(config, value, |one| &mut one.rules)?,
+        "address-interface" => {
+            for item in items(value) {
+                let (address, name) = item.split_once(' ')?;
+                let name = scope.interfaces.iter().find(|known| *known == name.trim())?;
+                entry(config, address)?.into_iter().for_each(|one| one.interfaces = vec![name.clone()]);
+            }
+        }
         "both-links" => {
             let [first, second] = scope.interfaces else { return None };
             if let Some(one) = entry(config, value)?.filter(|one| one.links.is_empty()) {

@@ -74,6 +74,11 @@ impl Player {
         judge(record, &self.world.client_history(), self.world.now())
     }
 
+    /// When the oracle will judge the status, if that is still to come.
+    pub(crate) fn status_due(&self) -> Option<Moment> {
+        self.record.as_ref()?.status_due()
+    }
+
     /// Applies each step at its time.
     ///
     /// # Panics

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 
+use standin_base::text::parse_duration;
 use standin_base::time::Duration;
 use standin_sim_engine::kit::WrongSetting;
 use standin_sim_engine::kit_helpers::usual_address;
@@ -17,11 +18,13 @@ use crate::oracle::{Finding, Harm, RECOVERY};
 use crate::player::Player;
 use crate::{Action, ClusterKit};
 
-const CONNECT: &str = "at 4s clients-connect 10.1.0.10 1\n";
-/// The faults begin after this.
+/// When the client connects, and when the faults may begin. A long `timing` adds to all these times.
+const CONNECT: Duration = Duration::from_secs(4);
 pub(super) const SETTLED: Moment = Moment(8_000_000);
 /// How long a cluster is watched after a fault or a repair: longer than the oracle's budgets.
-pub(super) const OBSERVATION: Duration = Duration(RECOVERY.0 + 500_000);
+const OBSERVATION: Duration = Duration(RECOVERY.0 + 500_000);
+/// With one of so many seeds, the status is awaited however long that takes.
+const PATIENT_SEEDS: u64 = 10;
 /// The same for the final power loss.
 const FAILOVER: Duration = Duration::from_secs(2);
 /// How many settled clusters a thread keeps. The pairs need fewer.
@@ -69,6 +72,26 @@ pub(super) struct Burst {
 }
 
 impl Burst {
+    /// One without faults yet.
+    pub(super) fn new(setup: Setup) -> Self {
+        Self { end: settled_at(&setup), setup, faults: Vec::new() }
+    }
+
+    pub(super) fn has(&self, name: &str, value: &str) -> bool {
+        self.setup.settings.iter().any(|setting| setting.0 == name && setting.1 == value)
+    }
+
+    pub(super) fn sets(&self, name: &str) -> bool {
+        self.setup.settings.iter().any(|setting| setting.0 == name)
+    }
+
+    /// The same without the steps after a moment, at which it ends.
+    pub(super) fn until(&self, end: Moment) -> Self {
+        let begun = self.faults.iter().filter(|fault| fault.begin <= end);
+        let faults = begun.map(|fault| Fault { end: fault.end.filter(|at| *at <= end), ..*fault });
+        Self { setup: self.setup.clone(), faults: faults.collect(), end }
+    }
+
     /// What the oracle finds, or the message of a crash.
     pub(super) fn run(&self) -> Result<Vec<Finding>, String> {
         let mut findings = Vec::new();
@@ -94,7 +117,17 @@ impl Burst {
             player,
             Fault { kind, host: Target::One(host), peer: host, begin: world.now(), end: None },
         );
-        self.wait(player, FAILOVER);
+        self.wait(player, FAILOVER + long_timing(&self.setup).times(2));
+    }
+
+    /// Waits until the oracle has judged what the last step has done. A status that may complain for much longer, as during a
+    /// back-off, is awaited only in a sample of the clusters, since that takes several times as long.
+    pub(super) fn observe(&mut self, player: &mut Player) {
+        self.wait(player, OBSERVATION + long_timing(&self.setup).times(3));
+        let is_patient = self.setup.seed.is_multiple_of(PATIENT_SEEDS);
+        if let Some(due) = player.status_due().filter(|due| is_patient || *due <= self.end + OBSERVATION) {
+            self.wait(player, due.since(self.end) + (OBSERVATION - RECOVERY));
+        }
     }
 
     /// Adds a fault, and injects it.
@@ -139,7 +172,7 @@ impl Burst {
         text.extend(settings.iter().map(|(name, value)| format!("set {name} {value}\n")));
         text.extend(plant.iter().map(|plant| format!("plant {plant}\n")));
         text += &format!("set invariants false; set oracle {}\n", harm.map_or("false", Harm::invariant));
-        format!("{text}{CONNECT}{}end {}\n", self.lines(), Duration(self.end.0))
+        format!("{text}{}{}end {}\n", connect(&self.setup), self.lines(), Duration(self.end.0))
     }
 }
 
@@ -147,7 +180,21 @@ pub(super) fn steps(nodes: u32, lines: &str) -> Vec<Step<Action>> {
     parse::<ClusterKit>(&format!("nodes {nodes}\n{lines}")).expect("the table's steps are valid").steps
 }
 
-/// A cluster at [`SETTLED`]. It depends only on the setup, so that a burst is the same alone and in any campaign.
+/// The `timing` of a setup, if that is a time.
+pub(super) fn long_timing(setup: &Setup) -> Duration {
+    let timing = setup.settings.iter().find(|(name, _)| name == "timing");
+    timing.and_then(|(_, value)| parse_duration(value).ok()).unwrap_or_default()
+}
+
+fn connect(setup: &Setup) -> String {
+    format!("at {} clients-connect 10.1.0.10 1\n", CONNECT + long_timing(setup).times(2))
+}
+
+fn settled_at(setup: &Setup) -> Moment {
+    SETTLED + long_timing(setup).times(3)
+}
+
+/// A cluster that has settled. It depends only on the setup, so that a burst is the same alone and in any campaign.
 pub(super) fn settled(setup: &Setup) -> Result<Player, WrongSetting> {
     thread_local! {
         static KNOWN: RefCell<Vec<(Setup, Player)>> = const { RefCell::new(Vec::new()) };
@@ -157,8 +204,8 @@ pub(super) fn settled(setup: &Setup) -> Result<Player, WrongSetting> {
             return Ok(player.clone());
         }
         let mut player = Player::start(setup)?.with_oracle();
-        player.play(&steps(setup.nodes, CONNECT));
-        player.run_until(SETTLED);
+        player.play(&steps(setup.nodes, &connect(setup)));
+        player.run_until(settled_at(setup));
         known.truncate(SETTLED_MAX - 1);
         known.insert(0, (setup.clone(), player.clone()));
         Ok(player)

@@ -1,64 +1,79 @@
-//! Reads `exceptions.txt`, whose first lines describe its format, and matches findings against it.
+//! Matches findings against `exceptions.txt`, and tests the bounds that it states.
 
 use std::sync::LazyLock;
 
-use standin_base::text::parse_duration;
 use standin_base::time::Duration;
 use standin_sim_engine::bursts::Exception;
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
 use super::burst::{Burst, Fault};
-use super::table::{CLIENTS, KINDS, Kind, PEERS};
-use crate::oracle::{AT_ONCE, Finding, Harm, Socket};
+use super::exceptions_file::parse;
+use super::table::{CLIENTS, Kind, PEERS};
+use crate::oracle::{Evidence, Finding, Harm};
 
 /// The words of `cluster`, each with its test.
-type Condition = (&'static str, fn(&Burst, &Finding) -> bool);
-const CONDITIONS: [Condition; 16] = [
+pub(super) type Condition = (&'static str, fn(&Burst, &Finding) -> bool);
+pub(super) const CONDITIONS: &[Condition] = &[
     ("any", |_, _| true),
     ("pair", |burst, _| burst.setup.nodes == 2),
     ("majority", |burst, _| burst.setup.nodes > 2),
-    ("one-network", |burst, _| has(burst, "networks", "1")),
-    ("two-networks", |burst, _| !has(burst, "networks", "1")),
-    ("failback", |burst, _| has(burst, "return-home", "true")),
-    ("instant-failback", |burst, _| {
-        has(burst, "return-home", "true") && has(burst, "return-home-after", "0s")
-    }),
-    ("no-failback", |burst, _| !has(burst, "return-home", "true")),
-    ("planned-move", |burst, _| {
-        has(burst, "return-home", "true") || burst.faults.iter().any(|fault| fault.kind.name == "move")
-    }),
-    ("guard", |burst, _| has(burst, "fence", "guard")),
-    ("socket-intact", |_, finding| finding.socket == Some(Socket::Intact)),
-    ("socket-closed", |_, finding| finding.socket == Some(Socket::Closed)),
-    ("socket-superseded", |_, finding| finding.socket == Some(Socket::Superseded)),
-    ("fault-follows-repair", |burst, _| follows_a_repair(burst, JUST_REPAIRED)),
-    ("fault-follows-return", |burst, _| follows_a_repair(burst, JUST_RETURNED)),
-    ("brief-gap", |_, finding| finding.evident.since(finding.time.start) <= AT_ONCE),
+    ("one-network", |burst, _| burst.has("networks", "1")),
+    ("two-networks", |burst, _| !burst.has("networks", "1")),
+    ("two-interfaces", |burst, _| burst.has("interfaces", "2")),
+    ("two-families", |burst, _| burst.has("vips", "1+1")),
+    ("two-addresses", |burst, _| !burst.has("vips", "1")),
+    ("group", |burst, _| burst.sets("groups")),
+    ("weights", |burst, _| burst.sets("weights")),
+    ("instant-failback", |burst, _| burst.has("return-home-after", "0s")),
+    ("guard", |burst, _| burst.has("fence", "guard")),
+    ("socket-closed", |_, finding| finding.evidence.contains(Evidence::CLOSED)),
+    ("socket-superseded", |_, finding| finding.evidence.contains(Evidence::SUPERSEDED)),
+    ("assigned-elsewhere", |_, finding| finding.evidence.contains(Evidence::ASSIGNED)),
+    ("new-leader", |_, finding| finding.evidence.contains(Evidence::NEW_LEADER)),
 ];
-/// Within this time a repaired host has exchanged heartbeats, and probed its gateway.
-const JUST_REPAIRED: Duration = Duration::from_millis(250);
-/// Within this time a repaired voter has also granted a lease.
-const JUST_RETURNED: Duration = Duration::from_millis(500);
+/// A harm is watched for so long beyond its bound.
+const BEYOND_BOUND: Duration = Duration::from_secs(5);
 
+/// One cause.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) exception: Exception,
-    conditions: Vec<Condition>,
-    faults: Vec<Pattern>,
+    /// Of a limit, why no cluster could do better or what that would cost. Of a defect, its cause.
+    #[cfg_attr(not(test), expect(dead_code, reason = "it is for the generated page"))]
+    pub(super) reason: &'static str,
+    pub(super) cases: Vec<Case>,
+}
+
+/// One way in which a cause shows.
+#[derive(Debug)]
+pub(super) struct Case {
+    /// Also the name of its scenario.
+    #[cfg_attr(not(test), expect(dead_code, reason = "it is for the test of the scenarios"))]
+    pub(super) name: &'static str,
+    pub(super) conditions: Vec<Condition>,
+    pub(super) faults: Vec<Pattern>,
     /// Each with its longest duration. Without one, it may last until the repair.
     pub(super) harms: Vec<(Harm, Option<Duration>)>,
 }
 
-/// One fault of an entry.
+/// One fault of a case.
 #[derive(Debug)]
-struct Pattern {
+pub(super) struct Pattern {
     /// Names of faults, or of what they take.
-    words: Vec<&'static str>,
+    pub(super) words: Vec<&'static str>,
     /// Whether it strikes the holder, or another host; none for either.
-    on_holder: Option<bool>,
+    pub(super) on_holder: Option<bool>,
     /// It may be a fault that an earlier pattern has matched.
-    may_repeat: bool,
+    pub(super) may_repeat: bool,
+}
+
+/// What the list says of a finding.
+pub(super) struct Judgement {
+    pub(super) known: Option<(Exception, &'static Case)>,
+    /// The shrunk burst, or the longer run of it in which its harm has exceeded a bound.
+    pub(super) burst: Burst,
+    pub(super) finding: Finding,
 }
 
 pub(super) fn all() -> &'static [Entry] {
@@ -68,10 +83,20 @@ pub(super) fn all() -> &'static [Entry] {
     &ALL
 }
 
-/// The first entry that describes a shrunk burst's finding, and whose bound the `original` has kept too.
-pub(super) fn find(original: &Finding, burst: &Burst, finding: &Finding) -> Option<Exception> {
-    let entry = all().iter().find(|entry| entry.allows(original) && entry.matches(burst, finding))?;
-    Some(entry.exception)
+/// Finds the first case that describes a shrunk burst's finding, and whose bound holds: for the `original` too, and also if
+/// nothing cuts the harm short.
+pub(super) fn judge(original: &Finding, burst: Burst, finding: Finding) -> Judgement {
+    let mut judgement = Judgement { known: None, burst, finding };
+    for (entry, case) in all().iter().flat_map(|entry| entry.cases.iter().map(move |case| (entry, case))) {
+        if !case.allows(original) || !case.matches(&judgement.burst, &judgement.finding) {
+            continue;
+        }
+        match case.exceeded(&judgement.burst, &judgement.finding) {
+            Some((burst, finding)) => judgement = Judgement { known: None, burst, finding },
+            None => return Judgement { known: Some((entry.exception, case)), ..judgement },
+        }
+    }
+    judgement
 }
 
 /// A fault as an entry would name it.
@@ -84,7 +109,26 @@ pub(super) fn describe(fault: &Fault, holder: Option<HostId>) -> String {
     format!("{}{role}", fault.kind.name)
 }
 
-impl Entry {
+impl Case {
+    /// A longer run without the later steps, if the finding exceeds its bound there.
+    pub(super) fn exceeded(&self, burst: &Burst, finding: &Finding) -> Option<(Burst, Finding)> {
+        let bound = self.harms.iter().find(|(harm, _)| *harm == finding.harm)?.1?;
+        let start = finding.time.start;
+        let ends = burst.faults.iter().flat_map(|fault| [Some(fault.begin), fault.end]).flatten();
+        let is_cut_short = ends.chain([burst.end]).any(|at| start < at && at <= finding.over);
+        if bound == Duration::ZERO || !is_cut_short {
+            return None;
+        }
+        let longer = Burst { end: start + bound + BEYOND_BOUND, ..burst.until(start) };
+        let is_same = |other: &Finding| {
+            other.harm == finding.harm && other.address == finding.address && other.time.end > start
+        };
+        // A run that crashes shows no bound. Its scenario is reported, and repeats the crash.
+        let Ok(all) = longer.run() else { return Some((longer, finding.clone())) };
+        let longest = all.into_iter().filter(is_same).max_by_key(Finding::length)?;
+        (longest.length() > bound).then_some((longer, longest))
+    }
+
     /// Whether a finding is within its bound.
     fn allows(&self, finding: &Finding) -> bool {
         self.harms
@@ -119,7 +163,7 @@ impl Pattern {
             Some(false) => holder.is_some_and(|holder| fault.host != Target::One(holder)),
         };
         // Heartbeats then share the clients' link, and come from the host's own address.
-        let takes_the_link = has(burst, "networks", "1")
+        let takes_the_link = burst.has("networks", "1")
             && (fault.kind.takes.contains(&CLIENTS) || fault.kind.name == "own-address");
         // Without UDP, heartbeats have only TCP.
         let takes_the_stream = fault.kind.name == "udp"
@@ -128,88 +172,8 @@ impl Pattern {
         is_placed
             && self.words.iter().any(|word| is_called(fault.kind, word) || *word == PEERS && also_takes_peers)
     }
-
-    fn parse(text: &'static str) -> Result<Self, String> {
-        let may_repeat = text.starts_with("also ");
-        let text = text.trim_start_matches("also ");
-        let (words, on_holder) = match text.split_once('@') {
-            None => (text, None),
-            Some((words, "holder")) => (words, Some(true)),
-            Some((words, "other")) => (words, Some(false)),
-            Some((_, role)) => return Err(format!("unknown role `{role}`; expected `holder` or `other`")),
-        };
-        let words: Vec<_> = words.split('|').collect();
-        match words.iter().find(|word| !KINDS.iter().any(|kind| is_called(kind, word))) {
-            Some(word) => Err(format!("unknown fault `{word}`; expected a name in table.rs")),
-            None => Ok(Self { words, on_holder, may_repeat }),
-        }
-    }
 }
 
-fn is_called(kind: &Kind, word: &str) -> bool {
+pub(super) fn is_called(kind: &Kind, word: &str) -> bool {
     kind.name == word || kind.takes.contains(&word)
-}
-
-fn follows_a_repair(burst: &Burst, within: Duration) -> bool {
-    let mut repairs = burst.faults.iter().filter_map(|fault| fault.end);
-    repairs.any(|repair| burst.faults.iter().any(|fault| (repair..repair + within).contains(&fault.begin)))
-}
-
-fn has(burst: &Burst, name: &str, value: &str) -> bool {
-    burst.setup.settings.iter().any(|setting| setting.0 == name && setting.1 == value)
-}
-
-/// An error begins with the number of its line.
-pub(super) fn parse(text: &'static str) -> Result<Vec<Entry>, String> {
-    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
-    let lines: Vec<_> = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')).collect();
-    lines.chunks(5).map(parse_entry).collect()
-}
-
-fn parse_entry(lines: &[(usize, &'static str)]) -> Result<Entry, String> {
-    let is_defect = lines[0].1.starts_with("defect");
-    let name = field(lines, 0, if is_defect { "defect" } else { "limit" }, Ok)?;
-    let conditions = field(lines, 1, "cluster", |text| list(text, parse_condition))?;
-    let faults = field(lines, 2, "faults", |text| list(text, Pattern::parse))?;
-    let harms = field(lines, 3, "harm", |text| list(text, parse_harm))?;
-    let sentence = field(lines, 4, "text", Ok)?;
-    Ok(Entry { exception: Exception { name, is_defect, sentence }, conditions, faults, harms })
-}
-
-fn field<T>(
-    lines: &[(usize, &'static str)],
-    index: usize,
-    key: &str,
-    parse: fn(&'static str) -> Result<T, String>,
-) -> Result<T, String> {
-    let (number, line) = lines.get(index).copied().unwrap_or((lines[lines.len() - 1].0 + 1, ""));
-    let result = match line.split_once(char::is_whitespace) {
-        Some((found, value)) if found == key => parse(value.trim()),
-        _ => Err(format!("expected `{key}` and a value")),
-    };
-    result.map_err(|error| format!("{number}: {error}"))
-}
-
-fn list<T>(text: &'static str, parse: fn(&'static str) -> Result<T, String>) -> Result<Vec<T>, String> {
-    text.split(',').map(str::trim).map(parse).collect()
-}
-
-fn parse_condition(word: &str) -> Result<Condition, String> {
-    let found = CONDITIONS.into_iter().find(|(name, _)| *name == word);
-    found.ok_or_else(|| {
-        format!("unknown cluster `{word}`; expected one of {:?}", CONDITIONS.map(|(name, _)| name))
-    })
-}
-
-fn parse_harm(text: &str) -> Result<(Harm, Option<Duration>), String> {
-    let (name, bound) = text.split_once(' ').unwrap_or((text, "0s"));
-    let harm = Harm::ALL.into_iter().find(|harm| harm.name() == name);
-    let harm = harm
-        .ok_or_else(|| format!("unknown harm `{name}`; expected one of {:?}", Harm::ALL.map(Harm::name)))?;
-    if bound == "lasting" {
-        return Ok((harm, None));
-    }
-    let bound = parse_duration(bound)
-        .map_err(|_| format!("invalid bound `{bound}`; expected a time or `lasting`"))?;
-    Ok((harm, Some(bound)))
 }

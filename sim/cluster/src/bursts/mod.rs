@@ -5,9 +5,11 @@
 
 mod burst;
 mod exceptions;
+mod exceptions_file;
 mod explanations;
 mod pairs;
 mod random;
+mod random_files;
 mod shrink;
 pub mod stage;
 mod table;
@@ -20,7 +22,8 @@ use standin_sim_engine::outcome::Verdict;
 use standin_sim_engine::panics::guarded;
 use standin_sim_engine::plan::Overrides;
 
-use self::burst::{Burst, SETTLED, settled};
+use self::burst::{Burst, settled};
+use self::exceptions::Judgement;
 pub use self::explanations::{EXPLANATIONS, wrong_explanations};
 use self::shrink::{Shrinker, shrink_crash};
 use crate::oracle::Finding;
@@ -30,11 +33,11 @@ pub const BURSTS: Bursts = Bursts { pairs: pairs::COUNT, distances: pairs::DISTA
 
 fn run(series: Series, number: u64, overrides: &Overrides) -> Result<Report, WrongSetting> {
     let mut setup = match series {
-        Series::Random => random::cluster(number),
+        Series::Random => random_files::cluster(number),
         Series::Pairs => pairs::cluster(number - 1),
     };
     setup.plant.clone_from(&overrides.plant);
-    let mut burst = Burst { setup, faults: Vec::new(), end: SETTLED };
+    let mut burst = Burst::new(setup);
     let mut findings = Ok(Vec::new());
     let ended = guarded(|| {
         findings = settled(&burst.setup).map(|mut player| {
@@ -59,7 +62,8 @@ fn report(burst: &Burst, findings: &[Finding]) -> Report {
     let mut all = Vec::new();
     for original in findings {
         let (smaller, finding) = shrinker.shrink(burst, original);
-        let exception = exceptions::find(original, &smaller, &finding);
+        let Judgement { known, burst: smaller, finding } = exceptions::judge(original, smaller, finding);
+        let exception = known.map(|(exception, _)| exception);
         if exception.is_none() {
             first_failure.get_or_insert(finding.harm);
         }

@@ -8,7 +8,7 @@ use standin_sim_engine::plan::Setup;
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
-use super::burst::{Burst, Fault, OBSERVATION};
+use super::burst::{Burst, Fault};
 use super::table::{CHECK, KINDS, Kind, UNIT};
 use crate::player::Player;
 
@@ -109,18 +109,19 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
     let pair = Pair::numbered(number);
     // The first fault's peer is the next host, and the second's the previous one. So every link fails in each direction.
     let nodes = burst.setup.nodes;
-    for ((kind, host), (offset, span)) in
-        pair.faults.into_iter().zip([(1, pair.distance), (nodes - 1, OBSERVATION)])
-    {
-        let peer = HostId((host.0 + offset) % nodes);
-        burst.begin(player, Fault { kind, host: Target::One(host), peer, begin: burst.end, end: None });
-        burst.wait(player, span);
-    }
+    let fault = |index: usize, offset: u32, begin| {
+        let (kind, host) = pair.faults[index];
+        Fault { kind, host: Target::One(host), peer: HostId((host.0 + offset) % nodes), begin, end: None }
+    };
+    burst.begin(player, fault(0, 1, burst.end));
+    burst.wait(player, pair.distance);
+    burst.begin(player, fault(1, nodes - 1, burst.end));
+    burst.observe(player);
     // In reverse, since a host that the second fault has stopped cannot be repaired.
-    for (index, span) in [(1, pair.distance), (0, OBSERVATION)] {
-        burst.repair(player, index);
-        burst.wait(player, span);
-    }
+    burst.repair(player, 1);
+    burst.wait(player, pair.distance);
+    burst.repair(player, 0);
+    burst.observe(player);
     burst.end_with_failover(player);
 }
 

@@ -2,50 +2,23 @@
 
 use standin_base::rng::Rng;
 use standin_base::time::Duration;
-use standin_sim_engine::kit_helpers;
-use standin_sim_engine::plan::Setup;
 use standin_sim_engine::plan::fault_families::pick;
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
-use super::burst::{Burst, Fault, OBSERVATION};
-use super::table::{CHECK, KINDS, Kind, UNIT, named};
+use super::burst::{Burst, Fault, long_timing};
+use super::table::{KINDS, Kind, UNIT, named};
 use crate::player::Player;
 
-/// So many consecutive bursts share a cluster.
-const PER_CLUSTER: u64 = 50;
-/// Random streams, beyond those of the world.
-const CLUSTER_STREAM: u64 = 20_000;
-const FAULT_STREAM: u64 = 20_001;
-
-pub(super) fn cluster(number: u64) -> Setup {
-    let seed = number / PER_CLUSTER;
-    let rng = &mut Rng::new(seed, CLUSTER_STREAM);
-    let nodes = pick(rng, &[2, 3]);
-    let mut settings = vec![("vips", pick(rng, &["1", "1", "2", "2", "1+1"]))];
-    let failback = [("return-home", "true"), ("return-home-after", pick(rng, &["0s", "0s", "1s"]))];
-    let options: [(u32, &[_]); 8] = [
-        (if nodes == 3 { 50 } else { 0 }, &[("witnesses", "n2")]),
-        (55, &[("networks", "1")]),
-        (10, &[("fence", "guard")]),
-        (60, &[("prefer", "10.1.0.10@n0")]),
-        (35, &failback),
-        (40, &[CHECK]),
-        (25, &[UNIT]),
-        (30, &[("dual-stack", "true")]),
-    ];
-    for (percent, option) in options {
-        if chance(rng, percent) {
-            settings.extend(option);
-        }
-    }
-    kit_helpers::setup(seed, nodes, &settings)
-}
+/// A random stream beyond those of the world.
+const STREAM: u64 = 20_001;
+/// Steps at the same moment could change their order in the burst's scenario.
+const NEXT_STEP: Duration = Duration::from_millis(1);
 
 /// Draws the faults while the cluster runs, since some follow its log events.
 pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
-    let rng = &mut Rng::new(number, FAULT_STREAM);
-    let is_set = |(name, value): (&str, &str)| burst.setup.settings.contains(&(name.into(), value.into()));
+    let rng = &mut Rng::new(number, STREAM);
+    let is_set = |(name, value): (&str, &str)| burst.has(name, value);
     let possible: Vec<_> = KINDS.iter().filter(|kind| kind.needs.is_none_or(is_set)).collect();
     let kinds: Vec<_> = (0..rng.between(2, 4)).map(|_| pick(rng, &possible)).collect();
     let has_units = is_set(UNIT);
@@ -58,6 +31,9 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
         break_standby(rng, burst, player);
     }
     burst.wait(player, Duration::from_millis(rng.below(500)));
+    if chance(rng, 12) {
+        unsteady_link(rng, burst, player);
+    }
     while burst.faults.len() < count || !lasting.is_empty() && (repairs_all || chance(rng, 40)) {
         if !burst.faults.is_empty() {
             pause(rng, burst, player);
@@ -68,7 +44,7 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
         };
         if let Some(place) = lasting.iter().position(is_same) {
             burst.repair(player, lasting.remove(place));
-        } else if !lasting.is_empty() && (burst.faults.len() == count || chance(rng, 35)) {
+        } else if !lasting.is_empty() && (burst.faults.len() >= count || chance(rng, 35)) {
             let place = rng.below(lasting.len() as u64) as usize;
             burst.repair(player, lasting.remove(place));
         } else {
@@ -78,7 +54,7 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
             burst.begin(player, fault);
         }
     }
-    burst.wait(player, OBSERVATION);
+    burst.observe(player);
     if lasting.is_empty() {
         burst.end_with_failover(player);
     }
@@ -91,6 +67,38 @@ fn break_standby(rng: &mut Rng, burst: &mut Burst, player: &mut Player) {
     let host = HostId(u32::from(holder == Some(HostId(0))));
     let kind = named(pick(rng, &["broken-unit", "dying-unit"])).expect("it is in the table");
     burst.begin(player, Fault { kind, host: Target::One(host), peer: host, begin: burst.end, end: None });
+}
+
+/// A host's link flaps, or its switch port forwards only some seconds after the carrier has returned, as with spanning tree.
+fn unsteady_link(rng: &mut Rng, burst: &mut Burst, player: &mut Player) {
+    let host = HostId(rng.below(u64::from(burst.setup.nodes)) as u32);
+    let begin = |name, burst: &mut Burst, player: &mut Player| {
+        let kind = named(name).expect("it is in the table");
+        burst.begin(player, Fault { kind, host: Target::One(host), peer: host, begin: burst.end, end: None });
+        burst.faults.len() - 1
+    };
+    let slowness = long_timing(&burst.setup);
+    let mut seconds = |most: u64| Duration::from_millis(rng.between(200, most * 1_000 + slowness.0 / 1_000));
+    let flaps = [seconds(3), seconds(2), seconds(2), seconds(2), seconds(2)];
+    let blocked = seconds(6);
+    let is_late = chance(rng, 50);
+
+    let mut cable = begin("cable", burst, player);
+    burst.wait(player, flaps[0]);
+    if is_late {
+        let port = begin("port", burst, player);
+        burst.wait(player, NEXT_STEP);
+        burst.repair(player, cable);
+        burst.wait(player, blocked);
+        return burst.repair(player, port);
+    }
+    for times in flaps[1..].chunks(2) {
+        burst.repair(player, cable);
+        burst.wait(player, times[0]);
+        cable = begin("cable", burst, player);
+        burst.wait(player, times[1]);
+    }
+    burst.repair(player, cable);
 }
 
 fn draw_fault(rng: &mut Rng, kinds: &[&'static Kind], burst: &Burst) -> Fault {
@@ -113,11 +121,11 @@ fn pause(rng: &mut Rng, burst: &mut Burst, player: &mut Player) {
             Duration(rng.between(1, longest))
         }
         1 => Duration::from_millis(rng.between(1, 700)),
-        _ => Duration::from_millis(100 * rng.between(7, 40)),
+        _ => Duration::from_millis(100 * rng.between(7, 40 + long_timing(&burst.setup).0 / 100_000)),
     };
     burst.wait(player, span);
 }
 
-fn chance(rng: &mut Rng, percent: u32) -> bool {
+pub(super) fn chance(rng: &mut Rng, percent: u32) -> bool {
     rng.chance(percent * 10_000)
 }

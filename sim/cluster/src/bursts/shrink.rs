@@ -41,13 +41,7 @@ impl Shrinker {
 
 /// Drops the steps that come too late to matter.
 fn until_after(burst: &Burst, finding: &Finding) -> Burst {
-    let mut burst = burst.clone();
-    burst.end = burst.end.min(finding.evident + SHIFT_MAX);
-    burst.faults.retain(|fault| fault.begin <= burst.end);
-    for fault in &mut burst.faults {
-        fault.end.take_if(|end| *end > burst.end);
-    }
-    burst
+    burst.until(burst.end.min(finding.evident + SHIFT_MAX))
 }
 
 /// A fault that makes the harm much longer is needed too.

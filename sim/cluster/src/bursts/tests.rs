@@ -4,19 +4,23 @@ use std::{env, fs};
 
 use proptest::prelude::*;
 use standin_base::time::Duration;
+use standin_sim_engine::bursts::Exception;
 use standin_sim_engine::scenario::parse::parse;
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
 use super::burst::{Burst, Fault, steps};
-use super::exceptions::{self, Entry};
+use super::exceptions::{self, Entry, Judgement};
+use super::exceptions_file;
 use super::shrink::Shrinker;
 use super::table::KINDS;
 use crate::ClusterKit;
-use crate::oracle::Harm;
+use crate::oracle::{Finding, Harm};
 
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/bursts/exceptions");
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/limits.md");
+const ACCEPTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/oracle/accepted");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/simulator/exceptions.md");
+const OPERATORS_PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/limits.md");
 
 /// The burst that a scenario was printed from.
 fn burst_of(text: &str) -> Burst {
@@ -45,28 +49,99 @@ fn burst_of(text: &str) -> Burst {
     Burst { setup: scenario.setup, faults, end: scenario.end }
 }
 
-#[test]
-fn every_exception_has_a_scenario_that_still_shows_its_harm() {
-    for entry in exceptions::all() {
-        let name = entry.exception.name;
-        let path = format!("{SCENARIOS}/{name}.scn");
-        let mut burst =
-            burst_of(&fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}")));
-        // Other seeds too, so that a shift of timing does not pass for a fix.
-        let shows_harm = (burst.setup.seed..).take(20).any(|seed| {
-            burst.setup.seed = seed;
-            burst.run().unwrap().iter().any(|original| {
-                let (smaller, finding) = Shrinker::default().shrink(&burst, original);
-                exceptions::find(original, &smaller, &finding) == Some(entry.exception)
-            })
-        });
-        assert!(shows_harm, "{path} no longer shows its harm: remove it, and `{name}` from exceptions.txt");
-    }
-    assert_eq!(fs::read_dir(SCENARIOS).unwrap().count(), exceptions::all().len(), "a scenario has no entry");
+fn saved(directory: &str, name: &str) -> Burst {
+    let path = format!("{directory}/{name}.scn");
+    burst_of(&fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}")))
+}
+
+fn judgements(burst: &Burst) -> Vec<Judgement> {
+    let judge = |original: &Finding| {
+        let (smaller, finding) = Shrinker::default().shrink(burst, original);
+        exceptions::judge(original, smaller, finding)
+    };
+    burst.run().unwrap().iter().map(judge).collect()
 }
 
 #[test]
-fn an_entry_matches_only_its_cluster_faults_and_bound() {
+fn every_case_has_a_scenario_that_still_shows_its_harm() {
+    let cases = Vec::from_iter(exceptions::all().iter().flat_map(|entry| &entry.cases));
+    let shows_harm = |name: &&str| {
+        let mut burst = saved(SCENARIOS, name);
+        // Other seeds too, so that a shift of timing does not pass for a fix.
+        (burst.setup.seed..).take(20).any(|seed| {
+            burst.setup.seed = seed;
+            judgements(&burst).iter().any(|one| one.known.is_some_and(|(_, case)| case.name == *name))
+        })
+    };
+    let harmless = Vec::from_iter(cases.iter().map(|case| case.name).filter(|name| !shows_harm(name)));
+    assert!(harmless.is_empty(), "{harmless:?} no longer show their harm: remove them from exceptions.txt");
+    assert_eq!(fs::read_dir(SCENARIOS).unwrap().count(), cases.len(), "a scenario has no case");
+}
+
+/// Each shows what one of the rules loss, repair, target and policy accepts.
+#[test]
+fn the_rules_accept_their_scenarios() {
+    let mut findings = Vec::new();
+    for file in fs::read_dir(ACCEPTED).unwrap() {
+        let name = file.unwrap().path().file_stem().unwrap().to_string_lossy().into_owned();
+        let burst = saved(ACCEPTED, &name);
+        let text = fs::read_to_string(format!("{ACCEPTED}/{name}.scn")).unwrap();
+        let all = burst.run().unwrap().into_iter();
+        let meant = all.filter(|finding| text.contains(&format!("set oracle {}", finding.harm.invariant())));
+        findings.extend(meant.map(|finding| format!("{name}: {}", finding.what)));
+    }
+    assert!(findings.is_empty(), "{findings:#?}");
+}
+
+#[test]
+fn a_harm_that_a_repair_has_cut_short_is_matched_with_its_whole_length() {
+    // The standby can never add the address, so the holder's repair is all that ends this outage.
+    let burst = burst_of(
+        "nodes 2; set vips 1; set prefer 10.1.0.10@n0\nat 4s look\nat 8s addresses-refuse n1\n\
+         at 9s address-del n0 198.18.0.1\nat 14s readdress n0\nend 16s\n",
+    );
+    let finding = burst.run().unwrap().into_iter().find(|finding| finding.harm == Harm::Outage).unwrap();
+    let text = "limit a\ntext A.\nwhy B.\ncase a\ncluster any\nfaults refusal\nharm outage 8s";
+    let case = &exceptions_file::parse(text).unwrap()[0].cases[0];
+    assert!(case.matches(&burst, &finding));
+    let (longer, whole) = case.exceeded(&burst, &finding).unwrap();
+    assert!(
+        whole.length() > Duration::from_secs(12) && longer.faults.iter().all(|fault| fault.end.is_none())
+    );
+}
+
+/// Neither outage ends without a repair, although a short run makes it look like a late retry.
+#[test]
+fn permanent_outages_are_known_defects_without_a_bound() {
+    let refusal = burst_of(
+        "nodes 2; seed 17600012; set vips 2; set networks 1; set return-home true; set return-home-after 0s\n\
+         at 4s look\nat 8.206247s gateway-ignore n0\nat 9.223414s cut private n1 | n0\n\
+         at 9.309414s cable-pull all public\nat 11.109414s cable-plug all public\n\
+         at 11.472414s addresses-refuse n1\nend 17.083414s\n",
+    );
+    for burst in [saved(SCENARIOS, "standby-with-a-failed-unit-stays"), refusal] {
+        let last = judgements(&burst).into_iter().rfind(|one| one.finding.harm == Harm::Outage).unwrap();
+        let (exception, case) = last.known.unwrap();
+        assert!(exception.is_defect && case.harms.contains(&(Harm::Outage, None)), "{}", case.name);
+    }
+}
+
+#[test]
+fn a_failback_must_wait_for_its_delay() {
+    let early = |fault: &str, repair: &str| {
+        let text = format!(
+            "nodes 2; set vips 1; set networks 1; set priority 10.1.0.10 n0=150; set return-home-after 3s\n\
+             at 4s look\nat 8s {fault}\nat 11s {repair}\nend 18s\n"
+        );
+        burst_of(&text).run().unwrap().iter().filter(|finding| finding.harm == Harm::Early).count()
+    };
+    assert_eq!(early("drain n0", "undrain n0"), 0);
+    // The defect `new-leader-skips-the-failback-delay`.
+    assert_eq!(early("cable-pull n0 public", "cable-plug n0 public"), 1);
+}
+
+#[test]
+fn a_case_matches_only_its_cluster_faults_and_bound() {
     let burst = burst_of(
         "nodes 2; set vips 1; set prefer 10.1.0.10@n0\nat 4s look\nat 8s reload n1\n\
          at 9s beacons-drop n0\nat 10s cut private n0 -> n1\nend 13s\n",
@@ -85,47 +160,76 @@ fn an_entry_matches_only_its_cluster_faults_and_bound() {
         ("pair", "beacons, peers", "split 1s", false),
         ("pair", "beacons, peers", "outage lasting", false),
     ] {
-        let text =
-            format!("\u{feff}limit a\r\ncluster {cluster}\r\nfaults {faults}\r\nharm {harm}\r\ntext A.")
-                .leak();
-        assert_eq!(exceptions::parse(text).unwrap()[0].matches(&smaller, &finding), matches, "{text}");
+        let text = format!(
+            "\u{feff}limit a\r\ntext A.\r\nwhy B.\r\ncase a\r\ncluster {cluster}\r\nfaults {faults}\r\nharm {harm}"
+        );
+        let entries = exceptions_file::parse(text.clone().leak()).unwrap();
+        assert_eq!(entries[0].cases[0].matches(&smaller, &finding), matches, "{text}");
     }
+}
+
+#[test]
+fn a_limit_needs_its_argument() {
+    let text = "limit a\ntext A.\ncase a\ncluster any\nfaults power\nharm move";
+    assert_eq!(exceptions_file::parse(text).unwrap_err(), "3: expected `why` and a value");
 }
 
 proptest! {
     #[test]
-    fn a_damaged_entry_is_reported_with_its_line(index in 1..4_usize, noise in "[A-Z@|,é0-9]{1,8}") {
-        let mut lines = ["limit a", "cluster any", "faults power", "harm move", "text A."].map(String::from);
+    fn a_damaged_entry_is_reported_with_its_line(index in 4..7_usize, noise in "[A-Z@|,é0-9]{1,8}") {
+        let mut lines =
+            ["limit a", "text A.", "why B.", "case a", "cluster any", "faults power", "harm move"].map(String::from);
         lines[index] += &noise;
-        let error = exceptions::parse(lines.join("\n").leak()).unwrap_err();
+        let error = exceptions_file::parse(lines.join("\n").leak()).unwrap_err();
         prop_assert!(error.starts_with(&format!("{}: ", index + 1)) && error.contains("expected"), "{}", error);
     }
 }
 
 fn row(entry: &Entry) -> String {
-    let describe = |(harm, bound): &(Harm, Option<Duration>)| match bound {
-        None => format!("lasting {}", harm.name()),
-        Some(Duration::ZERO) => harm.name().to_owned(),
-        Some(bound) => format!("{} of {bound}", harm.name()),
+    let describe = |harm: Harm| {
+        let harms = entry.cases.iter().flat_map(|case| &case.harms).filter(|(other, _)| *other == harm);
+        Some(match harms.map(|(_, bound)| *bound).max_by_key(|bound| (bound.is_none(), *bound))? {
+            None => format!("lasting {}", harm.name()),
+            Some(Duration::ZERO) => harm.name().to_owned(),
+            Some(bound) => format!("{} of {bound}", harm.name()),
+        })
     };
-    let harms: Vec<_> = entry.harms.iter().map(describe).collect();
-    format!("| {} | {} | `{}` |\n", entry.exception.sentence, harms.join(", "), entry.exception.name)
+    let harms = Vec::from_iter(Harm::ALL.into_iter().filter_map(describe)).join(", ");
+    let Exception { name, sentence, .. } = entry.exception;
+    format!("| `{name}` | {sentence} | {harms} | {} |\n", entry.reason)
 }
 
 #[test]
 fn the_manual_lists_the_exceptions() {
     let page = fs::read_to_string(PAGE).unwrap();
     let mut generated = page.split("\n## ").next().unwrap().to_owned();
-    for (heading, is_defect) in [("Accepted limits", false), ("Known defects", true)] {
+    for (heading, reason, is_defect) in [("Known defects", "cause", true), ("Accepted limits", "why", false)]
+    {
         let entries = exceptions::all().iter().filter(|entry| entry.exception.is_defect == is_defect);
         let rows: String = entries.map(row).collect();
-        let table = format!("| what happens | at worst | name |\n|---|---|---|\n{rows}");
-        generated +=
-            &format!("\n## {heading}\n\n{}", if rows.is_empty() { "None is open.\n" } else { &table });
+        generated += &format!(
+            "\n## {heading}\n\n| name | what happens | at worst | {reason} |\n|---|---|---|---|\n{rows}"
+        );
     }
     if env::var_os("STANDIN_RECORD").is_some() {
         fs::write(PAGE, generated).unwrap();
     } else {
         assert!(page == generated, "run `STANDIN_RECORD=1 cargo xtask test the_manual_lists_the_exceptions`");
     }
+}
+
+/// That page is written by hand. Each of its rows ends with the names of its entries, in a comment.
+#[test]
+fn the_operators_page_has_one_row_for_each_exception() {
+    let page = fs::read_to_string(OPERATORS_PAGE).unwrap();
+    let mut named = Vec::new();
+    for (row, rest) in page.lines().filter_map(|line| line.split_once("<!--")) {
+        let names = rest.split("-->").next().unwrap().split_whitespace();
+        named.extend(names.map(|name| (name, row.contains("*Defect:*"))));
+    }
+    named.sort_unstable();
+    let mut listed =
+        Vec::from_iter(exceptions::all().iter().map(|it| (it.exception.name, it.exception.is_defect)));
+    listed.sort_unstable();
+    assert_eq!(named, listed, "expected each name once, and `*Defect:*` in the rows of defects");
 }

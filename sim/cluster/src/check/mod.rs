@@ -144,6 +144,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("life-cycle-holds", "life-cycle", "docs/development/fencing.md, The life cycle of an address"),
     ("address-returns", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("holder-is-left-alone", "oracle", "docs/simulator/bursts.md, The oracle"),
+    ("failback-waits", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("one-host-answers", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("connection-is-kept", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("connection-is-reset", "oracle", "docs/simulator/bursts.md, The oracle"),

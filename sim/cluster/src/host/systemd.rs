@@ -174,6 +174,7 @@ fn fails_to_start(world: &mut World<impl Simulated>, host: HostId, unit: &str) -
     let (now, failed_starts) = (world.now(), &mut systemd_mut(world, host).failed_starts);
     if is_broken {
         failed_starts.insert(unit.to_owned(), now);
+        orders_mut(world, host).failed_starts += 1;
     } else {
         failed_starts.remove(unit);
     }

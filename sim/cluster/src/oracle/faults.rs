@@ -18,7 +18,7 @@ use crate::{host, reach};
 bitflags::bitflags! {
     /// What is wrong with a host, or is being done to it.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-    pub(super) struct Trouble: u16 {
+    pub(super) struct Trouble: u32 {
         /// Its daemon does not run, is stalled, or was ordered to stop.
         const DAEMON = 1;
         /// Its daemon has just started.
@@ -42,8 +42,26 @@ bitflags::bitflags! {
         const SOCKETS = 1 << 10;
         /// At this moment, an operator asks to move an address there.
         const MOVE = 1 << 11;
+        /// At this moment, it loses power.
+        const REBOOT = 1 << 12;
+        /// The first of its two interfaces has no carrier. What that means depends on the address.
+        const FIRST_LINK = 1 << 13;
+        /// It can serve the address, but it cannot serve its whole group, lacks its own address there, or its unit backs off.
+        const WORSE = 1 << 14;
+        /// The service behind a check that only has a weight has stopped.
+        const WEIGHT = 1 << 15;
+        /// It has lost its own address, but no route. It is also [`Self::WORSE`].
+        const OWN_ADDRESS = 1 << 19;
+        /// These are tolerable too, but lengthen a budget.
+        const LOSS = 1 << 16;
+        const NO_UDP = 1 << 17;
+        const NO_TCP = 1 << 18;
     }
 }
+
+const TOLERABLE: Trouble =
+    Trouble::TOLERABLE.union(Trouble::LOSS).union(Trouble::NO_UDP).union(Trouble::NO_TCP);
+const MOMENTARY: Trouble = Trouble::SOCKETS.union(Trouble::MOVE).union(Trouble::REBOOT);
 
 /// The steps that leave no other mark on a host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,6 +70,7 @@ pub(crate) struct Orders {
     pub(crate) stopped: u32,
     pub(crate) moves: u32,
     pub(crate) unit_crashes: u32,
+    pub(crate) failed_starts: u32,
 }
 
 /// The faults of all hosts.
@@ -71,20 +90,34 @@ impl Faults {
         Self { hosts, cuts: cuts.collect() }
     }
 
+    pub(super) fn of_one_host(hosts: usize, host: HostId, trouble: Trouble) -> Self {
+        let mut faults = Self { hosts: vec![Trouble::empty(); hosts], cuts: Vec::new() };
+        faults.hosts[host.index()] = trouble;
+        faults
+    }
+
     pub(super) fn add(&mut self, other: &Self) {
         self.hosts.resize(other.hosts.len(), Trouble::empty());
         for (own, trouble) in self.hosts.iter_mut().zip(&other.hosts) {
             *own |= *trouble;
         }
         self.cuts.extend(&other.cuts);
+        self.cuts.sort_unstable();
+        self.cuts.dedup();
     }
 
     /// Without the tolerable ones.
     pub(super) fn serious(&self) -> Self {
-        Self {
-            hosts: self.hosts.iter().map(|trouble| *trouble - Trouble::TOLERABLE).collect(),
-            cuts: self.cuts.clone(),
-        }
+        self.without(TOLERABLE)
+    }
+
+    /// Those that need a repair.
+    pub(super) fn lasting(&self) -> Self {
+        self.without(MOMENTARY | Trouble::STARTING)
+    }
+
+    fn without(&self, some: Trouble) -> Self {
+        Self { hosts: self.hosts.iter().map(|trouble| *trouble - some).collect(), cuts: self.cuts.clone() }
     }
 
     pub(super) fn has(&self, host: HostId, trouble: Trouble) -> bool {
@@ -97,6 +130,16 @@ impl Faults {
 
     pub(super) fn are_linked(&self, one: HostId, other: HostId) -> bool {
         !self.cuts.contains(&(one, other)) && !self.cuts.contains(&(other, one))
+    }
+
+    /// Whether any of a host's heartbeats cannot pass.
+    pub(super) fn is_cut(&self, host: HostId) -> bool {
+        self.cuts.iter().any(|(from, to)| host == *from || host == *to)
+    }
+
+    /// Whether some TCP connection between the nodes may have to be opened again.
+    pub(super) fn could_break_a_stream(&self) -> bool {
+        !self.cuts.is_empty() || self.any_has(Trouble::DAEMON | Trouble::NO_TCP)
     }
 
     /// Whether something has failed since `before`. A daemon's start and a `move` are no failures.
@@ -114,8 +157,10 @@ impl Faults {
 fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trouble {
     let there = world.host(host);
     let faults = host::faults(world, host);
-    let has_carrier = layout.interfaces.iter().any(|name| mac_of(world, host, name).is_some());
-    let has_link = has_carrier && !faults.lacks_uplink;
+    let has_carrier = |name: &String| mac_of(world, host, name).is_some();
+    let has_link = layout.interfaces.iter().any(has_carrier) && !faults.lacks_uplink;
+    let weather = [Net::Private, Net::Public].map(|net| world.network().weather(net, host, host));
+    let blocks = |protocol| world.firewall(host).is_some_and(|rule| rule.only == Some(protocol));
     let has_route = layout.lacks_gateway || reach::can_have_default_route(layout, world, host);
     // `service-stop` can also name a unit, which no check watches.
     let lacks_service = faults.stopped.iter().any(|name| !faults.units.contains_key(name));
@@ -124,15 +169,17 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
         || there.disk.full
         || there.datagram_fault().is_some()
         || world.firewall(host).is_some()
-        || [Net::Private, Net::Public]
-            .iter()
-            .any(|net| world.network().weather(*net, host, host) != Weather::CALM);
+        || weather != [Weather::CALM; 2];
 
     let mut trouble = Trouble::empty();
     trouble.set(Trouble::DAEMON, !there.brisk() || host::orders(world, host).stopped == there.lives);
     trouble.set(Trouble::LINK, !has_link);
+    trouble.set(Trouble::FIRST_LINK, has_link && !has_carrier(&layout.interfaces[0]));
     trouble.set(Trouble::PORT, has_link && !reach::reaches_client(world, host));
     trouble.set(Trouble::ROUTE, has_link && !has_route);
+    // The default route may remain on another interface.
+    let lacks_own_address = has_route && !reach::has_own_address(world, host, &layout.interfaces[0]);
+    trouble.set(Trouble::WORSE | Trouble::OWN_ADDRESS, lacks_own_address);
     trouble.set(Trouble::SERVICE, lacks_service || !faults.checks.is_empty());
     trouble.set(
         Trouble::UNIT,
@@ -141,6 +188,9 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
     trouble.set(Trouble::REFUSAL, there.kernel.refuses_addresses);
     trouble.set(Trouble::DRAINED, is_drained(world, host) || host::has_stored_drain(&there.disk));
     trouble.set(Trouble::TOLERABLE, is_tolerable);
+    trouble.set(Trouble::LOSS, weather.iter().any(|it| it.loss_ppm > 0));
+    trouble.set(Trouble::NO_UDP, blocks(IpProtocol::Udp));
+    trouble.set(Trouble::NO_TCP, blocks(IpProtocol::Tcp));
     trouble
 }
 

@@ -5,7 +5,7 @@ use standin_cluster::{Config, Fence};
 use standin_sim_engine::world::ids::HostId;
 
 use super::faults::{Faults, Trouble};
-use crate::settings::Layout;
+use crate::settings::{Layout, long_timing};
 
 /// What the manual calls "at once". With the 433 ms of `timing = "normal"`, a failover takes "half a second".
 pub(crate) const AT_ONCE: Duration = Duration::from_millis(100);
@@ -19,10 +19,14 @@ const REFUSED_ADDRESS: Duration = Duration::from_secs(1);
 pub(super) const LAST_HOLDER: Duration = Duration::from_secs(1);
 /// The same page: "if single links fail, leadership moves".
 const SINGLE_LINKS: Duration = Duration::from_secs(1);
+/// `docs/reference/limits.md`: while UDP is blocked, the nodes must connect again by TCP after a further fault.
+pub(super) const WITHOUT_UDP: Duration = Duration::from_secs(2);
+/// `docs/development/beacons.md`: the notice that a node of a pair gives before it takes an address without consent.
+const NOTICE: Duration = Duration::from_millis(300);
 
 const ABSENT: Trouble = Trouble::DAEMON.union(Trouble::STARTING);
 /// With any of these, a host is of no use even to the client on its link.
-const UNFIT: Trouble = ABSENT
+pub(super) const UNFIT: Trouble = ABSENT
     .union(Trouble::LINK)
     .union(Trouble::PORT)
     .union(Trouble::SERVICE)
@@ -37,25 +41,35 @@ impl<'l> Ideal<'l> {
         &self.0.files[0]
     }
 
-    fn nodes(self) -> impl Iterator<Item = HostId> {
+    /// What a long `timing` adds to a start-up.
+    pub(super) fn long_timing(self) -> Duration {
+        long_timing(self.config())
+    }
+
+    pub(super) fn nodes(self) -> impl Iterator<Item = HostId> {
         self.config().nodes.iter().filter_map(move |node| self.0.host_at(*node))
     }
 
-    fn servers(self) -> impl Iterator<Item = HostId> {
+    pub(super) fn servers(self) -> impl Iterator<Item = HostId> {
         self.nodes().filter(move |host| !self.config().witnesses.contains(&self.0.address(*host)))
     }
 
     /// A host that could take an address, and has none of the further trouble that this client `minds`.
     pub(super) fn candidate(self, faults: &Faults, minds: Trouble) -> Option<HostId> {
-        let unfit = UNFIT | Trouble::REFUSAL | minds;
+        let unfit = UNFIT | Trouble::REFUSAL | Trouble::WEIGHT | minds;
         self.servers().find(|host| !faults.has(*host, unfit) && self.has_quorum(faults, *host, ABSENT))
     }
 
     /// Whether a holder has no reason to stop. It "serves only while it reaches the leader", which any node with a quorum can be.
     pub(super) fn is_sound(self, faults: &Faults, host: HostId) -> bool {
-        !faults.has(host, UNFIT | Trouble::ROUTE)
+        !faults.has(host, UNFIT | Trouble::ROUTE | Trouble::WORSE | Trouble::WEIGHT)
             && self.has_quorum(faults, host, ABSENT)
             && !self.misses_a_leader(faults, host)
+    }
+
+    /// Whether a host exchanges heartbeats with no other node.
+    pub(super) fn is_isolated(self, faults: &Faults, host: HostId) -> bool {
+        self.nodes().all(|node| node == host || !faults.are_linked(host, node))
     }
 
     fn is_pair(self) -> bool {
@@ -82,6 +96,30 @@ impl<'l> Ideal<'l> {
         config.lease_timing(self.0.hosts[0], config.fence.unwrap_or(default)).grant() + AT_ONCE
     }
 
+    /// How long a planned move may take. A message that is lost is repeated.
+    pub(super) fn planned_move(self, faults: &Faults) -> Duration {
+        if faults.any_has(Trouble::LOSS) { self.failover() } else { AT_ONCE }
+    }
+
+    /// The budget of a failover that would take `reaction` on a sound network. `faults` are those of its time, and
+    /// `earlier` the ones that it has found.
+    pub(super) fn budget(self, reaction: Duration, earlier: &Faults, faults: &Faults) -> Duration {
+        let mut budget = reaction;
+        // A single fault that takes heartbeats and beacons at once, such as a power loss, gets no more time.
+        let is_total =
+            earlier.serious().are_repaired() && !(self.0.one_network && self.0.interfaces.len() > 1);
+        if self.is_pair() && !faults.cuts.is_empty() && !is_total {
+            budget = budget + (self.failover() - AT_ONCE) + NOTICE;
+        }
+        if faults.any_has(Trouble::LOSS) {
+            budget = budget.times(2);
+        }
+        if faults.any_has(Trouble::NO_UDP) && faults.could_break_a_stream() {
+            budget = budget + WITHOUT_UDP;
+        }
+        budget
+    }
+
     /// How long a cluster may take to notice these faults, or their repair, and to fail over.
     pub(super) fn reaction(self, faults: &Faults) -> Duration {
         let checks = self.config().checks.iter();
@@ -90,15 +128,16 @@ impl<'l> Ideal<'l> {
             .nodes()
             .any(|host| self.has_quorum(faults, host, Trouble::DAEMON) && self.misses_a_leader(faults, host));
         let delays = [
-            (faults.any_has(Trouble::SERVICE), check.unwrap_or_default()),
+            (faults.any_has(Trouble::SERVICE | Trouble::WEIGHT), check.unwrap_or_default()),
             (faults.any_has(Trouble::UNIT), UNIT_CRASH),
             (faults.any_has(Trouble::REFUSAL), REFUSED_ADDRESS),
-            (has_partial_links, SINGLE_LINKS),
+            (has_partial_links, SINGLE_LINKS + self.long_timing()),
         ];
         let applying = delays.into_iter().filter(|(applies, _)| *applies);
         let time = applying.fold(self.failover(), |sum, (_, delay)| sum + delay);
         // A dead port that also carries the heartbeats is like a power loss.
-        let is_hidden = faults.any_has(Trouble::ROUTE) || faults.any_has(Trouble::PORT) && !self.0.one_cable;
-        if is_hidden { time.max(DEAD_PORT) } else { time }
+        let is_hidden = faults.any_has(Trouble::ROUTE | Trouble::OWN_ADDRESS)
+            || faults.any_has(Trouble::PORT) && !self.0.one_cable;
+        if is_hidden { time.max(DEAD_PORT + self.long_timing()) } else { time }
     }
 }

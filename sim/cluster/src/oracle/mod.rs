@@ -1,17 +1,24 @@
 //! The oracle: it compares what clients got with what an ideal cluster would have given them.
 //!
 //! It sees the injected faults, the configuration, the clients and the status's verdict; no message, log event or private state.
-//! Only `faults` and `record` look at the simulated hosts. `ideal` says who could serve and how soon, and `rules` has the five
-//! rules. None of them has an exception: those are data, in `bursts/exceptions.txt`. `lasting` judges the end of a run.
+//! Only `faults` and `record` look at the simulated hosts; `record` also notes a few facts that only exceptions ask for.
+//! `ideal` says who could serve and how soon, `policy` what else the manual prescribes, and `needs` which faults concern an
+//! address. `rules` and `moves` have the rules. None of them has an exception: those are data, in `bursts/exceptions.txt`.
+//! `lasting` judges the end of a run.
 
 mod faults;
 mod ideal;
 mod lasting;
+mod moves;
+mod needs;
+mod policy;
 mod record;
 mod rules;
 #[cfg(test)]
 mod tests;
+mod timeline;
 
+use std::net::IpAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -22,7 +29,6 @@ use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
 pub(crate) use self::faults::Orders;
-pub(crate) use self::ideal::AT_ONCE;
 pub(crate) use self::lasting::lasting_harm;
 pub use self::lasting::{Damage, LastingHarm};
 pub(crate) use self::record::{RECOVERY, Record};
@@ -36,14 +42,15 @@ pub(crate) enum Harm {
     Split,
     Outage,
     Move,
+    Early,
     Reset,
     Hang,
     Alarm,
 }
 
 impl Harm {
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Split, Self::Outage, Self::Move, Self::Reset, Self::Hang, Self::Alarm];
+    pub(crate) const ALL: [Self; 7] =
+        [Self::Split, Self::Outage, Self::Move, Self::Early, Self::Reset, Self::Hang, Self::Alarm];
 
     /// Its name in the file of exceptions.
     pub(crate) const fn name(self) -> &'static str {
@@ -51,6 +58,7 @@ impl Harm {
             Self::Split => "split",
             Self::Outage => "outage",
             Self::Move => "move",
+            Self::Early => "early-failback",
             Self::Reset => "reset",
             Self::Hang => "hang",
             Self::Alarm => "alarm",
@@ -63,6 +71,7 @@ impl Harm {
             Self::Split => "one-host-answers",
             Self::Outage => "address-returns",
             Self::Move => "holder-is-left-alone",
+            Self::Early => "failback-waits",
             Self::Reset => "connection-is-kept",
             Self::Hang => "connection-is-reset",
             Self::Alarm => "status-recovers",
@@ -71,7 +80,7 @@ impl Harm {
 
     pub(crate) const fn violation(self, what: String) -> Violation {
         match self {
-            Self::Split | Self::Move | Self::Reset => Violation::safety(self.invariant(), what),
+            Self::Split | Self::Move | Self::Early | Self::Reset => Violation::safety(self.invariant(), what),
             Self::Outage | Self::Hang | Self::Alarm => Violation::liveness(self.invariant(), what),
         }
     }
@@ -81,26 +90,33 @@ impl Harm {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     pub(crate) harm: Harm,
-    /// A move, a reset and an alarm have no length.
+    /// None for an alarm.
+    pub(crate) address: Option<IpAddr>,
+    /// Only a split, an outage and a hang have a length.
     pub(crate) time: Range<Moment>,
     /// From when on the run shows it.
     pub(crate) evident: Moment,
+    /// When its harm ends. An outage can be several findings, since each fault or repair starts its clock again.
+    pub(crate) over: Moment,
     /// The host that had served last when it began.
     pub(crate) holder: Option<HostId>,
-    /// What has become of the connection that it concerns, if that is notable.
-    pub(crate) socket: Option<Socket>,
+    pub(crate) evidence: Evidence,
     pub(crate) what: String,
 }
 
-/// What has become of a connection's socket.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Socket {
-    /// It still exists.
-    Intact,
-    /// Its host has destroyed it while it still had the address.
-    Closed,
-    /// It was destroyed, and another host's kernel has had the address.
-    Superseded,
+bitflags::bitflags! {
+    /// What tells exceptions apart. No rule reads it.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub(crate) struct Evidence: u8 {
+        /// A host has destroyed the connection while it still had the address.
+        const CLOSED = 1;
+        /// Another host's kernel has had the connection's address.
+        const SUPERSEDED = 1 << 1;
+        /// A leader has assigned the connection's address to another host, or an operator has moved it there.
+        const ASSIGNED = 1 << 2;
+        /// A leader has been elected since the start-up.
+        const NEW_LEADER = 1 << 3;
+    }
 }
 
 impl Finding {
@@ -161,6 +177,6 @@ impl<M: Simulated> Checker<M> for Oracle {
     }
 
     fn looked(&self) -> u64 {
-        self.record.periods.len() as u64
+        self.record.periods.0.len() as u64
     }
 }

@@ -4,27 +4,35 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use standin_base::time::Duration;
-use standin_cluster::{Connection, Request};
+use standin_cluster::{Cluster, Connection, Request, TimingProfile};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
 use super::faults::{Faults, Orders, Trouble};
-use crate::daemon::Simulated;
+use super::policy::UnitFailure;
+use super::timeline::Timeline;
+use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
 use crate::settings::{Layout, long_timing};
 
 /// How long after the last repair every status must be healthy. A long `timing` adds to this, and to the next.
 pub(crate) const RECOVERY: Duration = Duration::from_secs(5);
+/// The same after a firewall has blocked TCP, whose attempts to connect back off.
+const RECOVERY_OF_TCP: Duration = Duration::from_secs(10);
+/// A node whose `timing` is a duration reports "a stall of the last minute", which it counts in half minutes.
+const STALL_MEMORY: Duration = Duration::from_secs(90);
 /// "A restarting node counts as lost until it has run for about a second."
 const START: Duration = Duration::from_secs(1);
-const TICK: Duration = Duration::from_millis(100);
+pub(super) const TICK: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Record {
     pub(super) layout: Rc<Layout>,
-    /// The faults from each moment on. A momentary one has a period without length.
-    pub(super) periods: Vec<(Moment, Faults)>,
+    pub(super) periods: Timeline,
+    pub(super) unit_failures: Vec<UnitFailure>,
+    /// When a daemon has become the leader. Only exceptions ask.
+    pub(super) elections: Vec<Moment>,
     pub(super) sessions: Vec<Session>,
     /// When a host's status was not healthy, [`RECOVERY`] after the last repair.
     pub(super) alarms: Vec<(Moment, HostId)>,
@@ -32,6 +40,8 @@ pub(crate) struct Record {
     pub(super) waiting_moves: Vec<Range<Moment>>,
     hosts: Vec<KnownHost>,
     status_due: Option<Moment>,
+    /// Until then the manual lets a status complain, whatever has been repaired.
+    may_complain_until: Moment,
     due: Moment,
 }
 
@@ -43,6 +53,8 @@ pub(super) struct Session {
     pub(super) opened: Moment,
     /// When another host's kernel first had its address, whether a client could tell or not.
     pub(super) moved: Option<Moment>,
+    /// When a leader first let another host have its address. Only exceptions ask.
+    pub(super) assigned_elsewhere: Option<Moment>,
     /// From then on it cannot work any more.
     pub(super) lost: Option<Moment>,
     /// Its server still had the address then.
@@ -59,18 +71,22 @@ struct KnownHost {
     started: Moment,
     power_losses: u32,
     orders: Orders,
+    is_leader: bool,
 }
 
 impl Record {
     pub(crate) fn new(layout: &Rc<Layout>) -> Self {
         Self {
             layout: layout.clone(),
-            periods: Vec::new(),
+            periods: Timeline::default(),
+            unit_failures: Vec::new(),
+            elections: Vec::new(),
             sessions: Vec::new(),
             alarms: Vec::new(),
             waiting_moves: Vec::new(),
             hosts: vec![KnownHost::default(); layout.hosts.len()],
             status_due: None,
+            may_complain_until: Moment::START,
             due: Moment::START,
         }
     }
@@ -85,11 +101,17 @@ impl Record {
         self.due
     }
 
+    /// When the status will be judged, if all faults are repaired and that is still to come.
+    pub(crate) fn status_due(&self) -> Option<Moment> {
+        self.status_due.map(|due| due.max(self.may_complain_until))
+    }
+
     pub(crate) fn tick(&mut self, world: &World<impl Simulated>) {
         let now = world.now();
         self.due = now + TICK;
         self.update(world);
-        if self.status_due.take_if(|due| *due <= now).is_some() {
+        if self.status_due().is_some_and(|due| due <= now) {
+            self.status_due = None;
             let is_healthy = |host| host::status(world, host).is_some_and(|status| status.is_healthy());
             self.alarms.extend(world.members().find(|host| !is_healthy(*host)).map(|host| (now, host)));
         }
@@ -100,11 +122,25 @@ impl Record {
         let mut lasting = Faults::of(&self.layout, world);
         let mut momentary = lasting.clone();
         for (host, known) in world.members().zip(&mut self.hosts) {
+            let before = *known;
             momentary.hosts[host.index()] |= known.update(world, host);
+            if known.unit_failures() > before.unit_failures() {
+                let failure = UnitFailure { at: now, host, earlier: known.unit_failures() - 1 };
+                self.may_complain_until = self.may_complain_until.max(failure.back_off_ends() + RECOVERY);
+                self.unit_failures.push(failure);
+            }
+            let reports_stalls = matches!(self.layout.files[0].timing, TimingProfile::Failover(_));
+            if reports_stalls && known.daemon.is_some() && !world.host(host).brisk() {
+                self.may_complain_until = self.may_complain_until.max(now + STALL_MEMORY + RECOVERY);
+            }
+            self.elections.extend((known.is_leader && !before.is_leader).then_some(now));
             if known.daemon.is_some() && now < known.started + START + long_timing(&self.layout.files[0]) {
                 momentary.hosts[host.index()] |= Trouble::STARTING;
                 lasting.hosts[host.index()] |= Trouble::STARTING;
             }
+        }
+        if lasting.any_has(Trouble::NO_TCP) {
+            self.may_complain_until = self.may_complain_until.max(now + TICK + RECOVERY_OF_TCP);
         }
         self.begin_period(now, momentary);
         self.begin_period(now, lasting);
@@ -125,7 +161,7 @@ impl Record {
 
     fn begin_period(&mut self, now: Moment, faults: Faults) {
         let silence = long_timing(&self.layout.files[0]);
-        let before = self.periods.last().map(|(_, faults)| faults);
+        let before = self.periods.0.last().map(|(_, faults)| faults);
         if before == Some(&faults) {
             return;
         }
@@ -134,7 +170,7 @@ impl Record {
         } else if !before.is_some_and(Faults::are_repaired) {
             self.status_due = Some(now + RECOVERY + silence.times(3));
         }
-        self.periods.push((now, faults));
+        self.periods.0.push((now, faults));
     }
 
     fn follow_connections(&mut self, world: &World<impl Simulated>) {
@@ -150,6 +186,7 @@ impl Record {
                         server: socket.host,
                         opened: now,
                         moved: None,
+                        assigned_elsewhere: None,
                         lost: None,
                         was_closed: false,
                         reset: None,
@@ -162,6 +199,9 @@ impl Record {
             if world.members().any(|host| host != session.server && world.host(host).kernel.holds(address)) {
                 session.moved.get_or_insert(now);
             }
+            if session.assigned_elsewhere.is_none() && is_assigned_elsewhere(&self.layout, world, session) {
+                session.assigned_elsewhere = Some(now);
+            }
             let socket = open.get(&session.connection);
             if session.lost.is_none() && !socket.is_some_and(|socket| socket.exists(world)) {
                 session.lost = Some(now);
@@ -172,24 +212,23 @@ impl Record {
             }
         }
     }
+}
 
-    /// The periods that touch a time, cut to that.
-    pub(super) fn within(&self, time: Range<Moment>) -> impl Iterator<Item = (Range<Moment>, &Faults)> {
-        let ends = self.periods.iter().skip(1).map(|(start, _)| *start).chain([Moment::NEVER]);
-        let all = self.periods.iter().zip(ends);
-        all.map(move |((start, faults), end)| (time.start.max(*start)..time.end.min(end), faults))
-            .filter(|(part, _)| part.start <= part.end)
-    }
-
-    /// All faults of a time together.
-    pub(super) fn during(&self, time: Range<Moment>) -> Faults {
-        let mut all = Faults::default();
-        self.within(time).for_each(|(_, faults)| all.add(faults));
-        all
-    }
+/// Whether some leader lets another host than a session's server have its address.
+fn is_assigned_elsewhere(layout: &Layout, world: &World<impl Simulated>, session: &Session) -> bool {
+    world.members().filter_map(|host| world.host(host).cluster()).any(|machine| {
+        let server = machine.node_list().and_then(|list| list.find(layout.address(session.server)));
+        let assignees =
+            machine.leases().into_iter().flat_map(|it| it.assignees(session.connection.server.ip()));
+        assignees.into_iter().any(|member| Some(member) != server)
+    })
 }
 
 impl KnownHost {
+    const fn unit_failures(&self) -> u32 {
+        self.orders.unit_crashes + self.orders.failed_starts
+    }
+
     /// Returns the momentary faults since the last call.
     fn update(&mut self, world: &World<impl Simulated>, host: HostId) -> Trouble {
         let before = *self;
@@ -197,6 +236,7 @@ impl KnownHost {
         self.daemon = there.runs().then_some(there.lives);
         self.power_losses = there.power_losses;
         self.orders = host::orders(world, host);
+        self.is_leader = there.cluster().is_some_and(Cluster::is_leader);
 
         let mut trouble = Trouble::empty();
         if self.daemon != before.daemon {
@@ -205,7 +245,7 @@ impl KnownHost {
             trouble.set(Trouble::SOCKETS, before.daemon.is_some_and(|ended| ended != self.orders.stopped));
         }
         if self.power_losses != before.power_losses {
-            trouble |= Trouble::SOCKETS;
+            trouble |= Trouble::SOCKETS | Trouble::REBOOT;
         }
         trouble.set(Trouble::MOVE, self.orders.moves != before.orders.moves);
         trouble.set(Trouble::UNIT, self.orders.unit_crashes != before.orders.unit_crashes);

@@ -1,7 +1,7 @@
 //! The five rules:
 //!
 //! 1. An address returns within a budget whenever some host could serve it.
-//! 2. A sound holder is left alone, and a planned move happens once.
+//! 2. A sound holder is left alone, a failback waits, and a planned move happens once. See `moves`.
 //! 3. Two hosts never answer.
 //! 4. Connections survive unless another host has served; otherwise they are reset.
 //! 5. After the faults the status is healthy, and a failover is as quick as in a fresh cluster. The first rule sees to that,
@@ -17,13 +17,12 @@ use standin_sim_engine::world::time::Moment;
 
 use super::faults::Trouble;
 use super::ideal::{AT_ONCE, Ideal, LAST_HOLDER};
+use super::needs::Needs;
+use super::policy::{self, REPAIR};
 use super::record::{Record, Session};
-use super::{Finding, Harm, Socket};
+use super::timeline::{Timeline, before, describe, length, spans};
+use super::{Evidence, Finding, Harm};
 
-/// A new cluster spreads its addresses for three seconds after its nodes have arrived.
-const START_UP: Duration = Duration::from_secs(4);
-/// How long a `move` may wait for its target.
-const MOVE_WAIT: Duration = Duration::from_secs(1);
 /// `docs/reference/leases.md`: how soon a new holder resets idle clients, at its third attempt.
 const RESET: Duration = Duration::from_secs(4);
 
@@ -31,10 +30,7 @@ const RESET: Duration = Duration::from_secs(4);
 pub(crate) fn judge(record: &Record, client: &[(IpAddr, Vec<Sighting>)], end: Moment) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (address, history) in client {
-        let servers = spans(history.iter().map(|seen| (seen.at, seen.by)), end);
-        let holders = holders(history, end);
-        let case =
-            Case { record, ideal: Ideal(&record.layout), address: *address, history, servers, holders, end };
+        let case = Case::new(record, *address, history, end);
         findings.extend(case.splits());
         findings.extend(case.outages());
         findings.extend(case.moves());
@@ -47,10 +43,12 @@ pub(crate) fn judge(record: &Record, client: &[(IpAddr, Vec<Sighting>)], end: Mo
         let what = format!("the status on {host} is not healthy at {at}s, long after the last repair");
         findings.push(Finding {
             harm: Harm::Alarm,
+            address: None,
             time: at..at,
             evident: at,
+            over: at,
             holder: None,
-            socket: None,
+            evidence: Evidence::empty(),
             what,
         });
     }
@@ -60,22 +58,43 @@ pub(crate) fn judge(record: &Record, client: &[(IpAddr, Vec<Sighting>)], end: Mo
 }
 
 /// One address in one run.
-struct Case<'r> {
-    record: &'r Record,
-    ideal: Ideal<'r>,
-    address: IpAddr,
+pub(super) struct Case<'r> {
+    pub(super) record: &'r Record,
+    pub(super) ideal: Ideal<'r>,
+    pub(super) needs: Needs<'r>,
+    /// The faults as they concern this address.
+    pub(super) actual: Timeline,
+    /// The same as the ideal cluster reckons with them.
+    pub(super) assumed: Timeline,
     history: &'r [Sighting],
     /// Which host has answered the client on the link.
     servers: Vec<(Range<Moment>, Option<HostId>)>,
     /// Which host would have answered; of two, the earlier one.
-    holders: Vec<(Range<Moment>, Option<HostId>)>,
-    end: Moment,
+    pub(super) holders: Vec<(Range<Moment>, Option<HostId>)>,
+    pub(super) end: Moment,
 }
 
-impl Case<'_> {
+impl<'r> Case<'r> {
+    fn new(record: &'r Record, address: IpAddr, history: &'r [Sighting], end: Moment) -> Self {
+        let needs = Needs { layout: &record.layout, address };
+        let actual =
+            Timeline(record.periods.0.iter().map(|(at, faults)| (*at, needs.faults(faults))).collect());
+        Self {
+            record,
+            ideal: Ideal(&record.layout),
+            needs,
+            assumed: policy::assumed(&actual, if needs.has_units() { &record.unit_failures } else { &[] }),
+            actual,
+            history,
+            servers: spans(history.iter().map(|seen| (seen.at, seen.by)), end),
+            holders: holders(history, end),
+            end,
+        }
+    }
+
     fn outages(&self) -> Vec<Finding> {
         let mut findings = self.outages_of("on the link", Trouble::empty());
-        if self.address.is_ipv4() {
+        if self.needs.has_routed_client() {
             let mut routed = self.outages_of("behind the gateway", Trouble::ROUTE);
             routed.retain(|one| findings.iter().all(|known| known.time != one.time));
             findings.extend(routed);
@@ -86,96 +105,66 @@ impl Case<'_> {
     /// For a client that gets no answer from a host with the trouble that it `minds`.
     fn outages_of(&self, client: &str, minds: Trouble) -> Vec<Finding> {
         let is_down = self.servers.iter().flat_map(|(time, server)| {
-            let parts = self.record.within(time.clone()).filter(|(part, _)| !part.is_empty());
+            let parts = self.actual.within(time.clone()).filter(|(part, _)| !part.is_empty());
             parts.map(move |(part, faults)| (part.start, server.is_none_or(|host| faults.has(host, minds))))
         });
         let mut findings = Vec::new();
-        for (outage, _) in spans(is_down, self.end).into_iter().filter(|(_, is_down)| *is_down) {
+        // When the address was last served for long enough to end an outage of all hosts.
+        let mut served_until = Moment::START;
+        for (outage, is_down) in spans(is_down, self.end) {
+            if !is_down {
+                served_until = if length(&outage) >= REPAIR { outage.end } else { served_until };
+                continue;
+            }
             // Each new fault or repair starts the clock again, unless it is tolerable.
-            let periods =
-                self.record.within(outage.clone()).map(|(time, faults)| (time.start, faults.serious()));
-            for (time, faults) in spans(periods, outage.end) {
+            // One that follows its own repair at once is new too, although the assumed faults stay the same.
+            let actual = |at: Moment| self.actual.during(at..at).serious();
+            let mut new_faults = 0;
+            let periods = self.assumed.within(outage.clone()).map(|(time, faults)| {
+                new_faults += u32::from(actual(time.start).exceed(&actual(before(time.start, Duration(1)))));
+                (time.start, (faults.serious(), new_faults))
+            });
+            for (time, (faults, _)) in spans(periods, outage.end) {
                 let Some(host) = self.ideal.candidate(&faults, minds) else { continue };
-                let recent = self.record.within(before(time.start, self.ideal.failover())..time.start);
-                let mut budget =
-                    recent.map(|(_, faults)| self.ideal.reaction(faults)).max().unwrap_or_default();
-                if self.ideal.candidate(&self.record.during(outage.start..time.start), minds).is_none() {
+                // The file leaves the address with a holder whose service has stopped.
+                let earlier = self.holders.iter().filter(|(tenure, _)| tenure.start <= time.start);
+                let holder = earlier.rev().find_map(|(_, host)| *host);
+                if holder.is_some_and(|host| faults.has(host, Trouble::WEIGHT)) && !self.needs.preempts() {
+                    continue;
+                }
+                let mut budget = self.budget(&time);
+                if self.ideal.candidate(&self.assumed.during(served_until..time.start), minds).is_none() {
                     budget = budget + LAST_HOLDER;
                 }
                 if length(&time) > budget {
                     let what = format!(
                         "gives the client {client} no answer {}, although {host} could serve it within {budget}",
-                        during(&time)
+                        describe(&time)
                     );
-                    findings.push(self.finding(Harm::Outage, time, &what));
+                    findings.push(Finding { over: outage.end, ..self.finding(Harm::Outage, time, &what) });
                 }
             }
         }
         findings
     }
 
-    fn moves(&self) -> Vec<Finding> {
-        let tenures: Vec<_> = self.holders.iter().filter_map(|(time, host)| Some((time, (*host)?))).collect();
-        let mut findings = Vec::new();
-        let mut last_planned = None;
-        for (index, &(tenure, holder)) in tenures.iter().enumerate() {
-            let left = tenure.end;
-            if left == self.end || left < tenures[0].0.start + START_UP || !self.was_sound(holder, left) {
-                continue;
-            }
-            let next = tenures.get(index + 1);
-            let gap = left..next.map_or(self.end, |(time, _)| time.start);
-            let recent = self.record.during(before(left, MOVE_WAIT + self.ideal.failover())..left);
-            let is_awaited = self.record.waiting_moves.iter().any(|time| time.contains(&left));
-            let is_requested = recent.any_has(Trouble::MOVE) || is_awaited;
-            let complaint = if !is_requested && !self.ideal.config().return_home {
-                "without a reason"
-            } else if last_planned
-                .replace(left)
-                .is_some_and(|last| self.is_steady(before(last, AT_ONCE)..left))
-            {
-                "for a second planned move"
-            } else if self.has_new_fault(before(left, self.ideal.failover())..gap.end)
-                || self.record.during(left + Duration(1)..gap.end).any_has(Trouble::MOVE)
-            {
-                // No cluster can foresee that. The first rule judges what follows.
-                continue;
-            } else if next.is_some_and(|(_, successor)| *successor == holder) {
-                "for a planned move that does not happen"
-            } else if length(&gap) > AT_ONCE {
-                "for a slow planned move"
-            } else {
-                continue;
-            };
-            let what = format!("leaves its sound holder {holder} {complaint}, and is down {}", during(&gap));
-            findings.push(Finding { evident: gap.end, ..self.finding(Harm::Move, left..left, &what) });
-        }
-        findings
-    }
-
-    /// Whether no fault gives a holder a reason to stop at this moment, not even one that has just been repaired.
-    fn was_sound(&self, holder: HostId, at: Moment) -> bool {
-        let mut periods = self.record.within(Moment::START..at);
-        periods.all(|(time, faults)| {
-            self.ideal.is_sound(faults, holder) || time.end + self.ideal.reaction(faults) < at
-        })
-    }
-
-    fn is_steady(&self, time: Range<Moment>) -> bool {
-        self.record.within(time).count() == 1
-    }
-
-    /// Whether anything fails in this time, or a move is requested on top of another.
-    fn has_new_fault(&self, time: Range<Moment>) -> bool {
-        let periods: Vec<_> = self.record.within(time).map(|(_, faults)| faults).collect();
-        let moves = periods.iter().filter(|faults| faults.any_has(Trouble::MOVE)).count();
-        moves > 1 || periods.windows(2).any(|two| two[1].exceed(two[0]))
+    /// How long an outage may last in which the serious faults stay the same.
+    fn budget(&self, time: &Range<Moment>) -> Duration {
+        let from = before(time.start, self.ideal.failover());
+        let reactions = self.assumed.within(from..time.start).map(|(_, faults)| self.ideal.reaction(faults));
+        let earlier = before(time.start, Duration(1));
+        let faults = self.assumed.during(from..before(time.end, Duration(1)).max(time.start));
+        self.ideal.budget(
+            reactions.max().unwrap_or_default(),
+            &self.assumed.during(earlier..earlier),
+            &faults,
+        )
     }
 
     fn splits(&self) -> impl Iterator<Item = Finding> {
         let all = spans(self.history.iter().map(|seen| (seen.at, seen.answering.len() > 1)), self.end);
         all.into_iter().filter(|(_, is_split)| *is_split).map(|(time, _)| {
-            let what = format!("is answered by two hosts {}", during(&time));
+            let what = format!("is answered by two hosts {}", describe(&time));
             self.finding(Harm::Split, time, &what)
         })
     }
@@ -191,16 +180,20 @@ impl Case<'_> {
         let mut meanwhile =
             answers.iter().filter(|(time, _)| time.end > life.start && time.start <= life.end);
         let has_other_served = meanwhile.any(|(_, hosts)| hosts.iter().any(|host| *host != server));
-        if has_other_served || self.record.during(life.clone()).has(server, Trouble::SOCKETS) {
+        if has_other_served || self.actual.during(life.clone()).has(server, Trouble::SOCKETS) {
             return None;
         }
         let what = format!("loses a connection at {lost}s, although only {server} has served it");
-        let socket = if session.moved.is_some_and(|moved| moved <= life.end) {
-            Some(Socket::Superseded)
-        } else {
-            session.was_closed.then_some(Socket::Closed)
-        };
-        Some(Finding { evident: life.end, socket, ..self.finding(Harm::Reset, lost..lost, &what) })
+        let mut finding = Finding { evident: life.end, ..self.finding(Harm::Reset, lost..lost, &what) };
+        let is_superseded = session.moved.is_some_and(|at| at <= life.end);
+        finding.evidence.set(Evidence::SUPERSEDED, is_superseded);
+        finding.evidence.set(Evidence::CLOSED, session.was_closed && !is_superseded);
+        // A leader that is the target itself can fall silent before anybody has seen its assignment.
+        let faults = self.actual.during(life.clone());
+        let is_moved = self.ideal.nodes().any(|host| host != server && faults.has(host, Trouble::MOVE));
+        let is_assigned = session.assigned_elsewhere.is_some_and(|at| at <= life.end);
+        finding.evidence.set(Evidence::ASSIGNED, is_assigned || is_moved);
+        Some(finding)
     }
 
     fn missing_reset(&self, session: &Session) -> Option<Finding> {
@@ -211,33 +204,35 @@ impl Case<'_> {
         self.holders.iter().find_map(|(tenure, host)| {
             let host = (*host)?;
             let time = tenure.start.max(waiting.start)..tenure.end.min(waiting.end);
-            let mut periods = self.record.within(time.clone());
+            // Its connection works.
+            if host == session.server && session.lost.is_none_or(|lost| lost >= time.end) {
+                return None;
+            }
+            let mut periods = self.actual.within(time.clone());
             let is_overdue =
                 periods.any(|(part, faults)| length(&part) > RESET && self.ideal.is_sound(faults, host));
             let what = format!(
                 "is served by {host} {}, but a client of {} is not reset",
-                during(&time),
+                describe(&time),
                 session.server
             );
-            let socket = session.lost.is_none_or(|lost| lost >= time.end).then_some(Socket::Intact);
-            is_overdue.then(|| Finding {
-                holder: Some(session.server),
-                socket,
-                ..self.finding(Harm::Hang, time, &what)
-            })
+            is_overdue
+                .then(|| Finding { holder: Some(session.server), ..self.finding(Harm::Hang, time, &what) })
         })
     }
 
-    fn finding(&self, harm: Harm, time: Range<Moment>, what: &str) -> Finding {
+    pub(super) fn finding(&self, harm: Harm, time: Range<Moment>, what: &str) -> Finding {
         let last = self.holders.iter().rfind(|(tenure, host)| tenure.start < time.start && host.is_some());
-        let holder = last.and_then(|(_, host)| *host);
+        let address = self.needs.address;
         Finding {
             harm,
+            address: Some(address),
             evident: time.end,
+            over: time.end,
             time,
-            holder,
-            socket: None,
-            what: format!("{} {what}", self.address),
+            holder: last.and_then(|(_, host)| *host),
+            evidence: Evidence::empty(),
+            what: format!("{address} {what}"),
         }
     }
 }
@@ -249,31 +244,4 @@ fn holders(history: &[Sighting], end: Moment) -> Vec<(Range<Moment>, Option<Host
         (seen.at, holder)
     });
     spans(changes, end)
-}
-
-/// How long each value has lasted, given the moments at which it was set.
-fn spans<T: PartialEq>(changes: impl Iterator<Item = (Moment, T)>, end: Moment) -> Vec<(Range<Moment>, T)> {
-    let mut spans: Vec<(Range<Moment>, T)> = Vec::new();
-    for (at, value) in changes {
-        if let Some((time, last)) = spans.last_mut() {
-            if *last == value {
-                continue;
-            }
-            time.end = at;
-        }
-        spans.push((at..end, value));
-    }
-    spans
-}
-
-const fn before(moment: Moment, span: Duration) -> Moment {
-    Moment(moment.0.saturating_sub(span.0))
-}
-
-const fn length(time: &Range<Moment>) -> Duration {
-    Duration(time.end.0.saturating_sub(time.start.0))
-}
-
-fn during(time: &Range<Moment>) -> String {
-    format!("for {} from {}s", length(time), time.start)
 }
