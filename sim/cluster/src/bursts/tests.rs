@@ -113,13 +113,8 @@ fn a_harm_that_a_repair_has_cut_short_is_matched_with_its_whole_length() {
 /// Neither outage ends without a repair, although a short run makes it look like a late retry.
 #[test]
 fn permanent_outages_are_known_defects_without_a_bound() {
-    let refusal = burst_of(
-        "nodes 2; seed 17600012; set vips 2; set networks 1; set return-home true; set return-home-after 0s\n\
-         at 4s look\nat 8.206247s gateway-ignore n0\nat 9.223414s cut private n1 | n0\n\
-         at 9.309414s cable-pull all public\nat 11.109414s cable-plug all public\n\
-         at 11.472414s addresses-refuse n1\nend 17.083414s\n",
-    );
-    for burst in [saved(SCENARIOS, "standby-with-a-failed-unit-stays"), refusal] {
+    for name in ["standby-with-a-failed-unit-stays", "ignored-host-is-no-last-resort"] {
+        let burst = saved(SCENARIOS, name);
         let last = judgements(&burst).into_iter().rfind(|one| one.finding.harm == Harm::Outage).unwrap();
         let (exception, case) = last.known.unwrap();
         assert!(exception.is_defect && case.harms.contains(&(Harm::Outage, None)), "{}", case.name);
