@@ -69,7 +69,18 @@ fn a_scenario_catches_each_planted_bug_by_an_invariant() {
 }
 
 /// With permits, the scenarios of these bugs do no harm. Most are safety rules of the leases, which permits make a second guard.
-const MASKED_BY_PERMITS: &[&str] = &[];
+const MASKED_BY_PERMITS: &[&str] = &[
+    "clone-is-believed",
+    "early-query-waits",
+    "gives-unheard",
+    "grant-shrinks",
+    "incarnation-is-reused",
+    "lease-revives",
+    "lease-without-margin",
+    "placement-outlives-restart",
+    "reckless-leader-is-obeyed",
+    "restarted-voter-obeys",
+];
 
 #[test]
 #[ignore = "slow: up to 20 runs for each bug"]
