@@ -10,6 +10,7 @@ mod known_traces;
 mod parallel;
 mod plants;
 mod procedures;
+mod promises;
 mod scenario_seeds;
 mod shipped;
 #[path = "../../scenarios/snapshots.rs"]

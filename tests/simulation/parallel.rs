@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 /// Does `work` with each, as many at a time as there are cores. A panic of one is the test's.
-pub(crate) fn for_each<T: Sync>(all: &[T], work: impl Fn(&T) + Sync) {
+pub(crate) fn for_each<'a, T: Sync>(all: &'a [T], work: impl Fn(&'a T) + Sync) {
     let next = AtomicUsize::new(0);
     thread::scope(|scope| {
         for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {

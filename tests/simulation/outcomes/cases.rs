@@ -5,16 +5,28 @@ use standin_core::rng::Rng;
 /// Actions, each with its time in milliseconds.
 type Steps = &'static [(u64, &'static str)];
 
-const COMMON: &str =
-    "set vips 1; set prefer 10.1.0.10@n0+n1; set checks web every=200ms down-after=1 up-after=1";
+const COMMON: &str = "set prefer 10.1.0.10@n0+n1; set checks web every=200ms down-after=1 up-after=1";
 
 const LAYOUTS: &[(&str, &str)] = &[
-    ("pair", "nodes 2"),
-    ("pair-one-cable", "nodes 2; set cables 1"),
-    ("witness", "nodes 3; set witnesses n2; set first-leader n0"),
+    ("pair", "nodes 2; set vips 1"),
+    ("pair-one-cable", "nodes 2; set vips 1; set cables 1"),
+    ("witness", "nodes 3; set vips 1; set witnesses n2; set first-leader n0"),
     (
         "three-failback",
-        "nodes 3; set cables 1; set first-leader n0; set return-home true; set return-home-after 0s",
+        "nodes 3; set vips 1; set cables 1; set first-leader n0; set return-home true; set return-home-after 0s",
+    ),
+];
+
+/// Files as they are imported from keepalived. They have only the plain service, since what starts it changes no failback.
+const IMPORTED_LAYOUTS: &[(&str, &str)] = &[
+    (
+        "router-pair",
+        "nodes 2; set vips 2; set interfaces 2; set address-interface 10.1.0.10 eth1,10.1.0.11 eth2\n\
+         set groups 10.1.0.10+10.1.0.11; set priority 10.1.0.10 n0=150",
+    ),
+    (
+        "pair-failback-delay",
+        "nodes 2; set vips 1; set networks 1; set priority 10.1.0.10 n0=150; set return-home-after 2s",
     ),
 ];
 
@@ -60,6 +72,14 @@ const FAULTS: &[(&str, Steps)] = &[
     ("switch", &[(7_000, "cable-pull all public"), (8_000, "cable-plug all public")]),
     ("drain", &[(7_000, "drain n0"), (9_000, "undrain n0")]),
     ("dead-port", &[(7_000, "port-dead n0")]),
+    (
+        "late-port",
+        &[
+            (7_000, "cable-pull n0 public"),
+            (8_000, "port-dead n0 and cable-plug n0 public"),
+            (9_500, "port-fine n0"),
+        ],
+    ),
     ("heartbeats", &[(7_000, "cut private n0 <-> n1"), (9_000, "mend private n0 <-> n1")]),
 ];
 
@@ -83,8 +103,9 @@ pub(super) struct Case {
 /// All rows, in the order of the table.
 pub(super) fn all() -> Vec<Case> {
     let mut cases = Vec::new();
-    for (layout_name, layout) in LAYOUTS {
-        for (service_name, service) in SERVICES {
+    let imported = IMPORTED_LAYOUTS.iter().map(|layout| (layout, &SERVICES[..1]));
+    for ((layout_name, layout), services) in LAYOUTS.iter().map(|layout| (layout, SERVICES)).chain(imported) {
+        for (service_name, service) in services {
             for (circumstance_name, circumstance) in CIRCUMSTANCES {
                 cases.extend(FAULTS.iter().map(|(fault_name, fault)| Case {
                     name: format!("{layout_name}/{service_name}/{circumstance_name}/{fault_name}"),

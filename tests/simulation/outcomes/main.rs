@@ -5,6 +5,7 @@
 
 mod cases;
 mod compare;
+mod matches;
 mod measure;
 #[path = "../parallel.rs"]
 mod parallel;
