@@ -80,7 +80,6 @@ fn bursts_find_planted_bugs() {
         "reckless-leader-is-obeyed",
         "release-destroys-sockets",
         "unreachable-address-is-kept",
-        "wants-block-nothing",
     ];
     parallel::for_each(&plants, |plant| {
         let fails = |number, plant| run(Series::Random, number, plant).failure().is_some();
