@@ -122,7 +122,7 @@ fn a_pair_of_b17b3e73_remembers_its_failed_start_and_when_it_stopped() {
     shows(|| standin(&bed, 0, "status --json"), "failed_start");
     // A clock that is behind the sample gives no bound.
     if SystemTime::now() > UNIX_EPOCH + Duration::from_secs(1_798_973_583) {
-        shows(|| standin(&bed, 0, "why 10.89.1.10"), " at most");
+        shows(|| standin(&bed, 0, "why 10.89.1.10"), "<= ");
     }
     assert!(standin(&bed, 0, "why 10.89.1.10").contains("check web has failed"));
     assert!(

@@ -13,7 +13,7 @@ fn run(line: &str) -> (i32, String) {
 
 #[test]
 fn a_campaign_counts_its_exceptions() {
-    let report = output("sim --protocol cluster --pairs --seeds 40");
+    let report = output("sim --protocol cluster --bursts --seeds 40");
     assert!(
         report.contains("runs with accepted limits") && report.ends_with("40 passed, 0 failed\n"),
         "{report}"
