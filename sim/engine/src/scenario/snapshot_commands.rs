@@ -264,7 +264,7 @@ mod tests {
                 carry_out(verb, std::slice::from_ref(path), &[Protocol::of::<TickerKit>()], &mut out)?;
             Ok((status, String::from_utf8_lossy(&out).into_owned()))
         };
-        fs::write(&scenario, "nodes 1\nend 3.5s\n")?;
+        fs::write(&scenario, "nodes 1\nat 1s look\nend 3.5s\n")?;
         said(Verb::Accept, &directory)?;
         assert!(!file.exists() && said(Verb::Check, &directory)?.1.ends_with("\n1 checked, 0 failed\n"));
         said(Verb::Accept, &file)?;
