@@ -169,6 +169,13 @@ impl Leases {
     }
 }
 
+impl Report {
+    /// Makes the node impaired for `these` of its offers: it gets them only if no other can serve them.
+    pub fn offer_as_last_resort(&mut self, these: impl Fn(&crate::lists::Lists, &IpAddr) -> bool) {
+        self.impair_offers(|lists, address| these(lists, &address));
+    }
+}
+
 impl Membership {
     #[deprecated(note = "now `receive`, which also checks that the sender uses this node's list")]
     #[expect(clippy::needless_pass_by_value, reason = "the released signature")]

@@ -75,6 +75,8 @@ mod pair;
 mod peers;
 mod planted;
 mod quarantine;
+#[doc(hidden, alias = "internal")]
+pub mod ranks;
 pub mod relative;
 #[cfg(feature = "serde")]
 #[doc(hidden, alias = "internal")]

@@ -45,11 +45,11 @@ pub struct Lists {
     pub coming: Addresses,
     /// Unassigned addresses that the host has not removed yet.
     pub leaving: Addresses,
-    /// The addresses that it can serve now.
+    /// The addresses for which it has the full rank.
     pub offers: Addresses,
-    /// Addresses that the host failed to add. It is given them only if no other node can serve them.
+    /// Those for which it is impaired, the lowest rank: it may be cut off from their clients, or has failed to serve them.
     pub refused: Addresses,
-    /// Addresses that it can serve although a hook or health check failed. It is given them if no node offers them.
+    /// Those for which it is a last resort, the middle rank: it can serve them although a hook or health check has failed.
     pub failed: Addresses,
     /// Addresses that an operator has moved to it.
     pub wants: Addresses,

@@ -21,6 +21,7 @@ pub use super::lists::{Addresses, Lists};
 use super::lists::{CheckResults, put_addresses, take_addresses};
 use super::members::Members;
 use super::node_list::{ListVersion, NodeList};
+use super::ranks::Rank;
 pub use crate::compat::message::*;
 
 /// A term of leadership. Terms are ordered by number, then by leader, then by incarnation.
@@ -59,14 +60,11 @@ pub struct Report {
 }
 
 impl Report {
-    /// Demotes the offered addresses that match `these`: the node gets them only if no other can serve them.
-    pub fn offer_as_last_resort(&mut self, these: impl Fn(&Lists, &IpAddr) -> bool) {
-        if let Some(lists) = &mut self.lists {
-            let lists = Arc::make_mut(lists);
-            let (last, offers): (Addresses, Addresses) =
-                lists.offers.iter().copied().partition(|address| these(lists, address));
-            lists.offers = offers;
-            lists.refused.extend(last);
+    /// Lowers `these` addresses from the full rank to impaired: the node gets them only if no other can serve them.
+    #[doc(hidden, alias = "internal")]
+    pub fn impair_offers(&mut self, these: impl Fn(&Lists, IpAddr) -> bool) {
+        if let Some(lists) = self.lists.as_mut().map(Arc::make_mut) {
+            lists.lower(Rank::Impaired, |lists, one| lists.rank(one) == Rank::Full && these(lists, one));
         }
     }
 

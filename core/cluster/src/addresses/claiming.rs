@@ -1,7 +1,7 @@
 //! How claims meet the rest of the node: an address with a claim is served only once that is verified, and is left to other
 //! nodes if the provider refuses it here.
 //!
-//! A node becomes the last resort for an address and its group if:
+//! A node becomes impaired for an address and its group if:
 //!
 //! - the provider has refused `take` three times, and accepted none;
 //! - it has accepted one, and the address is not verified after twice `timeout` (and after three accepted calls or 30
@@ -14,7 +14,7 @@
 //! move, up to 10 minutes. Both double each time that it gives the address up, and are four times as long if another
 //! node has just given it up. The limit is an hour.
 //!
-//! It stays the last resort for 15 s after the address has left. That time doubles up to 8 minutes, until a claim is
+//! It stays impaired for 15 s after the address has left. That time doubles up to 8 minutes, until a claim is
 //! verified or the file is reloaded. If every node is refused, the last one keeps the address and keeps trying, and
 //! each of the others tries once whenever its time is over.
 
@@ -27,6 +27,7 @@ use core::net::IpAddr;
 use standin_base::host::Placed;
 use standin_base::time::Duration;
 use standin_leases::lists::Lists;
+use standin_leases::ranks::Rank;
 
 use super::Addresses;
 use super::life_cycle::AddressState;
@@ -143,15 +144,12 @@ impl Addresses {
         Some((changes.addresses.into_iter().collect(), Changed::OFFERS.when(changes.failures)))
     }
 
-    /// Makes this node the last resort for the addresses that it has failed to claim, and for their groups.
+    /// Makes this node impaired for the addresses that it has failed to claim, and for their groups.
     pub(crate) fn withhold_refused_claims(&self, lists: &mut Lists, settings: &Settings) {
         let withheld: BTreeSet<IpAddr> =
             self.claims.withheld().flat_map(|one| settings.config.group_of(one)).collect();
         if !withheld.is_empty() {
-            let Lists { offers, failed, refused, .. } = lists;
-            refused.extend(offers.iter().chain(failed.iter()).copied().filter(|one| withheld.contains(one)));
-            offers.retain(|address| !withheld.contains(address));
-            failed.retain(|address| !withheld.contains(address));
+            lists.lower(Rank::Impaired, |_, address| withheld.contains(&address));
         }
     }
 

@@ -16,6 +16,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::kernel::{Change, Kernel};
 use standin_leases::addresses::reconcile::{Reconciler, Step, Then};
 use standin_leases::message::Lists;
+use standin_leases::ranks::Rank;
 
 use self::problems::Stray;
 use super::announcement_queue::AnnouncementQueue;
@@ -453,10 +454,10 @@ impl LocalAddresses {
         retry.into_iter().chain(self.queue.next_deadline()).min()
     }
 
-    /// The addresses that have an interface with a link, sorted into offers and last resorts.
-    pub(crate) fn offers(&self, degraded: bool) -> Lists {
+    /// The addresses that have an interface with a link, with at most the rank of the `host`.
+    pub(crate) fn offers(&self, host: Rank) -> Lists {
         let has_link = |one: &&AddressConfig| one.interfaces.iter().any(|name| self.kernel.is_up(name));
-        self.reconciler.offers(self.configured.values().filter(has_link).map(|one| one.address), degraded)
+        self.reconciler.offers(self.configured.values().filter(has_link).map(|one| one.address), host)
     }
 
     /// Grows whenever [`offers`](Self::offers) or [`interfaces`](Self::interfaces) may return something else.

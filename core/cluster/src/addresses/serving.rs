@@ -7,6 +7,7 @@ use core::net::IpAddr;
 use standin_base::time::Instant;
 use standin_leases::Mode;
 use standin_leases::lists::Lists;
+use standin_leases::ranks::Rank;
 
 use super::Addresses;
 use super::life_cycle::AddressState;
@@ -94,7 +95,7 @@ impl Addresses {
         changed
     }
 
-    /// Makes this node a last resort for the addresses whose service has failed here. A pause keeps those that it holds.
+    /// Lowers this node's rank for the addresses whose service has failed here. A pause keeps those that it holds.
     /// `moved` are those that operators have asked for. Returns the others for which they may still ask.
     pub(crate) fn withhold_failed_services(
         &self,
@@ -121,22 +122,16 @@ impl Addresses {
             };
             let can_be_tried = group.first().is_some_and(|first| self.services.can_be_tried(*first));
             for &address in group {
-                let is_offered = lists.offers.contains(&address);
-                if is_offered && can_be_tried {
+                if lists.rank(address) == Rank::Full && can_be_tried {
                     movable.insert(address);
-                }
-                if !is_offered && !lists.failed.contains(&address) {
-                    continue;
                 }
                 let is_kept = is_paused && self.local.holds(address);
                 if is_next || is_kept { &mut next } else { &mut last }.insert(address);
             }
         }
         if !next.is_empty() || !last.is_empty() {
-            lists.offers.retain(|address| !next.contains(address) && !last.contains(address));
-            lists.failed.retain(|address| !last.contains(address));
-            lists.failed.extend(next);
-            lists.refused.extend(last);
+            lists.lower(Rank::LastResort, |_, address| next.contains(&address));
+            lists.lower(Rank::Impaired, |_, address| last.contains(&address));
         }
         movable
     }
@@ -145,7 +140,7 @@ impl Addresses {
     /// A failed start prevents a failback, but not such a failover.
     fn is_only_failover(&self, group: &[IpAddr], own: &Lists, peers: &Peers, criteria: &Criteria) -> bool {
         let Some(&first) = group.first() else { return false };
-        if !own.offers.contains(&first) {
+        if own.rank(first) != Rank::Full {
             // This node is a last resort itself, and so no better.
             return false;
         }
@@ -155,14 +150,14 @@ impl Addresses {
             if self.services.retries_of(first, retries).next().is_some() {
                 continue;
             }
-            if peer.lists.offers.contains(&first) {
+            if peer.lists.rank(first) == Rank::Full {
                 if !criteria.group_of(first).is_some_and(|it| it.has_fallen(&own.checks, &peer.lists.checks))
                 {
                     return false;
                 }
                 is_needed = true;
             }
-            is_needed |= peer.lists.failed.contains(&first);
+            is_needed |= peer.lists.rank(first) == Rank::LastResort;
         }
         is_needed
     }
@@ -176,7 +171,7 @@ impl Addresses {
         let details = peer.details.as_ref().map(|(details, _)| details);
         let retries = || details.into_iter().flat_map(|it| self.services.retries_of(first, &it.retries));
         let is_holder = group.iter().any(|one| peer.lists.holds.contains(one));
-        if group.iter().any(|one| peer.lists.failed.contains(one)) {
+        if group.iter().any(|one| peer.lists.rank(*one) == Rank::LastResort) {
             let due = retries().map(|one| one.due).max().and_then(|due| peer.local_time(due));
             return is_holder || due.is_some_and(|due| due < since);
         }

@@ -2,7 +2,7 @@
 //!
 //! A node has *lost* another on a link if it used to reach it there, by beacons or a heartbeat path, and a burst of pings goes
 //! unanswered. Its heartbeats then say so, and how many nodes its own side has. A node that is on the smaller side, and does
-//! not reach the link's gateway either, makes itself the last resort. No node demotes another.
+//! not reach the link's gateway either, makes itself impaired. No node demotes another.
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -35,6 +35,7 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Lists, digest};
 use standin_leases::message::Report;
+use standin_leases::ranks::Rank;
 use standin_leases::{Mode, Plant};
 
 use self::dead_ports::DeadPorts;
@@ -500,9 +501,7 @@ impl Beacons {
 
     /// Takes the addresses that another cluster may serve out of this node's offers.
     pub(crate) fn withhold(&self, lists: &mut Lists) {
-        for list in [&mut lists.offers, &mut lists.failed, &mut lists.refused] {
-            list.retain(|address| !self.rivals.withheld().contains(address));
-        }
+        lists.lower(Rank::None, |_, address| self.rivals.withheld().contains(&address));
     }
 
     /// Whether this node may assign an address to itself without a report of its partner.

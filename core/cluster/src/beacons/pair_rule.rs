@@ -14,11 +14,12 @@ use core::net::IpAddr;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Addresses, Lists};
+use standin_leases::ranks::Rank;
 use standin_leases::timing::Timing;
 use standin_leases::{Plant, Plants};
 
 use super::frame::Mark;
-use super::pair_slot::{Conflict, LinkState, Offer, Slot};
+use super::pair_slot::{Conflict, LinkState, Slot};
 
 /// The notice at `timing = "normal"` and longer ones.
 pub(super) const NOTICE: Duration = Duration::from_millis(100);
@@ -94,9 +95,9 @@ pub struct Heard {
 type Group = Vec<(IpAddr, Slot)>;
 
 /// Until when the partner counts as a better holder of a group. It need not be heard where this node is cut off.
-fn partner_is_better_until(group: &Group, offer: Offer) -> Instant {
+fn partner_is_better_until(group: &Group, offer: Rank) -> Instant {
     let until = |(_, slot): &(IpAddr, Slot)| {
-        let theirs = if slot.partner_is_ready { Offer::Working } else { Offer::ServesLast };
+        let theirs = if slot.partner_is_ready { Rank::Full } else { Rank::LastResort };
         if theirs > offer { slot.partner_stands_by_until } else { Instant::START }
     };
     let on_each_link = group.iter().filter(|(_, slot)| !slot.link.is_demoted).map(until).min();
@@ -234,13 +235,8 @@ impl PairRule {
             (slot.is_assigned, slot.is_leaving) =
                 (lists.holds.contains(address), lists.leaving.contains(address));
             slot.still_answers = (slot.is_assigned || slot.is_leaving) && still_answers(*address);
-            slot.offer = match () {
-                () if lists.offers.contains(address) => Offer::Working,
-                () if lists.failed.contains(address) => Offer::ServesLast,
-                () if lists.refused.contains(address) => Offer::Impaired,
-                () => Offer::None,
-            };
-            slot.is_retried = slot.offer == Offer::Impaired && lists.coming.contains(address);
+            slot.offer = lists.rank(*address);
+            slot.is_retried = slot.offer == Rank::Impaired && lists.coming.contains(address);
             if serves(*address) != slot.held_since().is_some() {
                 (slot.mark, slot.wanted_since) = (serves(*address).then_some(Mark::Held(now)), None);
             }
@@ -407,7 +403,7 @@ impl PairRule {
         let blocked_until = slots().map(|slot| slot.blocked_until).fold(claimed_until, Instant::max);
         let defers_until = slots().map(|slot| slot.defers_until).fold(claimed_until, Instant::max);
         let offer = slots().map(|slot| slot.offer).min().unwrap_or_default();
-        let is_kept = self.is_paused && offer == Offer::ServesLast;
+        let is_kept = self.is_paused && offer == Rank::LastResort;
         let stands_by_until = if is_kept { Instant::START } else { partner_is_better_until(group, offer) };
         let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
         let is_apart = now >= it.apart_at;
@@ -431,7 +427,7 @@ impl PairRule {
             let before = (slot.mark, slot.is_free, slot.is_defended);
             let was_held = slot.held_since().is_some();
             let yields = yields || slot.is_barred;
-            let wants = slot.is_assigned || slot.offer != Offer::None && !yields && now >= wants_from;
+            let wants = slot.is_assigned || slot.offer != Rank::None && !yields && now >= wants_from;
             let noticed = slot.wanted_since.or((it.times.notice == Duration::ZERO).then_some(now));
             let free_at = noticed.map_or(Instant::NEVER, |since| blocked_until.max(since + it.times.notice));
             slot.is_free = !was_held && !yields && (is_vacated || wants && self.flushed_at >= free_at);
@@ -440,8 +436,8 @@ impl PairRule {
             slot.mark = match () {
                 () if holds => Some(Mark::Held(since)),
                 () if wants || slot.is_leaving => Some(Mark::Wanted),
-                () if is_apart && offer == Offer::Working => Some(Mark::Ready),
-                () => (is_apart && offer == Offer::ServesLast).then_some(Mark::Standby),
+                () if is_apart && offer == Rank::Full => Some(Mark::Ready),
+                () => (is_apart && offer == Rank::LastResort).then_some(Mark::Standby),
             };
             slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
             slot.still_answers |= was_held && !holds;

@@ -3,6 +3,7 @@
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
+use standin_leases::ranks::Rank;
 
 use super::frame::Mark;
 use super::pair_rule::Steps;
@@ -14,18 +15,6 @@ pub(super) struct LinkState {
     pub(super) is_demoted: bool,
     /// Whether the partner keeps what both hold.
     pub(super) partner_keeps: Option<bool>,
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Offer {
-    #[default]
-    None,
-    /// Clients may not reach it here.
-    Impaired,
-    /// A `serve-last` check is down.
-    ServesLast,
-    Working,
 }
 
 /// Both nodes hold an address.
@@ -43,7 +32,7 @@ pub(super) struct Conflict {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Slot {
-    pub(super) offer: Offer,
+    pub(super) offer: Rank,
     pub(super) is_assigned: bool,
     pub(super) is_leaving: bool,
     /// It has been given up, but still answers under the same lease.

@@ -3,11 +3,11 @@
 //! Mostly the first reply shows that, if the host still has its default route. Otherwise failback could be quicker than the rule of the [gateway](crate::reachability::gateway).
 
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
+use standin_leases::ranks::Rank;
 
 use super::link::Link;
 use super::{Beacons, Parts};
@@ -76,7 +76,7 @@ impl Beacons {
         self.links.values().any(|link| link.probation.is_running())
     }
 
-    /// Makes this node the last resort for what peers hold on the links that are on probation.
+    /// Makes this node impaired for what peers hold on the links that are on probation.
     pub(crate) fn withhold_on_probation(&self, lists: &mut Lists, local: &LocalAddresses, peers: &Peers) {
         if !self.is_on_probation() {
             return;
@@ -89,10 +89,6 @@ impl Beacons {
                 && local.configured(*address).is_some_and(|one| !one.interfaces.iter().any(works))
                 && peers.iter().any(|(_, peer)| peer.up && peer.lists.holds.contains(address))
         };
-        let withheld: Vec<IpAddr> =
-            lists.offers.iter().chain(&lists.failed).copied().filter(is_withheld).collect();
-        lists.offers.retain(|address| !is_withheld(address));
-        lists.failed.retain(|address| !is_withheld(address));
-        lists.refused.extend(withheld);
+        lists.lower(Rank::Impaired, |_, address| is_withheld(&address));
     }
 }

@@ -213,7 +213,7 @@ impl Neighbours<'_> {
         };
         let awaits_route = has_lost_route && link.default_route.may_be_lost();
         if self.parts.local.has_reported_problem(&link.name) && !awaits_route {
-            // This node is the last resort already, and the kernel knows of the repair before a probe does.
+            // This node is impaired already, and the kernel knows of the repair before a probe does.
             missed.clear();
             has_lost_route = false;
         }

@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use standin_leases::ranks::Rank;
 
 use super::{Commands, POSTPONED_FOR, check_request};
 use crate::api::control::{Request, RequestId};
@@ -70,11 +71,11 @@ fn may_get_a_standby(request: &Request, overview: &Overview<'_>) -> bool {
     overview.views().iter().any(|view| view.name.number != node && may_be_on_probation(view))
 }
 
-/// Heartbeats do not say why a node is the last resort, but its details would name a problem of an interface or a service.
+/// Heartbeats do not say why a node is impaired, but its details would name a problem of an interface or a service.
 fn may_be_on_probation(view: &View<'_>) -> bool {
     let has_known_problem = view.details().is_some_and(|details| {
         details.interfaces.iter().any(|one| one.problem.is_some())
             || details.services.iter().any(|one| one.problem.is_some())
     });
-    !view.lists.refused.is_empty() && !has_known_problem
+    !view.lists.with_rank(Rank::Impaired).is_empty() && !has_known_problem
 }

@@ -17,6 +17,7 @@ use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Addresses;
+use standin_leases::ranks::Rank;
 
 use crate::api::config::{AddressConfig, CheckConfig, Config};
 use crate::api::host::{CommandEnd, Job};
@@ -191,8 +192,8 @@ fn holder_checks_to_try<'a>(
 pub(super) fn servable(overview: &Overview<'_>) -> Addresses {
     let (view, health) = (overview.own_view(), overview.health);
     let lists = &view.lists;
-    let kept = lists.refused.iter().filter(|address| lists.holds.contains(*address));
-    let all = lists.offers.iter().chain(&lists.failed).chain(kept).copied();
+    let kept = lists.with_rank(Rank::Impaired).iter().filter(|address| lists.holds.contains(*address));
+    let all = lists.offers.iter().chain(lists.with_rank(Rank::LastResort)).chain(kept).copied();
     all.filter(|address| {
         view.leased && health.criteria().blocking(*address, health.checks().statuses()).is_none()
     })
@@ -202,6 +203,6 @@ pub(super) fn servable(overview: &Overview<'_>) -> Addresses {
 /// Whether a peer offers an address, and has no check on its way down: earlier releases wait for `down-after`.
 fn seems_able(peer: &Peer, address: IpAddr) -> bool {
     let mut checks = peer.details.iter().flat_map(|(details, _)| &details.checks);
-    (peer.lists.offers.contains(&address) || peer.lists.failed.contains(&address))
+    peer.lists.rank(address) >= Rank::LastResort
         && !checks.any(|check| check.up.is_none_or(|up| up && check.failures > 0))
 }

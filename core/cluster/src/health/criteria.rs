@@ -13,6 +13,7 @@ use standin_base::sorted::{SortedMap, SortedSet};
 use standin_leases::Member;
 use standin_leases::lists::{Addresses, CheckResults, Lists, digest};
 use standin_leases::message::Report;
+use standin_leases::ranks::Rank;
 
 use crate::api::config::{Config, PRIORITY_DEFAULT, SCORES};
 use crate::api::status::CheckStatus;
@@ -38,15 +39,6 @@ pub(crate) struct Group {
     priority: SortedMap<IpAddr, u8>,
     pub(crate) weights: SortedMap<String, i16>,
     pub(crate) preempt: bool,
-}
-
-/// How willing a node is to serve an address, the least first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Offer {
-    None,
-    Refused,
-    LastResort,
-    Full,
 }
 
 /// What the ranking needs beside the nodes' reports.
@@ -145,17 +137,13 @@ impl Criteria {
         if self.checks.is_empty() {
             return;
         }
-        let Lists { offers, failed, refused, checks, .. } = lists;
-        let limit = |address: &IpAddr| {
-            let required = self.group_of(*address).into_iter().flat_map(|group| &group.required);
-            let down = required.filter(|name| !result_of(checks, name).unwrap_or_else(|| holds(*address)));
-            let limits = down.map(|name| if self.checks[name] { Offer::LastResort } else { Offer::None });
-            limits.min().unwrap_or(Offer::Full)
+        let limit = |checks: &CheckResults, address: IpAddr| {
+            let required = self.group_of(address).into_iter().flat_map(|group| &group.required);
+            let down = required.filter(|name| !result_of(checks, name).unwrap_or_else(|| holds(address)));
+            down.map(|name| if self.checks[name] { Rank::LastResort } else { Rank::None }).min()
         };
-        failed.extend(offers.iter().copied().filter(|address| limit(address) == Offer::LastResort));
-        offers.retain(|address| limit(address) == Offer::Full);
-        for list in [failed, refused] {
-            list.retain(|address| limit(address) != Offer::None);
+        for rank in [Rank::None, Rank::LastResort] {
+            lists.lower(rank, |lists, address| limit(&lists.checks, address) == Some(rank));
         }
     }
 
@@ -175,12 +163,9 @@ impl Criteria {
         }
         for ((_, report), (withdrawn, restored)) in reports.iter_mut().zip(changes) {
             if let Some(lists) = report.lists.as_mut().filter(|_| withdrawn.len() + restored.len() > 0) {
-                let Lists { offers, failed, refused, .. } = Arc::make_mut(lists);
-                let withdrawn: Addresses = withdrawn.into_iter().collect();
-                offers.extend(restored);
-                for list in [offers, failed, refused] {
-                    list.retain(|address| !withdrawn.contains(address));
-                }
+                let lists = Arc::make_mut(lists);
+                lists.set_rank(Rank::Full, &restored.into_iter().collect());
+                lists.set_rank(Rank::None, &withdrawn.into_iter().collect());
             }
         }
     }
@@ -219,10 +204,10 @@ impl Group {
     /// The nodes that may get the group, as indices into `reports`; none if scores do not decide.
     fn winners(&self, reports: &[(Member, Report)], ranking: &Ranking<'_>) -> Option<Vec<usize>> {
         // An address that no node offers is no reason to ignore the scores of its group.
-        let is_offered = |one: &&IpAddr| reports.iter().any(|(_, report)| offer(report, one) != Offer::None);
+        let is_offered = |one: &&IpAddr| reports.iter().any(|(_, report)| offer(report, one) != Rank::None);
         let addresses: Vec<&IpAddr> = self.addresses.iter().filter(is_offered).collect();
         let weakest = |(_, report): &(Member, Report)| addresses.iter().map(|one| offer(report, one)).min();
-        let best = reports.iter().filter_map(weakest).max().filter(|best| *best != Offer::None)?;
+        let best = reports.iter().filter_map(weakest).max().filter(|best| *best != Rank::None)?;
         let mut able: Vec<usize> =
             (0..reports.len()).filter(|at| weakest(&reports[*at]) == Some(best)).collect();
         let mut manual = self.addresses.iter().filter_map(|address| ranking.manual.get(address));
@@ -239,7 +224,7 @@ impl Group {
         // A node that has only just become eligible waits if its priority is all that is better, but not if its checks are.
         let weight = |at: usize| self.weight(&lists(at).checks);
         let first = able.iter().copied().max_by_key(|at| (score(*at), weight(*at)))?;
-        let waiting = (0..reports.len()).filter(|at| weakest(&ranking.offered[*at]) == Some(Offer::Full));
+        let waiting = (0..reports.len()).filter(|at| weakest(&ranking.offered[*at]) == Some(Rank::Full));
         let better: Vec<usize> =
             waiting.filter(|at| !able.contains(at) && weight(*at) > weight(first)).collect();
         able.extend(better.into_iter().filter(|at| score(*at) > score(first)));
@@ -249,11 +234,8 @@ impl Group {
     }
 }
 
-fn offer(report: &Report, address: &IpAddr) -> Offer {
-    let Lists { offers, failed, refused, .. } = report.lists();
-    let lists = [(offers, Offer::Full), (failed, Offer::LastResort), (refused, Offer::Refused)];
-    let found = lists.into_iter().find(|(list, _)| report.leased && list.contains(address));
-    found.map_or(Offer::None, |(_, offer)| offer)
+fn offer(report: &Report, address: &IpAddr) -> Rank {
+    if report.leased { report.lists().rank(*address) } else { Rank::None }
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::history::{Evidence, History, MoveStage};
 use standin_leases::addresses::reason::{Obstacle, Reason};
 use standin_leases::lists::Lists;
+use standin_leases::ranks::Rank;
 use standin_leases::{Member, Plant};
 
 use super::Moves;
@@ -186,7 +187,9 @@ impl Moves {
         overview: &Overview<'_>,
         transport: &Transport,
     ) {
-        let is_first_report = before.holds.is_empty() && before.offers.is_empty() && before.failed.is_empty();
+        let is_first_report = before.holds.is_empty()
+            && before.offers.is_empty()
+            && before.with_rank(Rank::LastResort).is_empty();
         let is_up = overview.peers.by_member(peer).is_some_and(|(_, peer)| peer.up);
         let is_found = is_first_report && is_served(after, address);
         self.outages.set_found(address, is_found);

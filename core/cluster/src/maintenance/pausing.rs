@@ -9,6 +9,7 @@ use standin_base::host::FileError;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
+use standin_leases::ranks::Rank;
 use standin_leases::{Mode, Plant};
 
 use super::MaintenanceState;
@@ -278,18 +279,15 @@ impl MaintenanceState {
         {
             return false;
         }
-        let is_listed = |lists: &Lists, address: &IpAddr| {
-            [&lists.offers, &lists.failed, &lists.refused].iter().any(|list| list.contains(address))
-        };
-        let (before, mut kept) = (quorum.leases().lists(), addresses.local().offers(true));
-        for list in [&mut kept.failed, &mut kept.refused] {
-            list.retain(|one| {
-                quorum.leases().serves(*one) && is_listed(&before, one) && !is_listed(lists, one)
-            });
+        let before = quorum.leases().lists();
+        let mut kept = addresses.local().offers(Rank::LastResort);
+        kept.lower(Rank::None, |_, one| {
+            !quorum.leases().serves(one) || before.rank(one) == Rank::None || lists.rank(one) != Rank::None
+        });
+        for rank in [Rank::LastResort, Rank::Impaired] {
+            lists.set_rank(rank, kept.with_rank(rank));
         }
-        lists.failed.extend(kept.failed.iter().copied());
-        lists.refused.extend(kept.refused.iter().copied());
-        !(kept.failed.is_empty() && kept.refused.is_empty())
+        kept != Lists::default()
     }
 }
 

@@ -10,6 +10,7 @@ use standin_leases::addresses::failback::{Failback, Waiting};
 use standin_leases::addresses::placement::{Policy, Preference, manual_moves};
 use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::Report;
+use standin_leases::ranks::Rank;
 use standin_leases::{Leases, Member, Mode};
 
 use super::handovers::{self, Handovers};
@@ -182,7 +183,7 @@ impl Assignment {
         claim_kept_addresses(&mut reports, leases);
         for (member, report) in &mut reports {
             if list.get(*member).is_some_and(|entry| !entry.stays) {
-                report.offer_as_last_resort(|_, _| true);
+                report.impair_offers(|_, _| true);
             }
             withdraw_superseded_moves(report);
         }
@@ -287,15 +288,15 @@ fn claim_kept_addresses(reports: &mut [(Member, Report)], leases: &Leases) {
     }
 }
 
-/// A partner that was cut off from the gateway is the last resort for what both hold. Its first report may still offer
+/// A partner that was cut off from the gateway is impaired for what both hold. Its first report may still offer
 /// that, since its probation begins only when it learns of the other holder.
 fn demote_isolated_partner(reports: &mut [(Member, Report)], beacons: &Beacons) {
     if is_split(reports)
         && let [(_, partner), (_, own)] = reports
     {
-        partner.offer_as_last_resort(|lists, address| {
-            let is_contested = lists.holds.contains(address) && own.lists().offers.contains(address);
-            is_contested && beacons.partner_keeps(*address) == Some(false)
+        partner.impair_offers(|lists, address| {
+            let is_contested = lists.holds.contains(&address) && own.lists().rank(address) == Rank::Full;
+            is_contested && beacons.partner_keeps(address) == Some(false)
         });
     }
 }

@@ -7,6 +7,7 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 use standin_leases::lists::{CheckResults, Lists};
+use standin_leases::ranks::Rank;
 
 use crate::addresses::Addresses;
 use crate::api::node_flags::NodeFlags;
@@ -29,15 +30,6 @@ const DETAILS_EVERY: Duration = Duration::from_millis(250);
 /// A node that cannot serve counts as ready after this: it may be the first of its cluster.
 const READY_ANYWAY: Duration = Duration::from_secs(10);
 
-/// How far this node is eligible for addresses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-enum Eligibility {
-    No,
-    LastResort,
-    Yes,
-}
-
 /// What this node has last reported, and what that was computed from.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -47,7 +39,8 @@ pub(crate) struct OwnReport {
     details_computed: Instant,
     details_sent: Instant,
     details_unsent: bool,
-    eligibility: Eligibility,
+    /// The highest rank that the host has for any address.
+    eligibility: Rank,
     /// The results of the checks that addresses name.
     results: CheckResults,
     /// The addresses that operators have moved here.
@@ -75,7 +68,7 @@ impl OwnReport {
             details_computed: now,
             details_sent: now,
             details_unsent: false,
-            eligibility: Eligibility::No,
+            eligibility: Rank::None,
             results: CheckResults::new(),
             pinned: BTreeSet::new(),
             movable: BTreeSet::new(),
@@ -99,9 +92,9 @@ impl OwnReport {
     pub(crate) fn postpone_offers(&mut self, now: Instant, quorum: &mut Quorum, addresses: &Addresses) {
         self.offers_dirty = true;
         let mut lists = Lists::clone(&quorum.leases().lists());
-        for list in [&mut lists.offers, &mut lists.failed, &mut lists.refused] {
-            list.retain(|address| lists.holds.contains(address) || addresses.local().is_reachable(*address));
-        }
+        lists.lower(Rank::None, |lists, one| {
+            !lists.holds.contains(&one) && !addresses.local().is_reachable(one)
+        });
         quorum.leases_mut().offer(now, &lists);
     }
 
@@ -184,12 +177,10 @@ impl OwnReport {
         maintenance: &MaintenanceState,
     ) -> CheckResults {
         let eligibility = match health.checks().health() {
-            _ if !maintenance.drains().flags().is_empty() || addresses.local().has_no_link() => {
-                Eligibility::No
-            }
-            Health::Starting | Health::Unhealthy => Eligibility::No,
-            Health::Degraded => Eligibility::LastResort,
-            Health::Healthy => Eligibility::Yes,
+            _ if !maintenance.drains().flags().is_empty() || addresses.local().has_no_link() => Rank::None,
+            Health::Starting | Health::Unhealthy => Rank::None,
+            Health::Degraded => Rank::LastResort,
+            Health::Healthy => Rank::Full,
         };
         self.offers_dirty |= core::mem::replace(&mut self.eligibility, eligibility) != eligibility;
         let results = health.address_results();
@@ -246,19 +237,14 @@ impl OwnReport {
         inputs: OfferInputs<'_>,
     ) -> Changed {
         let OfferInputs { settings, peers, health, addresses, beacons, maintenance, shutdown } = inputs;
-        let mut lists = match self.eligibility {
-            _ if shutdown.is_releasing() => Lists::default(),
-            Eligibility::No => Lists::default(),
-            eligibility @ (Eligibility::LastResort | Eligibility::Yes) => {
-                addresses.local().offers(eligibility == Eligibility::LastResort)
-            }
-        };
+        let rank = if shutdown.is_releasing() { Rank::None } else { self.eligibility };
+        let mut lists = addresses.local().offers(rank);
         lists.checks.clone_from(&self.results);
         let holds = |address| quorum.leases().serves(address);
         if settings.plants.has(Plant::HolderIgnoresItsChecks) {
-            let held: Vec<IpAddr> = lists.offers.iter().copied().filter(|address| holds(*address)).collect();
+            let held = lists.offers.iter().copied().filter(|address| holds(*address)).collect();
             health.criteria().restrict(&mut lists, holds);
-            lists.offers.extend(held);
+            lists.set_rank(Rank::Full, &held);
         } else {
             health.criteria().restrict(&mut lists, holds);
         }
@@ -284,14 +270,12 @@ impl OwnReport {
             lists = Lists::default();
         } else if self.state.stopping {
             // What no other node can take is served until the exit.
-            for list in [&mut lists.offers, &mut lists.failed, &mut lists.refused] {
-                list.retain(|address| addresses.local().holds(*address) && !peers.can_take(*address));
-            }
+            lists.lower(Rank::None, |_, one| !addresses.local().holds(one) || peers.can_take(one));
         }
         // A check that fails only during a pause does not undo a manual move.
         self.pinned.retain(|address| {
-            lists.offers.contains(address)
-                || is_paused && lists.failed.contains(address) && quorum.leases().serves(*address)
+            lists.rank(*address) == Rank::Full
+                || is_paused && lists.rank(*address) == Rank::LastResort && quorum.leases().serves(*address)
         });
         lists.wants = self.pinned.iter().copied().collect();
         quorum.leases_mut().offer(now, &lists);
@@ -304,7 +288,7 @@ impl OwnReport {
         let leased = quorum.leases().lease_end().is_some();
         self.leased_since = self.leased_since.or(Some(now)).filter(|_| leased);
         // The hook `unfit` may stop what the addresses need that a pause keeps here.
-        let serves = eligibility != Eligibility::No || self.kept.is_some();
+        let serves = eligibility != Rank::None || self.kept.is_some();
         let fit = leased && serves && !state.witness && !state.stopping;
         (core::mem::replace(&mut self.fit, fit) != fit).then_some(fit)
     }

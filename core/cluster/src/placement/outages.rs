@@ -1,6 +1,6 @@
 //! After an outage of all nodes, an address goes back to its last holder, which may still have its connections.
 //!
-//! There is no such outage while any node could serve, if only as the last resort. One that is cut off from the clients could not.
+//! There is no such outage while any node could serve, if only an impaired one. One that is cut off from the clients could not.
 //!
 //! Nodes do not recover at the same instant, so the others wait a moment for it. They do not where only one node at a time
 //! can serve, as with a database's primary: there the gap between two holders is a switchover.
@@ -19,6 +19,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::{Addresses, Lists};
 use standin_leases::message::Report;
+use standin_leases::ranks::Rank;
 use standin_leases::{Leases, Member};
 
 use crate::addresses::last_holders::LastHolders;
@@ -115,7 +116,7 @@ impl Outages {
                 self.waits.entry(address).or_insert((until, had_standby));
             }
             if let Some((until, _)) = self.waits.get_mut(&address) {
-                let has_taker = able > 0 || nodes.iter().any(|node| node.is_last_resort(address));
+                let has_taker = able > 0 || nodes.iter().any(|node| node.is_impaired(address));
                 *until =
                     if has_taker { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
             }
@@ -159,10 +160,8 @@ impl Outages {
         }
         let all = reports.iter_mut().filter_map(|(_, report)| report.lists.as_mut());
         for lists in all.filter(|_| !awaited.is_empty()) {
-            let Lists { offers, failed, refused, wants, .. } = Arc::make_mut(lists);
-            for list in [offers, failed, refused] {
-                list.retain(|address| !awaited.contains(address) || wants.contains(address));
-            }
+            Arc::make_mut(lists)
+                .lower(Rank::None, |lists, one| awaited.contains(&one) && !lists.wants.contains(&one));
         }
     }
 
@@ -180,15 +179,15 @@ struct LiveNode<'a> {
 
 impl LiveNode<'_> {
     fn could_serve(&self, one: &AddressConfig) -> bool {
-        if self.is_last_resort(one.address) {
+        if self.is_impaired(one.address) {
             return !self.is_cut_off(one);
         }
         self.has_lease && offers(&self.lists, one.address)
     }
 
     /// Whether it is on probation, is cut off, or has lately failed to serve the address.
-    fn is_last_resort(&self, address: IpAddr) -> bool {
-        self.has_lease && self.lists.refused.contains(&address)
+    fn is_impaired(&self, address: IpAddr) -> bool {
+        self.has_lease && self.lists.rank(address) == Rank::Impaired
     }
 
     fn is_cut_off(&self, one: &AddressConfig) -> bool {
@@ -225,11 +224,11 @@ fn is_eligible(report: &Report, address: IpAddr) -> bool {
 
 /// Whether a node offers an address, if only despite a `serve-last` check.
 fn offers(lists: &Lists, address: IpAddr) -> bool {
-    lists.offers.contains(&address) || lists.failed.contains(&address)
+    lists.rank(address) >= Rank::LastResort
 }
 
 /// Whether a node that is not eligible may soon be: no operator has drained it, and the address has not failed there.
 fn may_return(report: &Report, address: IpAddr) -> bool {
     let is_drained = !(NodeState::decode(report.word, None).flags - NodeFlags::UNHEALTHY).is_empty();
-    !is_drained && !report.lists().refused.contains(&address)
+    !is_drained && report.lists().rank(address) != Rank::Impaired
 }

@@ -8,7 +8,9 @@ use core::net::IpAddr;
 
 use standin_leases::Member;
 use standin_leases::message::{Lists, Report};
+use standin_leases::ranks::Rank;
 
+use super::stages::placed_on;
 use crate::api::config::Config;
 use crate::health::criteria::Ranking;
 
@@ -37,15 +39,9 @@ impl PausedPlacement {
     ) {
         let keepers = self.keepers(config, ranking, stays);
         for (member, report) in reports {
-            let Some(Lists { offers, failed, refused, .. }) = report.lists.as_mut().map(Arc::make_mut) else {
-                continue;
-            };
-            for list in [&mut *offers, failed, refused] {
-                list.retain(|address| !keepers.contains_key(address));
-            }
-            offers.extend(
-                keepers.iter().filter(|(_, keeper)| **keeper == *member).map(|(address, _)| *address),
-            );
+            let Some(lists) = report.lists.as_mut().map(Arc::make_mut) else { continue };
+            lists.lower(Rank::None, |_, address| keepers.contains_key(&address));
+            lists.set_rank(Rank::Full, &placed_on(&keepers, *member));
         }
     }
 
@@ -65,9 +61,7 @@ impl PausedPlacement {
         Ranking { offered, manual, .. }: &Ranking<'_>,
         stays: impl Fn(Member) -> bool,
     ) -> BTreeMap<IpAddr, Member> {
-        let can_keep = |lists: &Lists, address: &IpAddr| {
-            lists.offers.contains(address) || lists.failed.contains(address)
-        };
+        let can_keep = |lists: &Lists, address: &IpAddr| lists.rank(*address) >= Rank::LastResort;
         // Every address that is held; with none if it may move.
         let mut held: BTreeMap<IpAddr, Option<Member>> = BTreeMap::new();
         for (member, report) in offered.iter().filter(|(_, report)| report.leased) {

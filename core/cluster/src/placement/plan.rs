@@ -10,6 +10,7 @@ use standin_leases::Member;
 use standin_leases::addresses::placement::{Policy, manual_moves};
 use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::{Lists, Report};
+use standin_leases::ranks::Rank;
 
 use super::stages::{place_in_stages, placed_on};
 use crate::api::config::Config;
@@ -114,8 +115,9 @@ fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStat
     // The file may turn a check of the host into one of addresses, or the reverse.
     let is_down = |name: &str| node.checks.iter().any(|check| check.name == name && check.up == Some(false));
     let of_host = config.checks.iter().filter(|check| !criteria.names(&check.name) && is_down(&check.name));
-    let at_most_last_resort = of_host.map(|check| check.serve_last).min();
-    let recovers = at_most_last_resort.is_none() && node.checks.iter().any(CheckStatus::makes_unhealthy);
+    let limits = of_host.map(|check| if check.serve_last { Rank::LastResort } else { Rank::None });
+    let limit = limits.min().unwrap_or(Rank::Full);
+    let recovers = limit == Rank::Full && node.checks.iter().any(CheckStatus::makes_unhealthy);
     let is_eligible = node.problems.iter().all(|problem| {
         *problem == Problem::FewerAddresses || recovers && matches!(problem, Problem::Unhealthy { .. })
     });
@@ -125,31 +127,29 @@ fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStat
         let is_named = |unit| config.addresses.iter().any(|it| it.units.contains(unit));
         one.services.iter().any(|service| !service.is_check && !is_named(&service.name))
     };
-    let [mut holds, mut wants, mut offers, mut failed] = [const { Vec::new() }; 4];
+    let [mut holds, mut wants] = [const { Vec::new() }; 2];
+    let mut ranks = Vec::new();
     for address in config.addresses_for(node.address).map(|one| one.address) {
         let known = status.address(address);
         if let Some(held) = known.filter(|one| one.assigned_to() == Some(node.number)) {
             holds.push(address);
             wants.extend(held.moved_by_hand.then_some(address));
         }
-        match known {
-            _ if at_most_last_resort == Some(false) => {}
-            _ if recovers && is_eligible => offers.push(address),
-            Some(one) if one.standby.contains(&node.number) => offers.push(address),
-            Some(one) if one.eligible.contains(&node.number) => offers.push(address),
-            Some(one) if one.last_resort.contains(&node.number) => failed.push(address),
-            Some(one) if !lacks_addresses && one.permits(node.number) && !loses_unit(one) => {}
-            _ if is_eligible => offers.push(address),
-            _ => failed.extend(serves_last.then_some(address)),
-        }
+        let rank = match known {
+            _ if recovers && is_eligible => Rank::Full,
+            Some(one) if one.standby.contains(&node.number) => Rank::Full,
+            Some(one) if one.eligible.contains(&node.number) => Rank::Full,
+            Some(one) if one.last_resort.contains(&node.number) => Rank::LastResort,
+            Some(one) if !lacks_addresses && one.permits(node.number) && !loses_unit(one) => Rank::None,
+            _ if is_eligible => Rank::Full,
+            _ if serves_last => Rank::LastResort,
+            _ => Rank::None,
+        };
+        ranks.push((address, rank.min(limit)));
     }
-    if at_most_last_resort.is_some() {
-        failed.append(&mut offers);
-    }
-    let [holds, wants, offers, failed] =
-        [holds, wants, offers, failed].map(|list| list.into_iter().collect());
+    let [holds, wants] = [holds, wants].map(|list| list.into_iter().collect());
     let checks = criteria.results(|name| Some(!is_down(name)));
-    let mut lists = Lists { holds, wants, offers, failed, checks, ..Lists::default() };
+    let mut lists = Lists { holds, wants, checks, ..Lists::from_ranks(ranks.into_iter()) };
     criteria.restrict(&mut lists, |_| true);
     Report { leased: true, lists: Some(Arc::new(lists)), ..Report::default() }
 }

@@ -7,8 +7,9 @@ use core::net::IpAddr;
 
 use standin_leases::Member;
 use standin_leases::addresses::placement::Policy;
-use standin_leases::lists::{Addresses, Lists};
+use standin_leases::lists::Addresses;
 use standin_leases::message::Report;
+use standin_leases::ranks::Rank;
 
 use crate::health::criteria::{Criteria, Ranking};
 
@@ -47,16 +48,13 @@ fn for_stage(
 ) -> Vec<(Member, Report)> {
     let mut reports = reports.to_vec();
     for (member, report) in &mut reports {
-        let Some(Lists { holds, offers, failed, refused, .. }) = report.lists.as_mut().map(Arc::make_mut)
-        else {
-            continue;
-        };
-        for list in [&mut *holds, &mut *offers, failed, refused] {
-            list.retain(|address| !placed.contains_key(address) && !later.contains(address));
-        }
+        let Some(lists) = report.lists.as_mut().map(Arc::make_mut) else { continue };
+        let is_in_stage = |address: &IpAddr| !placed.contains_key(address) && !later.contains(address);
+        lists.holds.retain(is_in_stage);
+        lists.lower(Rank::None, |_, address| !is_in_stage(&address));
         let own = placed_on(placed, *member);
-        holds.merge(&own);
-        offers.merge(&own);
+        lists.holds.merge(&own);
+        lists.set_rank(Rank::Full, &own);
     }
     reports
 }
@@ -74,9 +72,8 @@ pub(super) fn forget_holders(
     for ((_, report), (_, offered)) in reports.iter_mut().zip(offered) {
         if let Some(lists) = report.lists.as_mut().map(Arc::make_mut) {
             lists.holds.retain(|address| !addresses.contains(address));
-            lists
-                .offers
-                .extend(offered.lists().offers.iter().copied().filter(|address| addresses.contains(address)));
+            let restored = offered.lists().offers.iter().copied().filter(|one| addresses.contains(one));
+            lists.set_rank(Rank::Full, &restored.collect());
         }
     }
 }

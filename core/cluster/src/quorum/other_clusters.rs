@@ -4,6 +4,7 @@ use core::net::{IpAddr, Ipv6Addr};
 
 use standin_leases::Plant;
 use standin_leases::message::{Message, Report};
+use standin_leases::ranks::Rank;
 
 use super::Quorum;
 use crate::api::config::Config;
@@ -20,9 +21,7 @@ impl Quorum {
         let own = || settings.config.addresses.iter().map(|one| one.address);
         if let Message::Heartbeat { report: Report { lists: Some(lists), .. }, .. } = message {
             let holds = |address: &IpAddr| lists.holds.contains(address);
-            let could = |address: &IpAddr| {
-                [&lists.offers, &lists.failed, &lists.refused].iter().any(|it| it.contains(address))
-            };
+            let could = |address: &IpAddr| lists.rank(*address) != Rank::None;
             let held = own().find(holds);
             self.contested = held.or_else(|| own().find(could));
             held.is_some() || lists.holds.is_empty()

@@ -1,6 +1,6 @@
 //! What this node and its peers know of one link's gateway, and what follows from that.
 //!
-//! A node is the last resort if its gateway is silent, while a peer that it misses on the link vouches for the gateway. If it has
+//! A node is impaired if its gateway is silent, while a peer that it misses on the link vouches for the gateway. If it has
 //! lost its default route, any peer can vouch.
 
 use alloc::vec::Vec;
@@ -74,7 +74,7 @@ pub(crate) struct Gateway {
     failures: u8,
     failing_since: Instant,
     urgent_until: Instant,
-    /// The peer whose answer has made this node the last resort, and when.
+    /// The peer whose answer has made this node impaired, and when.
     demotion: Option<(IpAddr, Instant)>,
     /// Until when a silence still counts for `while_apart`.
     silent_until: Instant,

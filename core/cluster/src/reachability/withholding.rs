@@ -3,12 +3,12 @@
 
 use alloc::borrow::Cow;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_leases::Plant;
 use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
+use standin_leases::ranks::Rank;
 
 use super::verdict::{affects, is_verdict, only_family};
 use crate::addresses::Addresses;
@@ -20,7 +20,7 @@ use crate::transport::wire::Details;
 const NO_LINK: &str = "has no link";
 
 impl Addresses {
-    /// Makes this node the last resort for the addresses that clients could not reach here.
+    /// Makes this node impaired for the addresses that clients could not reach here.
     pub(crate) fn withhold_unreachable(&self, lists: &mut Lists, settings: &Settings) {
         // Otherwise two nodes that are cut off from different links would split a group.
         let groups = self.local().cut_off_groups();
@@ -30,14 +30,9 @@ impl Addresses {
                 || !self.local().is_reachable(*address)
                 || !groups.is_empty() && group_of(*address).is_some_and(|group| groups.contains(group))
         };
-        let withheld: Vec<IpAddr> =
-            lists.offers.iter().chain(&lists.failed).copied().filter(is_withheld).collect();
-        if withheld.is_empty() || settings.plants.has(Plant::UnreachableAddressIsKept) {
-            return;
+        if !settings.plants.has(Plant::UnreachableAddressIsKept) {
+            lists.lower(Rank::Impaired, |_, address| is_withheld(&address));
         }
-        lists.offers.retain(|address| !is_withheld(address));
-        lists.failed.retain(|address| !is_withheld(address));
-        lists.refused.extend(withheld);
     }
 }
 
@@ -63,7 +58,8 @@ pub(crate) fn with_interfaces_of<'a>(
 /// Why clients could not reach an address on the node with these details and lists.
 pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lists) -> Option<Obstacle> {
     let is_unrouted = details.unrouted.contains(&config.address);
-    let may_follow_group = config.group.is_some() && !is_unrouted && lists.refused.contains(&config.address);
+    let may_follow_group =
+        config.group.is_some() && !is_unrouted && lists.rank(config.address) == Rank::Impaired;
     let mut links = config.links.iter().map(|link| &link.interfaces).chain([&config.interfaces]);
     let takes_group_along = |one: &&InterfaceStatus| {
         let Some(problem) = &one.problem else { return false };

@@ -8,6 +8,7 @@ use standin_base::time::Instant;
 use standin_leases::Member;
 use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
+use standin_leases::ranks::Rank;
 use standin_leases::timing::peer_silence;
 
 use super::Overview;
@@ -71,7 +72,7 @@ impl Overview<'_> {
             None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
                 Obstacle::AnnouncementsDropped
             }
-            None if view.lists.refused.contains(&address) => unreachable
+            None if view.lists.rank(address) == Rank::Impaired => unreachable
                 .or(claim)
                 .or_else(|| Some(Obstacle::CheckDown { check: self.failed_service(&view, address)? }))
                 .unwrap_or(Obstacle::KernelRefused),
@@ -81,7 +82,7 @@ impl Overview<'_> {
             {
                 Obstacle::PermitLost
             }
-            None if view.lists.failed.contains(&address) && self.awaits_retry(&view, address) => {
+            None if view.lists.rank(address) == Rank::LastResort && self.awaits_retry(&view, address) => {
                 return self.failed_service(&view, address).map(|check| Obstacle::CheckDown { check });
             }
             None if view.lists.offers.contains(&address) => {

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
+use standin_leases::ranks::Rank;
 use standin_leases::{Member, Mode};
 
 use super::Overview;
@@ -138,7 +139,10 @@ impl Overview<'_> {
             }
             if *leased {
                 lists.offers.iter().for_each(|address| update(address, &|one| one.eligible.push(*number)));
-                lists.failed.iter().for_each(|address| update(address, &|one| one.last_resort.push(*number)));
+                lists
+                    .with_rank(Rank::LastResort)
+                    .iter()
+                    .for_each(|address| update(address, &|one| one.last_resort.push(*number)));
             }
         }
         for (address, nodes) in self.settings.config.node_limits() {

@@ -11,6 +11,7 @@ use standin_leases::Member;
 use standin_leases::clock_rate::ClockRate;
 use standin_leases::message::{Lists, Report};
 use standin_leases::node_list::NodeList;
+use standin_leases::ranks::Rank;
 
 use super::clock_lead::ClockLead;
 use super::clones::is_same_daemon;
@@ -298,7 +299,7 @@ impl Peer {
 
     /// Whether the leader could assign it an address.
     pub(crate) fn can_take(&self, address: IpAddr) -> bool {
-        let offers = self.lists.offers.contains(&address) || self.lists.failed.contains(&address);
+        let offers = self.lists.rank(address) >= Rank::LastResort;
         self.leased && !self.state.stopping && offers
     }
 

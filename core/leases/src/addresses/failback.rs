@@ -147,8 +147,8 @@ fn hold_back(
     let offered: Addresses =
         offered.flat_map(|(_, report)| report.lists().offers.iter().copied()).filter(meant).collect();
     for (_, report) in reports.iter_mut().filter(|(member, _)| !stable.contains(member)) {
-        report.offer_as_last_resort(|lists, address| {
-            offered.contains(address) && !lists.holds.contains(address) && !lists.wants.contains(address)
+        report.impair_offers(|lists, address| {
+            offered.contains(&address) && !lists.holds.contains(&address) && !lists.wants.contains(&address)
         });
     }
     let waiting = eligible_since.iter().filter(|(member, _)| !stable.contains(*member));

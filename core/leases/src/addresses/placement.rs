@@ -12,6 +12,7 @@ use core::net::IpAddr;
 use super::spread::{Algorithm, Board, deterministic, even_numbers, lcp2};
 use crate::Member;
 use crate::message::{Addresses, Lists, Report};
+use crate::ranks::Rank;
 
 /// With more addresses than this only their numbers are evened out: the other algorithms would stall the leader.
 const ALGORITHM_ADDRESSES_MAX: usize = 500;
@@ -59,7 +60,7 @@ pub fn manual_moves(reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
 impl Policy<'_> {
     /// The node that should hold each address, among those that have reported. Addresses that none can serve are absent.
     pub fn place(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
-        let (mut reports, offered) = with_last_resorts(reports);
+        let (mut reports, offered) = with_best_ranks(reports);
         let pinned = self.pinned(&reports);
         reports.retain(|(member, _)| (member.0 as usize) < self.numbers);
         reports.sort_by_key(|(member, _)| *member);
@@ -80,6 +81,11 @@ impl Policy<'_> {
             Algorithm::Lcp2 => lcp2::run(&mut board, &[], !self.failback),
         }
         board.into_holders().filter_map(|(address, node)| Some((address, Member(node? as u32)))).collect()
+    }
+
+    /// The part of [`place`](Self::place) that does not depend on the spreading of addresses.
+    pub fn place_pinned(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
+        self.pinned(&with_best_ranks(reports).0)
     }
 
     /// The addresses that may be on one node only, and that node.
@@ -168,23 +174,22 @@ fn all_offers(reports: &[(Member, Report)]) -> Addresses {
     all
 }
 
-/// Adds to the offers what no node offers: first at degraded nodes, then at those whose kernel has refused it lately.
+/// Where no node has the full rank for an address, gives it to those with the highest that there is.
 /// Also returns how many addresses are offered then.
-fn with_last_resorts(reports: &[(Member, Report)]) -> (Vec<(Member, Report)>, usize) {
+fn with_best_ranks(reports: &[(Member, Report)]) -> (Vec<(Member, Report)>, usize) {
     let mut reports = reports.to_vec();
     let mut offered = all_offers(&reports);
-    let last_resorts: [fn(&Lists) -> &Addresses; 2] = [|lists| &lists.failed, |lists| &lists.refused];
-    for list in last_resorts {
+    for rank in [Rank::LastResort, Rank::Impaired] {
         let leased = reports.iter().filter(|(_, report)| report.leased);
-        let candidates = leased.flat_map(|(_, report)| list(report.lists()));
+        let candidates = leased.flat_map(|(_, report)| report.lists().with_rank(rank));
         let more: Addresses = candidates.filter(|address| !offered.contains(*address)).copied().collect();
         if more.is_empty() {
             continue;
         }
         for (_, report) in reports.iter_mut().filter(|(_, report)| report.leased) {
             if let Some(lists) = &mut report.lists {
-                let own = list(lists).iter().filter(|one| more.contains(*one)).copied().collect();
-                Arc::make_mut(lists).offers.merge(&own);
+                let own = lists.with_rank(rank).iter().filter(|one| more.contains(*one)).copied().collect();
+                Arc::make_mut(lists).set_rank(Rank::Full, &own);
             }
         }
         offered.merge(&more);

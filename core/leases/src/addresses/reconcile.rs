@@ -12,6 +12,7 @@ use standin_base::time::{Duration, Instant};
 
 use super::dropped::DroppedAnnouncements;
 use crate::message::Lists;
+use crate::ranks::Rank;
 
 /// For how long a refused address is not offered, the first time.
 const WITHHELD: Duration = Duration::from_secs(10);
@@ -227,20 +228,15 @@ impl Reconciler {
         self.refusals.insert(address, refusal);
     }
 
-    /// Sorts the addresses that have a working interface into offers and last resorts. A `degraded` node has only last
-    /// resorts.
-    pub fn offers(&self, available: impl Iterator<Item = IpAddr>, degraded: bool) -> Lists {
-        let (mut offers, mut refused, mut failed) = (Vec::new(), Vec::new(), Vec::new());
-        for address in available {
-            match self.refusal(address) {
-                _ if self.dropped.withholds(address) => refused.push(address),
-                None if !degraded => offers.push(address),
-                None | Some(Refusal { by_script: true, .. }) => failed.push(address),
-                Some(_) => refused.push(address),
-            }
-        }
-        let [offers, refused, failed] = [offers, refused, failed].map(|all| all.into_iter().collect());
-        Lists { offers, refused, failed, ..Lists::default() }
+    /// Ranks the addresses that have a working interface. None gets more than the rank of the `host`.
+    pub fn offers(&self, available: impl Iterator<Item = IpAddr>, host: Rank) -> Lists {
+        let rank = |address| match self.refusal(address) {
+            _ if self.dropped.withholds(address) => Rank::Impaired,
+            None => Rank::Full,
+            Some(Refusal { by_script: true, .. }) => Rank::LastResort,
+            Some(_) => Rank::Impaired,
+        };
+        Lists::from_ranks(available.map(|address| (address, rank(address).min(host))))
     }
 }
 

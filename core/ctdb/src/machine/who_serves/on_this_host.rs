@@ -12,6 +12,7 @@ use standin_leases::Input;
 use standin_leases::addresses::kernel::Change;
 use standin_leases::addresses::reconcile::{Step, Then};
 use standin_leases::message::Lists;
+use standin_leases::ranks::Rank;
 
 use super::super::super::context::{Cx, cx};
 use super::super::super::control_answers::Answer;
@@ -38,7 +39,7 @@ impl Daemon {
 
     /// What this node could serve, and where operators want addresses that are here.
     pub(in super::super) fn could_serve(&self) -> Lists {
-        let mut could = self.reconciler.offers(self.addresses.could_serve(self.offers()), false);
+        let mut could = self.reconciler.offers(self.addresses.could_serve(self.offers()), Rank::Full);
         could.wants = self.placement.wants().filter(|address| could.offers.contains(address)).collect();
         could
     }

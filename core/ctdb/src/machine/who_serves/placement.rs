@@ -11,6 +11,7 @@ use standin_leases::Member;
 use standin_leases::addresses::failback::Failback;
 use standin_leases::addresses::placement::{Policy, manual_moves};
 use standin_leases::message::{Addresses, Lists, Report};
+use standin_leases::ranks::Rank;
 
 use super::super::super::config::Preference;
 use super::super::super::context::Wake;
@@ -154,8 +155,8 @@ pub fn plan_by_leases(
     let manual = moved.into_iter().filter(is_possible).map(|(address, to)| (address, member(to))).collect();
     let report = |(pnn, node): (Pnn, &NodeView)| {
         let holds = node.known.iter().filter(|(_, owner)| *owner == Some(pnn)).map(|(address, _)| *address);
-        let (holds, offers) = (holds.collect(), node.available.iter().copied().collect());
-        let lists = Some(Arc::new(Lists { holds, offers, ..Lists::default() }));
+        let offers = Lists::from_ranks(node.available.iter().map(|address| (*address, Rank::Full)));
+        let lists = Some(Arc::new(Lists { holds: holds.collect(), ..offers }));
         (member(pnn), Report { leased: true, lists, ..Report::default() })
     };
     // A node that knows no address is as good as down.
