@@ -26,7 +26,7 @@ use crate::api::notice::Notice;
 use crate::api::status::InterfaceStatus;
 use crate::context::{Context, Purpose};
 use crate::reachability::own_addresses::OwnAddresses;
-use crate::reachability::verdict::Verdict;
+use crate::reachability::verdict::{LinkProblem, Verdict};
 use crate::settings::Settings;
 
 /// An address that this node has acquired and not released.
@@ -95,7 +95,7 @@ pub(crate) struct LocalAddresses {
     #[cfg_attr(feature = "serde", serde(default))]
     unnamed: BTreeMap<IpAddr, BTreeMap<String, u32>>,
     /// The interfaces that clients cannot reach, and why.
-    problems: BTreeMap<String, String>,
+    problems: BTreeMap<String, LinkProblem>,
     /// The sources of that: the host, probes and pings, and the host's own addresses.
     #[cfg_attr(feature = "serde", serde(default))]
     reported_problems: BTreeMap<String, String>,
@@ -471,7 +471,7 @@ impl LocalAddresses {
             .map(|(name, interface)| InterfaceStatus {
                 name: name.clone(),
                 up: interface.up,
-                problem: self.problems.get(name).filter(|_| interface.up).cloned(),
+                problem: self.problems.get(name).filter(|_| interface.up).cloned().map(String::from),
             })
             .collect()
     }

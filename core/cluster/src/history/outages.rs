@@ -19,7 +19,7 @@ use super::records::{Downtime, Entry, Event};
 use crate::addresses::Addresses;
 use crate::api::timing_status::describe_stall;
 use crate::quorum::{Changes, Quorum};
-use crate::reachability::verdict::{CUT_OFF, is_verdict};
+use crate::reachability::verdict::Verdict;
 use crate::report::Overview;
 use crate::settings::Settings;
 use crate::transport::peers::{Peer, Peers};
@@ -366,11 +366,14 @@ fn last_passed(entry: &Entry, reason: &Reason, overview: &Overview<'_>) -> Optio
 fn date_dead_port(entry: &mut Entry, reason: &Reason, earliest: Instant, overview: &Overview<'_>) {
     if let Reason::Ineligible(_, Obstacle::Unreachable { interface, problem }) = reason
         && let Some((_, at)) = entry.from
-        && is_verdict(problem)
+        && let Some(verdict) = Verdict::decode(problem)
+        && verdict.is_probed()
     {
         let peer = Some(at).filter(|at| *at != overview.settings.endpoint.ip());
         (entry.down_since, entry.downtime) = match overview.beacons.last_crossed(interface, peer) {
-            Some(crossed) if problem == CUT_OFF => (crossed.max(earliest).min(entry.began), Downtime::AtMost),
+            Some(crossed) if verdict == Verdict::CutOff => {
+                (crossed.max(earliest).min(entry.began), Downtime::AtMost)
+            }
             _ => (entry.down_since, Downtime::Unknown),
         };
     }

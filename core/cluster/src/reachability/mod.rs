@@ -17,6 +17,7 @@
 //! replies to beacons, and starts the probes.
 
 pub(crate) mod default_route;
+pub(crate) mod family;
 pub(crate) mod gateway;
 pub(crate) mod gateway_choice;
 pub(crate) mod gateway_reports;

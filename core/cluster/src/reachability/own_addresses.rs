@@ -11,6 +11,7 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use standin_base::time::{Duration, Instant};
 
+use super::family::Family;
 use crate::api::beacon_types::LinkRoutes;
 use crate::api::config::AddressConfig;
 
@@ -26,8 +27,8 @@ pub(crate) type Own = (IpAddr, String, u8);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 enum Reach {
-    /// Any network of a family; true for IPv6.
-    Family(bool),
+    /// Any network of a family.
+    Family(Family),
     /// This network of floating addresses: its first address, and its prefix length.
     Network(IpAddr, u8),
 }
@@ -41,14 +42,17 @@ impl Reach {
         Self::Network(first, bits)
     }
 
-    const fn is_ipv6(self) -> bool {
-        matches!(self, Self::Family(true) | Self::Network(IpAddr::V6(_), _))
+    fn family(self) -> Family {
+        match self {
+            Self::Family(family) => family,
+            Self::Network(first, _) => Family::of(first),
+        }
     }
 
     /// Whether the host has this with an address and its prefix length.
     fn is_given_by(self, address: IpAddr, bits: u8) -> bool {
         match self {
-            Self::Family(is_ipv6) => address.is_ipv6() == is_ipv6,
+            Self::Family(family) => Family::of(address) == family,
             Self::Network(first, own) => {
                 Self::network(first, own.min(bits)) == Self::network(address, own.min(bits))
             }
@@ -56,9 +60,9 @@ impl Reach {
     }
 }
 
-/// The interfaces of these addresses, each with whether the address is of IPv6.
-fn families<'a>(own: impl Iterator<Item = &'a Own>) -> BTreeSet<(String, bool)> {
-    own.map(|(address, name, _)| (name.clone(), address.is_ipv6())).collect()
+/// The interfaces of these addresses, each with the address's family.
+fn families<'a>(own: impl Iterator<Item = &'a Own>) -> BTreeSet<(String, Family)> {
+    own.map(|(address, name, _)| (name.clone(), Family::of(*address))).collect()
 }
 
 /// Whether an address is in the network that another one has with this prefix length.
@@ -77,14 +81,14 @@ pub(crate) struct OwnAddresses {
     numbered: BTreeSet<String>,
     /// The interfaces that have a link but lack an expected one, with its family, and from when on that counts.
     #[cfg_attr(feature = "serde", serde(default, with = "standin_leases::serde_as::pairs"))]
-    lacking: BTreeMap<(String, bool), Instant>,
+    lacking: BTreeMap<(String, Family), Instant>,
     /// The same with or without a link, each with whether the address went while the link was down.
     #[cfg_attr(feature = "serde", serde(default, with = "standin_leases::serde_as::pairs"))]
-    missing: BTreeMap<(String, bool), bool>,
+    missing: BTreeMap<(String, Family), bool>,
     due: Option<Instant>,
     /// The interfaces and families of which the host has an address now.
     #[cfg_attr(feature = "serde", serde(default))]
-    present: BTreeSet<(String, bool)>,
+    present: BTreeSet<(String, Family)>,
     /// When each interface last got its first address of a family.
     #[cfg_attr(feature = "serde", serde(default))]
     first_addresses: BTreeMap<String, Instant>,
@@ -106,7 +110,7 @@ impl OwnAddresses {
     pub(crate) fn new<'a>(floating: impl Iterator<Item = &'a AddressConfig>) -> Self {
         let mut served = BTreeMap::new();
         for one in floating {
-            for reach in [Reach::Family(one.address.is_ipv6()), Reach::network(one.address, one.prefix)] {
+            for reach in [Reach::Family(Family::of(one.address)), Reach::network(one.address, one.prefix)] {
                 served.extend(one.interfaces.iter().map(|name| ((name.clone(), reach), Vec::new())));
             }
         }
@@ -142,10 +146,10 @@ impl OwnAddresses {
             |key: &&(String, Reach)| matches!(key.1, Reach::Network(..)) && before.served.contains_key(key);
         let networks = self.served.keys().filter(is_kept_network);
         let mut families: BTreeSet<_> =
-            networks.map(|(name, reach)| (name.clone(), reach.is_ipv6())).collect();
+            networks.map(|(name, reach)| (name.clone(), reach.family())).collect();
         families.retain(|family| !before.present.contains(family));
         for (key, known) in &mut self.served {
-            if families.contains(&(key.0.clone(), key.1.is_ipv6())) {
+            if families.contains(&(key.0.clone(), key.1.family())) {
                 *known = before.served.get(key).cloned().unwrap_or_default();
             }
         }
@@ -173,7 +177,7 @@ impl OwnAddresses {
     /// Counts the addresses that a listing shows to be more than passing. [`follow`](Self::follow) is to be called next.
     pub(crate) fn count_listed(&mut self, interface: &str, routes: &LinkRoutes) {
         for (&address, &bits) in &routes.addresses {
-            let family = self.served.get(&(interface.into(), Reach::Family(address.is_ipv6())));
+            let family = self.served.get(&(interface.into(), Reach::Family(Family::of(address))));
             let is_first = family.is_some_and(Vec::is_empty);
             // The gateway of a /32, as from a cloud's DHCP server, is outside its subnet.
             let is_single = address.is_ipv4() && bits == 32;
@@ -199,7 +203,8 @@ impl OwnAddresses {
         // A DHCP client falls back on such an address, which has no gateway.
         let is_fallback = |address: &IpAddr| matches!(address, IpAddr::V4(v4) if v4.is_link_local());
         let own: Vec<_> = own.iter().filter(|(address, ..)| !is_fallback(address)).collect();
-        let serves_ipv4 = |name: &String| self.served.contains_key(&(name.clone(), Reach::Family(false)));
+        let serves_ipv4 =
+            |name: &String| self.served.contains_key(&(name.clone(), Reach::Family(Family::V4)));
         let numbered = own.iter().filter(|(address, name, _)| address.is_ipv4() || !serves_ipv4(name));
         self.numbered = numbered.map(|(_, name, _)| name.clone()).collect();
         let present = families(own.iter().copied());
@@ -211,7 +216,7 @@ impl OwnAddresses {
         let mut missing = BTreeMap::new();
         for ((name, reach), known) in &mut self.served {
             let there =
-                || own.iter().filter(|(address, on, _)| on == name && address.is_ipv6() == reach.is_ipv6());
+                || own.iter().filter(|(address, on, _)| on == name && Family::of(*address) == reach.family());
             if there()
                 .any(|(address, _, bits)| reach.is_given_by(*address, *bits) && counting.contains(address))
             {
@@ -221,7 +226,7 @@ impl OwnAddresses {
             } else if matches!(reach, Reach::Family(_)) && there().next().is_some() {
                 // A new address has replaced the expected one, and may not have its route yet.
             } else if !known.is_empty() {
-                let key = (name.clone(), reach.is_ipv6());
+                let key = (name.clone(), reach.family());
                 let before = self.missing.get(&key).copied();
                 // The host may report the loss just before the link's.
                 let is_new = before.is_none() || self.lacking.get(&key).is_some_and(|from| now < *from);
@@ -236,23 +241,23 @@ impl OwnAddresses {
         self.due = self.lacking.values().copied().filter(|at| now < *at).min();
     }
 
-    /// The interfaces that have lost an address, each with whether that was of IPv6.
-    pub(crate) fn lost(&self, now: Instant) -> impl Iterator<Item = &(String, bool)> {
+    /// The interfaces that have lost an address, each with its family.
+    pub(crate) fn lost(&self, now: Instant) -> impl Iterator<Item = &(String, Family)> {
         self.lacking.iter().filter(move |(_, from)| now >= **from).map(|(key, _)| key)
     }
 
     /// Whether the loss of an address leaves the other family usable. A link that goes down takes the routes of both along, and
     /// without an own address of the other family, nothing shows that it has kept its routes.
-    pub(crate) fn spares_other_family(&self, interface: &str, is_ipv6: bool) -> bool {
+    pub(crate) fn spares_other_family(&self, interface: &str, family: Family) -> bool {
         self.is_dual_stack(interface)
-            && self.present.contains(&(interface.into(), !is_ipv6))
-            && self.missing.get(&(interface.into(), is_ipv6)) == Some(&false)
+            && self.present.contains(&(interface.into(), family.other()))
+            && self.missing.get(&(interface.into(), family)) == Some(&false)
     }
 
     /// Whether addresses of both families may float on an interface.
     pub(crate) fn is_dual_stack(&self, interface: &str) -> bool {
-        let floats = |is_ipv6| self.served.contains_key(&(interface.into(), Reach::Family(is_ipv6)));
-        floats(false) && floats(true)
+        let floats = |family| self.served.contains_key(&(interface.into(), Reach::Family(family)));
+        floats(Family::V4) && floats(Family::V6)
     }
 
     pub(crate) fn record_change(&mut self, now: Instant, interface: &str) {
@@ -334,7 +339,7 @@ mod tests {
             for is_up in [false, false, true] {
                 own.follow(link_lost, &left, |_| is_up);
             }
-            assert_eq!(own.spares_other_family("eth0", true), is_spared);
+            assert_eq!(own.spares_other_family("eth0", Family::V6), is_spared);
         }
     }
 
@@ -343,7 +348,7 @@ mod tests {
         for (left, is_spared) in [(&["fd00::1"][..], true), (&[], false)] {
             let mut own = started_with(&[left, &["192.0.2.1"]].concat());
             assert!(change_to(&mut own, left));
-            assert_eq!(own.spares_other_family("eth0", false), is_spared);
+            assert_eq!(own.spares_other_family("eth0", Family::V4), is_spared);
         }
     }
 

@@ -1,19 +1,15 @@
-//! Why clients cannot reach an interface. Other nodes get a verdict as its text, and recognise it by that.
-//!
-//! A text names a family only if the other one floats on the interface too, and is not affected.
+//! Why clients cannot reach an interface.
 
+mod codec;
+
+use alloc::string::String;
 use core::net::IpAddr;
 
+use super::family::Family;
 use crate::api::status::InterfaceStatus;
 
-pub(crate) const CUT_OFF: &str = "has a carrier, but is cut off from its network";
-const NO_DEFAULT_ROUTE: &str = "is cut off from other networks, because the host has no default route";
-const NO_IPV4_ROUTE: &str = "is cut off from other IPv4 networks, because the host has no IPv4 default route";
-const ADDRESS_LOST: &str = "has lost the host's own address";
-const IPV4_ADDRESS_LOST: &str = "has lost the host's own IPv4 address";
-const IPV6_ADDRESS_LOST: &str = "has lost the host's own IPv6 address";
-
-/// What probes and pings have shown of a link.
+/// What the rules of reachability have found. Peers get one that names a family only if the other family floats on the
+/// interface too, and is not affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Verdict {
@@ -21,61 +17,72 @@ pub(crate) enum Verdict {
     LostRoute,
     /// Nothing shows that IPv6 is affected.
     LostIpv4Route,
+    /// The host's own address is gone.
+    LostAddress(Option<Family>),
+}
+
+/// What is wrong with an interface that is up.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(from = "String", into = "String")
+)]
+pub(crate) enum LinkProblem {
+    Known(Verdict),
+    /// What the host reports, or a verdict of a later release. It affects both families.
+    Other(String),
 }
 
 impl Verdict {
-    /// The text for an interface on which both families float, or only one.
-    pub(crate) const fn text(self, is_dual_stack: bool) -> &'static str {
+    /// The verdict on an interface that has also lost an own address, which may affect `only` one family.
+    pub(crate) fn with_lost_address(self, only: Option<Family>) -> Self {
+        match (self.only_family(), only) {
+            (None, Some(_)) => self,
+            (Some(one), Some(other)) if one != other => Self::LostAddress(None),
+            _ => Self::LostAddress(only),
+        }
+    }
+
+    /// The only family that it affects, if there is one.
+    pub(crate) const fn only_family(self) -> Option<Family> {
         match self {
-            Self::CutOff => CUT_OFF,
-            Self::LostIpv4Route if is_dual_stack => NO_IPV4_ROUTE,
-            Self::LostRoute | Self::LostIpv4Route => NO_DEFAULT_ROUTE,
+            Self::CutOff | Self::LostRoute => None,
+            Self::LostIpv4Route => Some(Family::V4),
+            Self::LostAddress(only) => only,
+        }
+    }
+
+    /// Whether it comes from probes and pings, which take seconds.
+    pub(crate) const fn is_probed(self) -> bool {
+        !matches!(self, Self::LostAddress(_))
+    }
+
+    /// Whether it keeps clients from an address on its interface.
+    pub(crate) fn affects(self, address: IpAddr) -> bool {
+        self.only_family().is_none_or(|family| family == Family::of(address))
+    }
+}
+
+impl LinkProblem {
+    pub(crate) fn affects(&self, address: IpAddr) -> bool {
+        match self {
+            Self::Known(verdict) => verdict.affects(address),
+            Self::Other(_) => true,
         }
     }
 }
 
-/// The text for the loss of the host's own address of one family.
-pub(crate) const fn lost_address(is_ipv6: bool, spares_other_family: bool) -> &'static str {
-    match (spares_other_family, is_ipv6) {
-        (false, _) => ADDRESS_LOST,
-        (true, false) => IPV4_ADDRESS_LOST,
-        (true, true) => IPV6_ADDRESS_LOST,
-    }
-}
-
-/// The text for an interface that has a `problem`, and a `lost_address` too.
-pub(crate) fn combine(problem: &'static str, lost_address: &'static str) -> &'static str {
-    match (only_family(problem), only_family(lost_address)) {
-        (None, Some(_)) => problem,
-        (Some(one), Some(other)) if one != other => ADDRESS_LOST,
-        _ => lost_address,
-    }
-}
-
-/// The only family that a problem affects, if there is one: true for IPv6.
-pub(crate) fn only_family(problem: &str) -> Option<bool> {
-    match problem {
-        NO_IPV4_ROUTE | IPV4_ADDRESS_LOST => Some(false),
-        IPV6_ADDRESS_LOST => Some(true),
-        _ => None,
-    }
-}
-
-/// Whether a problem of an interface keeps clients from an address there.
-pub(crate) fn affects(problem: &str, address: IpAddr) -> bool {
-    only_family(problem).is_none_or(|is_ipv6| is_ipv6 == address.is_ipv6())
-}
-
 impl InterfaceStatus {
+    /// Its problem, if that is a verdict which this release knows.
+    pub(crate) fn verdict(&self) -> Option<Verdict> {
+        Verdict::decode(self.problem.as_ref()?)
+    }
+
     /// Whether its problem is that it has lost an own address of the host.
     #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn has_lost_own_address(&self) -> bool {
-        matches!(self.problem.as_deref(), Some(ADDRESS_LOST | IPV4_ADDRESS_LOST | IPV6_ADDRESS_LOST))
+        matches!(self.verdict(), Some(Verdict::LostAddress(_)))
     }
-}
-
-/// Whether a problem is a [`Verdict`], which takes seconds to reach.
-pub(crate) fn is_verdict(problem: &str) -> bool {
-    matches!(problem, CUT_OFF | NO_DEFAULT_ROUTE | NO_IPV4_ROUTE)
 }

@@ -10,7 +10,6 @@ use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
 
-use super::verdict::{affects, is_verdict, only_family};
 use crate::addresses::Addresses;
 use crate::api::config::AddressConfig;
 use crate::api::status::InterfaceStatus;
@@ -62,8 +61,8 @@ pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lis
         config.group.is_some() && !is_unrouted && lists.rank(config.address) == Rank::Impaired;
     let mut links = config.links.iter().map(|link| &link.interfaces).chain([&config.interfaces]);
     let takes_group_along = |one: &&InterfaceStatus| {
-        let Some(problem) = &one.problem else { return false };
-        is_verdict(problem) || only_family(problem).is_some() && config.interfaces.contains(&one.name)
+        let Some(verdict) = one.verdict() else { return false };
+        verdict.is_probed() || verdict.only_family().is_some() && config.interfaces.contains(&one.name)
     };
     let of_group = || {
         if !may_follow_group {
@@ -80,7 +79,10 @@ pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lis
 
 /// One of these interfaces with its problem, if none of them works for an address.
 pub(crate) fn link_problem(address: IpAddr, names: &[String], details: &Details) -> Option<(String, String)> {
-    let problem_of = |one: &InterfaceStatus| one.problem.clone().filter(|problem| affects(problem, address));
+    let problem_of = |one: &InterfaceStatus| match one.verdict() {
+        Some(verdict) if !verdict.affects(address) => None,
+        _ => one.problem.clone(),
+    };
     let interfaces = details.interfaces.iter().filter(|one| names.contains(&one.name));
     let best = interfaces.max_by_key(|one| (one.up, problem_of(one).is_none()))?;
     let problem = if best.up { problem_of(best)? } else { NO_LINK.into() };

@@ -99,16 +99,17 @@ const TABLE: &[Row] = &[
         module: "cluster::addresses",
         may: &[
             CLUSTER_SHARED,
-            &["cluster::reachability::own_addresses", "cluster::reachability::verdict"],
+            &[
+                "cluster::reachability::family",
+                "cluster::reachability::own_addresses",
+                "cluster::reachability::verdict",
+            ],
             &["cluster::transport", "cluster::quorum", "cluster::health", "cluster::shutdown"],
         ],
     },
     Row {
         module: "cluster::reachability::withholding",
-        may: &[
-            CLUSTER_SHARED,
-            &["cluster::transport", "cluster::reachability::verdict", "cluster::addresses"],
-        ],
+        may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::addresses"]],
     },
     Row {
         module: "cluster::beacons",

@@ -18,7 +18,7 @@ use crate::api::config::{AddressConfig, LinkConfig};
 use crate::api::host::{Job, RouteSet};
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
-use crate::reachability::verdict;
+use crate::reachability::verdict::LinkProblem;
 
 /// The length of the common prefix of two addresses; none if their families differ.
 const fn common_bits(one: IpAddr, other: IpAddr) -> Option<u32> {
@@ -267,9 +267,9 @@ impl LocalAddresses {
     /// Whether clients could reach an address on this interface. It follows its group there, which would otherwise be split
     /// between two hosts that have lost different families.
     fn works(&self, name: &str, config: &AddressConfig) -> bool {
-        let is_affected = |problem: &String| {
+        let is_affected = |problem: &LinkProblem| {
             let groups = self.dual_stack_groups.get(name).zip(config.group.as_ref());
-            verdict::affects(problem, config.address) || groups.is_some_and(|(all, own)| all.contains(own))
+            problem.affects(config.address) || groups.is_some_and(|(all, own)| all.contains(own))
         };
         self.kernel.is_up(name) && !self.problems.get(name).is_some_and(is_affected)
     }

@@ -15,8 +15,9 @@ use crate::api::config::has_commands;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
+use crate::reachability::family::Family;
 use crate::reachability::own_addresses::{Own, OwnAddresses};
-use crate::reachability::verdict::{self, Verdict};
+use crate::reachability::verdict::{LinkProblem, Verdict};
 use crate::settings::Settings;
 
 /// Another program manages an address that it adds so many times, each within [`READDED_WITHIN`] of the last.
@@ -55,11 +56,11 @@ impl LocalAddresses {
 
     /// Finds the groups that have members of both families on an interface.
     pub(super) fn find_dual_stack_groups(&mut self) {
-        let mut families: BTreeMap<(&String, &String), BTreeSet<bool>> = BTreeMap::new();
+        let mut families: BTreeMap<(&String, &String), BTreeSet<Family>> = BTreeMap::new();
         for one in self.configured.values() {
             let Some(group) = &one.group else { continue };
             for name in &one.interfaces {
-                families.entry((name, group)).or_default().insert(one.address.is_ipv6());
+                families.entry((name, group)).or_default().insert(Family::of(one.address));
             }
         }
         self.dual_stack_groups.clear();
@@ -71,21 +72,26 @@ impl LocalAddresses {
     pub(super) fn update_problems(&mut self, cx: &mut Context<'_>) {
         let mut found = BTreeMap::new();
         for (name, verdict) in &self.verdicts {
-            found.insert(name, verdict.text(self.own.is_dual_stack(name)));
+            let affects_all = *verdict == Verdict::LostIpv4Route && !self.own.is_dual_stack(name);
+            found.insert(name, if affects_all { Verdict::LostRoute } else { *verdict });
         }
-        for (name, is_ipv6) in self.own.lost(cx.now) {
-            let lost = verdict::lost_address(*is_ipv6, self.own.spares_other_family(name, *is_ipv6));
-            let problem = found.get(name).map_or(lost, |other| verdict::combine(other, lost));
-            found.insert(name, problem);
+        for (name, family) in self.own.lost(cx.now) {
+            let only = self.own.spares_other_family(name, *family).then_some(*family);
+            let verdict = found.get(name).map_or(Verdict::LostAddress(only), |it| it.with_lost_address(only));
+            found.insert(name, verdict);
         }
-        let found = found.into_iter().map(|(name, problem)| (name.clone(), problem.into()));
-        let problems = found.chain(self.reported_problems.clone()).collect();
+        let found = found.into_iter().map(|(name, verdict)| (name.clone(), LinkProblem::Known(verdict)));
+        let reported = self.reported_problems.iter().map(|(name, text)| (name.clone(), text.clone().into()));
+        let problems = found.chain(reported).collect();
         let before = core::mem::replace(&mut self.problems, problems);
         if before == self.problems {
             return;
         }
         for (name, problem) in self.problems.iter().filter(|(name, now)| before.get(*name) != Some(now)) {
-            cx.notice(Notice::InterfaceUnreachable { interface: name.clone(), problem: problem.clone() });
+            cx.notice(Notice::InterfaceUnreachable {
+                interface: name.clone(),
+                problem: problem.clone().into(),
+            });
         }
         for interface in before.into_keys() {
             if self.problems.contains_key(&interface) {

@@ -1,0 +1,40 @@
+//! The family of an address.
+
+use core::net::IpAddr;
+
+/// IPv4 or IPv6. Recordings store whether it is IPv6.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(from = "bool", into = "bool")
+)]
+pub(crate) enum Family {
+    V4,
+    V6,
+}
+
+impl Family {
+    pub(crate) fn of(address: IpAddr) -> Self {
+        address.is_ipv6().into()
+    }
+
+    pub(crate) const fn other(self) -> Self {
+        match self {
+            Self::V4 => Self::V6,
+            Self::V6 => Self::V4,
+        }
+    }
+}
+
+impl From<bool> for Family {
+    fn from(is_ipv6: bool) -> Self {
+        if is_ipv6 { Self::V6 } else { Self::V4 }
+    }
+}
+
+impl From<Family> for bool {
+    fn from(family: Family) -> Self {
+        family == Family::V6
+    }
+}

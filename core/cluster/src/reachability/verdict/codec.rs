@@ -1,0 +1,73 @@
+//! Verdicts on the wire, and in the public fields named `problem`.
+//!
+//! **These strings are frozen.** Released nodes recognise a peer's verdict by them.
+
+use alloc::string::String;
+
+use super::{Family, LinkProblem, Verdict};
+
+impl Verdict {
+    const fn encode(self) -> &'static str {
+        match self {
+            Self::CutOff => "has a carrier, but is cut off from its network",
+            Self::LostRoute => "is cut off from other networks, because the host has no default route",
+            Self::LostIpv4Route => {
+                "is cut off from other IPv4 networks, because the host has no IPv4 default route"
+            }
+            Self::LostAddress(None) => "has lost the host's own address",
+            Self::LostAddress(Some(Family::V4)) => "has lost the host's own IPv4 address",
+            Self::LostAddress(Some(Family::V6)) => "has lost the host's own IPv6 address",
+        }
+    }
+
+    pub(crate) fn decode(text: &str) -> Option<Self> {
+        let probed = [Self::CutOff, Self::LostRoute, Self::LostIpv4Route];
+        let lost = [None, Some(Family::V4), Some(Family::V6)].map(Self::LostAddress);
+        probed.into_iter().chain(lost).find(|verdict| verdict.encode() == text)
+    }
+}
+
+impl From<String> for LinkProblem {
+    fn from(text: String) -> Self {
+        Verdict::decode(&text).map_or(Self::Other(text), Self::Known)
+    }
+}
+
+impl From<LinkProblem> for String {
+    fn from(problem: LinkProblem) -> Self {
+        match problem {
+            LinkProblem::Known(verdict) => verdict.encode().into(),
+            LinkProblem::Other(text) => text,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_strings_of_b17b3e73_are_encoded_and_decoded() {
+        for (verdict, text) in [
+            (Verdict::CutOff, "has a carrier, but is cut off from its network"),
+            (Verdict::LostRoute, "is cut off from other networks, because the host has no default route"),
+            (
+                Verdict::LostIpv4Route,
+                "is cut off from other IPv4 networks, because the host has no IPv4 default route",
+            ),
+            (Verdict::LostAddress(None), "has lost the host's own address"),
+            (Verdict::LostAddress(Some(Family::V4)), "has lost the host's own IPv4 address"),
+            (Verdict::LostAddress(Some(Family::V6)), "has lost the host's own IPv6 address"),
+        ] {
+            assert_eq!(String::from(LinkProblem::Known(verdict)), text);
+            assert_eq!(LinkProblem::from(String::from(text)), LinkProblem::Known(verdict));
+        }
+    }
+
+    #[test]
+    fn an_unknown_string_is_kept_and_affects_both_families() {
+        let problem = LinkProblem::from(String::from("has lost its IPv6 router"));
+        assert!(problem.affects([192, 0, 2, 1].into()) && problem.affects([1_u16; 8].into()));
+        assert_eq!(String::from(problem), "has lost its IPv6 router");
+    }
+}
