@@ -4,6 +4,7 @@
 mod announcement_queue;
 pub(crate) mod claiming;
 mod claims;
+mod failed_services;
 mod keeping;
 pub(crate) mod kept_sockets;
 pub(crate) mod last_holders;

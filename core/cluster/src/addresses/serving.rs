@@ -1,25 +1,18 @@
-//! How [services](super::services) meet the rest of the node: when a release may wait, and what a failure withholds.
+//! Has [services](super::services) follow their addresses, and decides whether a release may wait for them to stop.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::time::Instant;
 use standin_leases::Mode;
-use standin_leases::lists::Lists;
-use standin_leases::ranks::Rank;
 
 use super::Addresses;
 use super::life_cycle::AddressState;
-use super::services::Standing;
-use crate::api::service_types::ServiceState;
 use crate::changes::Changed;
 use crate::context::Context;
-use crate::health::criteria::Criteria;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
 use crate::shutdown::Shutdown;
-use crate::transport::peers::{Peer, Peers};
+use crate::transport::peers::Peers;
 
 impl Addresses {
     /// Whether an address is marked, or a release waits for units.
@@ -93,106 +86,5 @@ impl Addresses {
         let (released, changed) = self.services.poll(cx, is_paused, shutdown.has_begun(), has_hooks);
         released.into_iter().for_each(|address| self.local.mark(address));
         changed
-    }
-
-    /// Lowers this node's rank for the addresses whose service has failed here. A pause keeps those that it holds.
-    /// `moved` are those that operators have asked for. Returns the others for which they may still ask.
-    pub(crate) fn withhold_failed_services(
-        &self,
-        now: Instant,
-        lists: &mut Lists,
-        (moved, is_paused): (&BTreeSet<IpAddr>, bool),
-        peers: &Peers,
-        criteria: &Criteria,
-    ) -> BTreeSet<IpAddr> {
-        let mut next = BTreeSet::new();
-        let mut last = BTreeSet::new();
-        let mut movable = BTreeSet::new();
-        for (group, standing) in self.services.withheld(now, moved) {
-            let is_next = match standing {
-                Standing::Waiting => false,
-                Standing::Retrying => true,
-                Standing::Marked { .. } if self.is_only_failover(group, lists, peers, criteria) => continue,
-                Standing::Marked { since } => {
-                    !peers.iter().any(|(_, peer)| self.precedes(peer, group, since, false))
-                }
-                Standing::Due { since, has_just_failed } => {
-                    !peers.iter().any(|(_, peer)| self.precedes(peer, group, since, has_just_failed))
-                }
-            };
-            let can_be_tried = group.first().is_some_and(|first| self.services.can_be_tried(*first));
-            for &address in group {
-                if lists.rank(address) == Rank::Full && can_be_tried {
-                    movable.insert(address);
-                }
-                let is_kept = is_paused && self.local.holds(address);
-                if is_next || is_kept { &mut next } else { &mut last }.insert(address);
-            }
-        }
-        if !next.is_empty() || !last.is_empty() {
-            lists.lower(Rank::LastResort, |_, address| next.contains(&address));
-            lists.lower(Rank::Impaired, |_, address| last.contains(&address));
-        }
-        movable
-    }
-
-    /// Whether there are peers whose service has not failed, and each is a last resort or has worse weighted checks than this node.
-    /// A failed start prevents a failback, but not such a failover.
-    fn is_only_failover(&self, group: &[IpAddr], own: &Lists, peers: &Peers, criteria: &Criteria) -> bool {
-        let Some(&first) = group.first() else { return false };
-        if own.rank(first) != Rank::Full {
-            // This node is a last resort itself, and so no better.
-            return false;
-        }
-        let mut is_needed = false;
-        for (_, peer) in peers.iter().filter(|(_, peer)| peer.leased) {
-            let retries = peer.details.as_ref().map_or(&[][..], |(details, _)| &details.retries);
-            if self.services.retries_of(first, retries).next().is_some() {
-                continue;
-            }
-            if peer.lists.rank(first) == Rank::Full {
-                if !criteria.group_of(first).is_some_and(|it| it.has_fallen(&own.checks, &peer.lists.checks))
-                {
-                    return false;
-                }
-                is_needed = true;
-            }
-            is_needed |= peer.lists.rank(first) == Rank::LastResort;
-        }
-        is_needed
-    }
-
-    /// Whether a peer goes before this node, whose retry has been due `since` then.
-    fn precedes(&self, peer: &Peer, group: &[IpAddr], since: Instant, has_just_failed: bool) -> bool {
-        if !peer.leased {
-            return false;
-        }
-        let Some(&first) = group.first() else { return false };
-        let details = peer.details.as_ref().map(|(details, _)| details);
-        let retries = || details.into_iter().flat_map(|it| self.services.retries_of(first, &it.retries));
-        let is_holder = group.iter().any(|one| peer.lists.holds.contains(one));
-        if group.iter().any(|one| peer.lists.rank(*one) == Rank::LastResort) {
-            let due = retries().map(|one| one.due).max().and_then(|due| peer.local_time(due));
-            return is_holder || due.is_some_and(|due| due < since);
-        }
-        // Standing back only at the holder's timeout would be too late: the leader learns of that at the same time.
-        let mut services = details.into_iter().flat_map(|it| self.services.of_address(first, &it.services));
-        let is_starting =
-            services.any(|one| one.state == ServiceState::Starting) || retries().any(|one| one.keeps_turn);
-        is_holder && has_just_failed && is_starting
-    }
-
-    /// To be called once, after the first configuration.
-    pub(crate) fn resume_failed_starts(&mut self) {
-        self.services.resume_failed_starts();
-    }
-
-    pub(crate) fn forget_failed_starts(&mut self) {
-        self.services.forget_failed_starts();
-    }
-
-    /// An operator moves an address here.
-    pub(crate) fn try_service_now(&mut self, now: Instant, address: IpAddr) {
-        self.services.try_now(now, address);
     }
 }

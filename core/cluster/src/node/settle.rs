@@ -23,6 +23,37 @@ const HOUSEKEEPING_EVERY: Duration = Duration::from_millis(50);
 impl Node {
     /// Carries out what follows from an input, and what has become due.
     pub(super) fn settle(&mut self, cx: &mut Context<'_>) {
+        self.poll_timers(cx);
+        self.judge_links(cx);
+        // The second pass sends what the first has changed: an assignment, an offer, a finished move.
+        for _ in 0..2 {
+            self.update_report(cx);
+            let before = self.progress();
+            self.check_lease(cx);
+            self.assign_and_admit(cx);
+            self.update_host(cx);
+            if !matches!(self.shutdown, Shutdown::Running) {
+                self.poll_shutdown(cx);
+            }
+            let is_due = self.has_news() || cx.now >= self.quorum.leases().next_deadline();
+            if !is_due && self.progress() == before && !self.shutdown.has_begun() {
+                break;
+            }
+        }
+        // A heartbeat may have reported other lists since, and its beacon must agree with it.
+        self.poll_pair(cx);
+        self.beacons.send(cx, &beacon_parts!(self), &self.quorum);
+        self.moves.follow_services(cx.now, self.status_revision(), &overview!(self), &self.transport);
+        if self.moves.has_pending() {
+            self.moves.record_handovers(cx, &overview!(self));
+        }
+        self.notify_clients(cx);
+        self.addresses.poll_routes(cx);
+    }
+
+    /// Comes first, so that the later steps see which checks, drains and peers have timed out.
+    #[inline]
+    fn poll_timers(&mut self, cx: &mut Context<'_>) {
         self.health.poll(cx);
         self.addresses.poll_retries(cx.now);
         if self.addresses.routes().next_deadline().is_some() {
@@ -40,6 +71,11 @@ impl Node {
         {
             self.housekeeping(cx);
         }
+    }
+
+    /// Precedes the report, because a verdict on a link lowers this node's ranks.
+    #[inline]
+    fn judge_links(&mut self, cx: &mut Context<'_>) {
         let parts = beacon_parts!(self);
         if self.beacons.poll_ports(cx, &parts, &self.quorum)
             | self.beacons.poll_gateways(cx, &parts, &self.quorum)
@@ -49,58 +85,65 @@ impl Node {
             self.addresses.set_muted(cx, self.beacons.muted());
         }
         self.changes.record(self.beacons.poll_link_reports(cx.now, self.addresses.local()));
-        // The second pass sends what the first has changed: an assignment, an offer, a finished move.
-        for _ in 0..2 {
-            self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
-            self.changes.record(self.beacons.poll_probation(cx.now, &beacon_parts!(self)));
-            self.report_self(cx);
-            let before = self.progress();
-            // The lease is checked against the clock before any address is added or announced.
-            self.quorum.poll(cx.now);
-            self.pace.follow_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
-            if self.quorum.poll_membership(cx, &self.settings.config) {
-                self.alerts.nodes_wait(cx.now);
-            }
-            self.apply_lease_effects(cx);
-            self.poll_pair(cx);
-            self.assignment.poll(
-                cx.now,
-                &self.settings.config,
-                self.health.criteria(),
-                (&self.beacons, self.addresses.preferred_holders(&self.settings)),
-                (&self.peers, self.own.details().0),
-                &mut self.quorum,
-            );
-            self.apply_lease_effects(cx);
-            self.lease_changes(cx);
-            self.poll_permits(cx);
-            let is_fenced = self.pace.fence() == Fence::Packets && !self.shutdown.is_releasing();
-            self.addresses.poll_sockets(cx.now, is_fenced, &self.settings);
-            if self.addresses.needs_reconciling() {
-                self.reconcile(cx);
-            }
-            self.poll_serials_and_claims(cx);
-            self.changes.record(self.addresses.poll_services(
-                cx,
-                self.maintenance.is_paused(),
-                &self.shutdown,
-                |address| self.hooks.has_any_for(address),
-            ));
-            if !matches!(self.shutdown, Shutdown::Running) {
-                self.poll_shutdown(cx);
-            }
-            let is_due = self.has_news() || cx.now >= self.quorum.leases().next_deadline();
-            if !is_due && self.progress() == before && !self.shutdown.has_begun() {
-                break;
-            }
+    }
+
+    /// Precedes the lease, whose heartbeat would otherwise carry outdated ranks. Rivals and probations lower those too.
+    #[inline]
+    fn update_report(&mut self, cx: &mut Context<'_>) {
+        self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
+        self.changes.record(self.beacons.poll_probation(cx.now, &beacon_parts!(self)));
+        self.report_self(cx);
+    }
+
+    /// Checks the lease against the clock before any address is assigned, added or announced: this node may have stalled.
+    /// The pair rule follows, since it says what a lone leader may assign to itself.
+    #[inline]
+    fn check_lease(&mut self, cx: &mut Context<'_>) {
+        self.quorum.poll(cx.now);
+        self.pace.follow_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
+        if self.quorum.poll_membership(cx, &self.settings.config) {
+            self.alerts.nodes_wait(cx.now);
         }
-        // A heartbeat may have reported other lists since, and its beacon must agree with it.
+        self.apply_lease_effects(cx);
         self.poll_pair(cx);
-        self.beacons.send(cx, &beacon_parts!(self), &self.quorum);
-        self.moves.follow_services(cx.now, self.status_revision(), &overview!(self), &self.transport);
-        if self.moves.has_pending() {
-            self.moves.record_handovers(cx, &overview!(self));
+    }
+
+    /// Places the addresses if this node leads. Permits follow, because an assignment alone admits no address.
+    #[inline]
+    fn assign_and_admit(&mut self, cx: &mut Context<'_>) {
+        self.assignment.poll(
+            cx.now,
+            &self.settings.config,
+            self.health.criteria(),
+            (&self.beacons, self.addresses.preferred_holders(&self.settings)),
+            (&self.peers, self.own.details().0),
+            &mut self.quorum,
+        );
+        self.apply_lease_effects(cx);
+        self.lease_changes(cx);
+        self.poll_permits(cx);
+    }
+
+    /// Adds and removes addresses, now that it is known which are admitted. Claims and services follow, since they need the address.
+    #[inline]
+    fn update_host(&mut self, cx: &mut Context<'_>) {
+        let is_fenced = self.pace.fence() == Fence::Packets && !self.shutdown.is_releasing();
+        self.addresses.poll_sockets(cx.now, is_fenced, &self.settings);
+        if self.addresses.needs_reconciling() {
+            self.reconcile(cx);
         }
+        self.poll_serials_and_claims(cx);
+        self.changes.record(self.addresses.poll_services(
+            cx,
+            self.maintenance.is_paused(),
+            &self.shutdown,
+            |address| self.hooks.has_any_for(address),
+        ));
+    }
+
+    /// Announces addresses and resets connections. It follows the passes, so that it draws no client to an address that they gave up.
+    #[inline]
+    fn notify_clients(&mut self, cx: &mut Context<'_>) {
         if self.clock.last_housekeeping == cx.now {
             let partner_keeps = |address| self.beacons.partner_keeps(address) == Some(true);
             self.addresses.poll_muted_repeats(cx, &self.host, &self.quorum, partner_keeps);
@@ -116,7 +159,6 @@ impl Node {
                 &self.addresses,
             );
         }
-        self.addresses.poll_routes(cx);
     }
 
     #[inline(never)]
