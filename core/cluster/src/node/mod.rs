@@ -187,7 +187,8 @@ impl Node {
 
     pub(crate) fn status(&self, now: Instant) -> Status {
         let mut status = overview!(self).status(now, &self.transport);
-        self.assignment.add_waits(now, &mut status, &self.settings.config, self.health.criteria());
+        let reports = overview!(self).reports();
+        self.assignment.add_waits(now, &mut status, &reports, &self.settings.config, self.health.criteria());
         self.moves.recent().add_to_status(now, &mut status, &self.host);
         self.moves.add_service_outages(now, &mut status, &overview!(self), &self.transport);
         status

@@ -9,6 +9,7 @@ use core::net::IpAddr;
 use standin_base::time::Instant;
 use standin_leases::Member;
 use standin_leases::lists::Lists;
+use standin_leases::message::Report;
 
 use super::Overview;
 use crate::api::control::Maintenance;
@@ -146,6 +147,14 @@ impl Overview<'_> {
         }
         views.sort_by_key(|view| view.name.number);
         views
+    }
+
+    /// The same, as placement needs them.
+    pub(crate) fn reports(&self) -> Vec<(Member, Report)> {
+        let report = |View { name, leased, lists, .. }| {
+            (Member(name.number), Report { leased, lists: Some(lists), ..Report::default() })
+        };
+        self.views().into_iter().map(report).collect()
     }
 
     /// Whether this node has a quorum, and hears every node that could serve and that its peers hear.
