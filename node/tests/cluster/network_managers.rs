@@ -57,7 +57,8 @@ fn survives(it: &Cluster, [reconfigure, down, up]: [&str; 3]) {
 #[test]
 fn the_hosts_own_address_ends_up_primary_and_its_loss_moves_the_floating_one() {
     let Some(it) = pair("own-address", |_| ()) else { return };
-    let down = "ip -4 address flush dev eth1";
+    // It reports a failure if the daemon keeps restoring the floating address.
+    let down = "ip -4 address flush dev eth1 || true";
     let up = format!("ip address add {} dev eth1; ip route add default via {GATEWAY}", own());
     survives(&it, [&format!("{down}; sleep 0.1; {up}"), down, &up]);
 }

@@ -56,7 +56,8 @@ pub(crate) fn ip(args: &str) -> Result<String> {
 /// Many commands for `ip` in one namespace: one process, in order, up to the first that fails.
 pub(crate) fn ip_batch(namespace: &str, lines: &[String]) -> Result<()> {
     let mut command = Command::new("ip");
-    command.args(["-n", namespace, "-batch", "-"]);
+    // A flush gives up after ten rounds by default, and a daemon may restore its addresses that often.
+    command.args(["-n", namespace, "-loops", "1000", "-batch", "-"]);
     let cannot = |why: std::io::Error| Error::new(format!("ip -batch: {why}"));
     let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = piped.spawn().map_err(cannot)?;

@@ -34,7 +34,10 @@ pub(super) fn trial(cluster: &Cluster, round: u64) -> Result<()> {
     let port =
         |state: u8| cluster.outside("switch", &format!("bridge link set dev n{node}-eth1 state {state}"));
     cluster.journal.fault(&text, true, divides);
-    if kind == Kind::DeadPort { port(0) } else { cluster.change(node, "ip -4 address flush dev eth1") }?;
+    // The flush reports a failure if the daemon keeps restoring its addresses. What counts is that the host's own is gone.
+    let own = Network::Public.address(node);
+    let flush = format!("ip -4 address flush dev eth1 || ! ip address show dev eth1 | grep -F 'inet {own}'");
+    if kind == Kind::DeadPort { port(0) } else { cluster.change(node, &flush) }?;
     let reached = cluster.bed().inside_client(|| comes_true(LIMIT, || audit::reaches(address)))?;
     ensure(reached, format!("a client behind a router does not reach {address} during a {text}"))?;
 
