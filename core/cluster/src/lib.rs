@@ -25,6 +25,7 @@
 //! | `node/` | the running node: routes each input to a part, then settles what follows from it | `Node` |
 //! | `boot` | from the first input until the node takes part | `Boot` |
 //! | `fence_instructor` | what a host tells its packet fence and its guard after each input | `FenceInstructor` |
+//! | `dead_service/` | whether a service has died, given systemd's properties of its units; the driver calls it | |
 //! | `redaction` | removes the text and output of commands from inputs, for the flight recorder | |
 //! | `wire_text` | messages in a few words, for traces and pages | |
 //!
@@ -49,6 +50,8 @@ mod changes;
 mod clients;
 mod commands;
 mod context;
+#[doc(hidden, alias = "internal")]
+pub mod dead_service;
 mod fence_instructor;
 mod health;
 mod history;

@@ -1,18 +1,17 @@
 //! Starts, stops and queries systemd units with `systemctl`. Names follow `--`, and never become part of a shell command.
 
 mod findings;
-mod service;
-mod states;
+mod properties;
 mod watch;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use standin_core::cluster::dead_service::{Answers, Service, Unit};
 use standin_core::cluster::{CommandEnd, Done};
 
 pub(crate) use self::findings::WatchedUnit;
-use self::service::{Answers, Service};
-use self::states::{SHOW, Shown};
+use self::properties::SHOW;
 pub(super) use self::watch::UnitWatch;
 use crate::os::launcher::{Ended, Launcher, Program};
 
@@ -100,11 +99,11 @@ pub(super) async fn stop(launcher: Launcher, unit: String, is_exiting: bool) -> 
 }
 
 /// What systemd says about these units; nothing if it does not answer.
-async fn show(launcher: &Launcher, units: &[String]) -> Option<Vec<Shown>> {
+async fn show(launcher: &Launcher, units: &[String]) -> Option<Vec<Unit>> {
     let mut all = Vec::new();
     for batch in units.chunks(SHOWN_AT_ONCE) {
         let ended = launcher.run(systemctl(&SHOW, batch, QUERY_TIMEOUT).with_output()).await;
-        all.extend(Shown::parse(batch, &ended.output)?);
+        all.extend(properties::parse(batch, &ended.output)?);
     }
     Some(all)
 }

@@ -7,10 +7,10 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde::Serialize;
+use standin_core::cluster::dead_service::{Answers, BlindSpot, Service, Unit};
 use standin_core::cluster::{Config, UnitState};
 
-use super::service::{Answers, BlindSpot, Service};
-use super::states::{SHOW, Shown};
+use super::properties::{self, SHOW};
 use super::{QUERY_TIMEOUT, SHOWN_AT_ONCE, is_socket, systemctl, unknown_parts};
 use crate::cluster::ClusterFile;
 use crate::os::launcher::Launcher;
@@ -54,7 +54,7 @@ impl fmt::Display for WatchedUnit {
 
 impl WatchedUnit {
     fn new(name: &str, service: &Service<'_>, blind_spot: Option<&BlindSpot<'_>>) -> Self {
-        let id = |one: &&Shown| one.id().to_owned();
+        let id = |one: &&Unit| one.id().to_owned();
         let triggered = service.unit.units("Triggers").filter(|_| is_socket(name));
         Self {
             name: name.into(),
@@ -69,7 +69,7 @@ impl WatchedUnit {
     }
 }
 
-fn show_blocking(launcher: Option<&Launcher>, units: &[String]) -> Option<Vec<Shown>> {
+fn show_blocking(launcher: Option<&Launcher>, units: &[String]) -> Option<Vec<Unit>> {
     let show = systemctl(&SHOW, units, QUERY_TIMEOUT);
     let output = if let Some(launcher) = launcher {
         launcher.output_of(show)
@@ -77,7 +77,7 @@ fn show_blocking(launcher: Option<&Launcher>, units: &[String]) -> Option<Vec<Sh
         let output = Command::new(&show.words[0]).args(&show.words[1..]).stdin(Stdio::null()).output();
         String::from_utf8_lossy(&output.ok()?.stdout).into_owned()
     };
-    Shown::parse(units, &output)
+    properties::parse(units, &output)
 }
 
 /// What systemd says of these units and all their parts; none if it does not answer.

@@ -14,10 +14,9 @@ use std::time::{Duration, Instant, SystemTime};
 use nix::errno::Errno;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
+use standin_core::cluster::dead_service::{Answers, Service, Unit};
 use standin_core::cluster::{Done, UnitState};
 
-use super::service::{Answers, Service};
-use super::states::Shown;
 use super::{show, unknown_parts};
 use crate::os::blocking::on_file;
 use crate::os::launcher::Launcher;
@@ -161,7 +160,7 @@ impl UnitWatch {
             }
         }
         let has_run =
-            |one: &Shown| self.runs.borrow().get(one.id()).is_some_and(|run| run == one.get("InvocationID"));
+            |one: &Unit| self.runs.borrow().get(one.id()).is_some_and(|run| run == one.get("InvocationID"));
         let state = service.state(has_run);
         let hints = hints.filter(|it| is_watched && it.members == members && it.cover(&state));
         Answer { state, members, hints, at: Instant::now() }

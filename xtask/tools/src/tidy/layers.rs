@@ -213,6 +213,7 @@ const TABLE: &[Row] = &[
             &["cluster::transport", "cluster::node", "cluster::Cluster", "cluster::PEER_PORT"],
         ],
     },
+    Row { module: "cluster::dead_service", may: &[&["cluster::api"]] },
     Row { module: "cluster::redaction", may: &[&["cluster::api", "cluster::transport"]] },
     Row { module: "cluster::wire_text", may: &[&["cluster::transport", "cluster::beacons"]] },
     Row { module: "cluster::fence_instructor", may: &[&["cluster::api", "cluster::Cluster"]] },

@@ -1,57 +1,52 @@
-//! The output of `systemctl show`, and what it says of a single unit.
+//! What systemd's properties say of a single unit.
 
-use standin_core::cluster::{START_PROVEN_AFTER, UnitState};
+use alloc::borrow::ToOwned as _;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
 
-pub(super) const SHOW: [&str; 2] = [
-    "show",
-    "--property=Id,LoadState,ActiveState,SubState,Result,NRestarts,Job,UnitFileState,Wants,Requires,ConsistsOf,BoundBy,Triggers,\
-     MainPID,ControlGroup,InvocationID,Type,RemainAfterExit,GuessMainPID,PIDFile,ExecStop,ConditionResult,\
-     ConditionTimestampMonotonic,ActiveEnterTimestampMonotonic,ActiveExitTimestampMonotonic",
-];
+use crate::api::service_types::{START_PROVEN_AFTER, UnitState};
 
 /// The properties of one unit.
 #[derive(Clone, Debug)]
-pub(super) struct Shown {
+pub struct Unit {
     pub(super) name: String,
-    properties: String,
+    properties: BTreeMap<String, String>,
 }
 
-impl Shown {
-    /// Splits the output for these units, if it is complete.
-    pub(super) fn parse(names: &[String], output: &str) -> Option<Vec<Self>> {
-        let blocks: Vec<_> =
-            output.split("\n\n").filter(|block| !property(block, "ActiveState").is_empty()).collect();
-        let unit =
-            |(name, block): (&String, &&str)| Self { name: name.clone(), properties: (*block).to_owned() };
-        (blocks.len() == names.len()).then(|| names.iter().zip(&blocks).map(unit).collect())
+impl Unit {
+    /// `name` is the one that systemd was asked for. The units in a list are unquoted, and separated by spaces.
+    pub const fn new(name: String, properties: BTreeMap<String, String>) -> Self {
+        Self { name, properties }
     }
 
     /// A property; empty if this systemd does not have it.
-    pub(super) fn get(&self, name: &str) -> &str {
-        property(&self.properties, name)
+    pub fn get(&self, name: &str) -> &str {
+        self.properties.get(name).map_or("", String::as_str)
     }
 
     /// The units in a property.
-    pub(super) fn units(&self, property: &str) -> impl Iterator<Item = String> {
-        // A name with a backslash is quoted as for a shell.
-        self.get(property).split_whitespace().map(|name| name.trim_matches('"').replace("\\\\", "\\"))
+    pub fn units(&self, property: &str) -> impl Iterator<Item = String> {
+        self.get(property).split_whitespace().map(String::from)
     }
 
     /// Its real name, also if it was asked for by an alias.
-    pub(super) fn id(&self) -> &str {
+    pub fn id(&self) -> &str {
         Some(self.get("Id")).filter(|id| !id.is_empty()).unwrap_or(&self.name)
     }
 
-    pub(super) fn is_enabled(&self) -> bool {
+    /// Whether it starts at boot.
+    pub fn is_enabled(&self) -> bool {
         self.get("UnitFileState") == "enabled"
     }
 
-    pub(super) fn main_pid(&self) -> Option<i32> {
+    /// Its main process.
+    pub fn main_pid(&self) -> Option<i32> {
         self.get("MainPID").parse().ok().filter(|pid| *pid > 0)
     }
 
     /// The control group of a service that runs without a main process, as Postfix does.
-    pub(super) fn group_without_main(&self) -> Option<&str> {
+    pub fn group_without_main(&self) -> Option<&str> {
         let is_running = self.get("SubState") == "running" && self.id().ends_with(".service");
         (is_running && self.main_pid().is_none()).then(|| self.get("ControlGroup"))
     }
@@ -84,7 +79,7 @@ impl Shown {
     }
 
     /// Its own state.
-    pub(super) fn state(&self) -> UnitState {
+    pub fn state(&self) -> UnitState {
         let [load, active, sub, result, restarts] =
             ["LoadState", "ActiveState", "SubState", "Result", "NRestarts"].map(|name| self.get(name));
         let ended = || match self.has_failed() {
@@ -106,35 +101,6 @@ impl Shown {
             },
             "deactivating" => UnitState::Failing(ended()),
             _ => UnitState::Changing,
-        }
-    }
-}
-
-fn property<'a>(block: &'a str, name: &str) -> &'a str {
-    block.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    #[test]
-    fn names_with_backslashes_are_unquoted() {
-        let output = "ActiveState=active\nWants=a.service \"b\\\\x2d.service\"";
-        let shown = Shown::parse(&["db.service".into()], output).unwrap();
-        assert_eq!(Vec::from_iter(shown[0].units("Wants")), ["a.service", r"b\x2d.service"]);
-    }
-
-    proptest! {
-        #[test]
-        fn any_output_gives_a_state_for_all_units_or_none(output in "(ActiveState=|Job=|Wants=|active|\n|.){0,20}") {
-            let all = Shown::parse(&["a".into(), "b".into()], &output).unwrap_or_default();
-            prop_assert!(matches!(all.len(), 0 | 2));
-            for unit in all {
-                unit.state();
-            }
         }
     }
 }

@@ -24,12 +24,15 @@ const STOPPED: &str = "ActiveState=inactive";
 /// `app.service`, `part.service`, and `optional.service`, which has always failed.
 fn answers(unit: &str, part: &str) -> Answers {
     let names = ["app.service", "part.service", "optional.service"].map(String::from);
-    let output = [unit, part, CRASHED].map(|words| words.split_whitespace().collect::<Vec<_>>().join("\n"));
-    names.clone().into_iter().zip(Shown::parse(&names, &output.join("\n\n")).unwrap()).collect()
+    let answer = |(name, words): (String, &str)| {
+        let properties = words.split_whitespace().map(|word| word.split_once('=').unwrap());
+        (name.clone(), Unit::new(name, properties.map(|(key, value)| (key.into(), value.into())).collect()))
+    };
+    names.into_iter().zip([unit, part, CRASHED]).map(answer).collect()
 }
 
 fn verdict(unit: &str, part: &str) -> String {
-    let has_run = |one: &Shown| one.get("Type") != "oneshot";
+    let has_run = |one: &Unit| one.get("Type") != "oneshot";
     match Service::of("app.service", &answers(unit, part)).unwrap().state(has_run) {
         UnitState::Active(0) => "alive".into(),
         UnitState::Active(restarts) => format!("restarted {restarts}"),
@@ -38,7 +41,7 @@ fn verdict(unit: &str, part: &str) -> String {
         UnitState::Failing(_) => "dead".into(),
         UnitState::Inactive(_) => "down".into(),
         UnitState::StartFailed { .. } => "failed start".into(),
-        other @ (UnitState::Unavailable(_) | _) => format!("{other:?}"),
+        other @ UnitState::Unavailable(_) => format!("{other:?}"),
     }
 }
 

@@ -9,29 +9,36 @@
 //! none: it does its own work in the kernel, as `nfs-server` does. Parts that have finished or were skipped do not count. A stop
 //! waits for all parts that systemd stops with the unit.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod unit;
 
-use standin_core::cluster::{RemarkKind, UnitState};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
 
-use super::states::Shown;
+pub use self::unit::Unit;
+use crate::api::service_types::{RemarkKind, UnitState};
 
 /// How deep parts may be nested.
 const DEPTH_MAX: usize = 4;
 
 /// What systemd has said of units, by the names that it was asked for.
-pub(super) type Answers = BTreeMap<String, Shown>;
+pub type Answers = BTreeMap<String, Unit>;
 
 /// A unit with its parts, and theirs.
 #[derive(Debug)]
-pub(super) struct Service<'a> {
-    pub(super) unit: &'a Shown,
-    pub(super) watched: Vec<&'a Shown>,
-    pub(super) ignored: Vec<&'a Shown>,
+pub struct Service<'a> {
+    /// The unit that the configuration names.
+    pub unit: &'a Unit,
+    /// The parts whose failure is the death of the service.
+    pub watched: Vec<&'a Unit>,
+    /// The parts that only stop with it.
+    pub ignored: Vec<&'a Unit>,
 }
 
 /// Why the death of a service may go unnoticed. Each names the unit that is to blame.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum BlindSpot<'a> {
+pub enum BlindSpot<'a> {
     /// It stays active after its processes have ended, as the unit of an init script does.
     StaysActive(&'a str),
     /// It ends only with the last of its processes.
@@ -40,26 +47,26 @@ pub(super) enum BlindSpot<'a> {
     NoProcess(&'a str),
 }
 
-fn required_parts(unit: &Shown) -> Vec<String> {
+fn required_parts(unit: &Unit) -> Vec<String> {
     let bound: BTreeSet<String> = unit.units("ConsistsOf").chain(unit.units("BoundBy")).collect();
     unit.units("Requires").filter(|name| bound.contains(name)).collect()
 }
 
-fn wanted_parts(unit: &Shown) -> Vec<String> {
+fn wanted_parts(unit: &Unit) -> Vec<String> {
     let wanted: BTreeSet<String> = unit.units("Wants").collect();
     unit.units("ConsistsOf").filter(|name| wanted.contains(name)).collect()
 }
 
-fn has_no_process(unit: &Shown) -> bool {
+fn has_no_process(unit: &Unit) -> bool {
     unit.id().ends_with(".target") || unit.get("Type") == "oneshot"
 }
 
 /// Whether it has the shape of an init script. With another `Type`, `RemainAfterExit` marks a script that is meant to end.
-fn stays_active(unit: &Shown) -> bool {
+fn stays_active(unit: &Unit) -> bool {
     unit.get("Type") == "forking" && unit.get("RemainAfterExit") == "yes"
 }
 
-fn is_wrapper(unit: &Shown) -> bool {
+fn is_wrapper(unit: &Unit) -> bool {
     let does_own_work = !unit.get("ExecStop").is_empty() && !required_parts(unit).is_empty();
     (has_no_process(unit) || unit.get("SubState") == "exited") && !does_own_work
 }
@@ -69,8 +76,8 @@ impl<'a> Service<'a> {
     ///
     /// # Errors
     /// The units about which systemd has yet to be asked.
-    pub(super) fn of(name: &str, answers: &'a Answers) -> Result<Self, Vec<String>> {
-        let unit = answers.get(name).ok_or_else(|| vec![name.to_owned()])?;
+    pub fn of(name: &str, answers: &'a Answers) -> Result<Self, Vec<String>> {
+        let unit = answers.get(name).ok_or_else(|| vec![String::from(name)])?;
         // Whether each is watched. A part may be reached in several ways.
         let mut parts: BTreeMap<String, bool> = BTreeMap::new();
         let mut level = vec![(unit, true)];
@@ -98,28 +105,29 @@ impl<'a> Service<'a> {
     }
 
     /// The unit and its watched parts.
-    fn counting(&self) -> impl Iterator<Item = &'a Shown> {
+    fn counting(&self) -> impl Iterator<Item = &'a Unit> {
         [self.unit].into_iter().chain(self.watched.iter().copied())
     }
 
-    pub(super) fn members(&self) -> impl Iterator<Item = &'a Shown> {
+    /// The unit and all its parts.
+    pub fn members(&self) -> impl Iterator<Item = &'a Unit> {
         self.counting().chain(self.ignored.iter().copied())
     }
 
     /// The parts that count while the unit is not active. A required part that merely runs may be serving other units.
-    fn leftovers(&self) -> Vec<&'a Shown> {
+    fn leftovers(&self) -> Vec<&'a Unit> {
         let mut wanted = BTreeSet::from_iter(wanted_parts(self.unit));
         for _ in 1..DEPTH_MAX {
             let nested = self.members().filter(|part| wanted.contains(&part.name)).flat_map(wanted_parts);
             let nested: Vec<String> = nested.collect();
             wanted.extend(nested);
         }
-        let is_settled = |part: &Shown| matches!(part.state(), UnitState::Active(_)) && !part.has_job();
+        let is_settled = |part: &Unit| matches!(part.state(), UnitState::Active(_)) && !part.has_job();
         self.members().skip(1).filter(|part| wanted.contains(&part.name) || !is_settled(part)).collect()
     }
 
     /// Its state. `has_run` tells whether a unit has had processes since its start.
-    pub(super) fn state(&self, has_run: impl Fn(&Shown) -> bool) -> UnitState {
+    pub fn state(&self, has_run: impl Fn(&Unit) -> bool) -> UnitState {
         let is_active = matches!(self.unit.state(), UnitState::Active(_));
         let parts = if is_active { self.watched.clone() } else { self.leftovers() };
         let state = combined(self.unit, &parts);
@@ -129,7 +137,7 @@ impl<'a> Service<'a> {
             return UnitState::ActiveWith { restarts, remark, detail: part.id().into() };
         }
         if let UnitState::Failing(why) | UnitState::Inactive(why) = &state
-            && self.counting().any(Shown::has_failed_start)
+            && self.counting().any(Unit::has_failed_start)
         {
             return UnitState::StartFailed {
                 why: why.clone(),
@@ -139,7 +147,7 @@ impl<'a> Service<'a> {
         state
     }
 
-    fn remark(&self, has_run: impl Fn(&Shown) -> bool) -> Option<(RemarkKind, &'a Shown)> {
+    fn remark(&self, has_run: impl Fn(&Unit) -> bool) -> Option<(RemarkKind, &'a Unit)> {
         let exited =
             self.counting().find(|one| stays_active(one) && one.get("SubState") == "exited" && has_run(one));
         let failed = self.ignored.iter().copied().find(|part| part.has_failed());
@@ -147,9 +155,9 @@ impl<'a> Service<'a> {
     }
 
     /// Why its death may go unnoticed, judged by the unit files alone.
-    pub(super) fn blind_spot(&self) -> Option<BlindSpot<'a>> {
+    pub fn blind_spot(&self) -> Option<BlindSpot<'a>> {
         let with_processes = || self.counting().filter(|one| !has_no_process(one));
-        let lacks_main_process = |one: &&Shown| {
+        let lacks_main_process = |one: &&Unit| {
             one.get("Type") == "forking" && one.get("GuessMainPID") == "no" && one.get("PIDFile").is_empty()
         };
         if let Some(one) = with_processes().find(|one| stays_active(one)) {
@@ -165,9 +173,9 @@ impl<'a> Service<'a> {
 }
 
 /// The state of a unit with its `parts`: active or inactive if all are, and failing if they disagree with no job pending.
-fn combined(unit: &Shown, parts: &[&Shown]) -> UnitState {
+fn combined(unit: &Unit, parts: &[&Unit]) -> UnitState {
     let mut whole = unit.state();
-    let is_changing = |one: &Shown| one.has_job() && !matches!(one.state(), UnitState::Failing(_));
+    let is_changing = |one: &Unit| one.has_job() && !matches!(one.state(), UnitState::Failing(_));
     for part in parts.iter().filter(|part| !part.is_done()) {
         whole = match (whole, part.state()) {
             (UnitState::Active(restarts), UnitState::Active(more)) => {
