@@ -7,7 +7,8 @@ use standin_core::cluster::{HostName, NodeStatus, Problem, Status};
 use standin_core::text::nearest;
 
 use super::failure::{Failure, Outcome};
-use super::{beacons, key, table};
+use super::status::beacons;
+use super::{key, table};
 use crate::config::words::joined;
 
 /// The node that a command line specifies by its name, its address or its number.

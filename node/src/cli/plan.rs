@@ -11,7 +11,8 @@ use standin_core::cluster::{
 
 use super::failure::{Failure, Outcome, WELL};
 use super::preflight::{self, health};
-use super::{beacons, nodes, services, table};
+use super::status::beacons;
+use super::{nodes, services, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::{LastReload, planned_restarts};
 use crate::cluster::{self, sources};

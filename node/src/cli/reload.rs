@@ -9,7 +9,8 @@ use standin_core::cluster::{CheckStatus, Config, Request, Response, Status};
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
 use super::read_timeout::read_config;
-use super::{node_lists, nodes, services, table};
+use super::status::node_lists;
+use super::{nodes, services, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::pending_renumbering;
 

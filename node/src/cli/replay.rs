@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use super::failure::Outcome;
-use super::rehearse::simulator;
+use super::rehearsal::command::simulator;
 
 /// What to replay, and what to show of it.
 #[derive(Debug, clap::Args)]

@@ -16,9 +16,10 @@ use standin_core::text::parse_duration;
 use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
+use super::rehearsal::command::{Rehearse, rehearse};
 use super::{
     apply, check, demo, drain, examples, help, import_command, incident, init, key, move_address, pause,
-    plan, rehearse, reload, replay, status, table, watch, why,
+    plan, reload, replay, status, table, watch, why,
 };
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
@@ -144,7 +145,7 @@ enum Command {
     },
     /// Simulate every kind of fault on a copy of this cluster, and report downtime and split brain
     #[command(after_help = examples::REHEARSE)]
-    Rehearse(rehearse::Rehearse),
+    Rehearse(Rehearse),
     /// List the incidents that the flight recorder has recorded, or save one as a file
     #[command(subcommand, after_help = examples::INCIDENT)]
     Incident(incident::Incidents),
@@ -317,7 +318,7 @@ fn run(arguments: &Arguments) -> Outcome {
             key::make(file.as_deref(), existing, json)
         }
         Command::Plan { file, run_checks } => plan::plan(&snapshot()?, file.as_deref(), *run_checks, json),
-        Command::Rehearse(args) => rehearse::rehearse(args, arguments.socket.as_deref(), json),
+        Command::Rehearse(args) => rehearse(args, arguments.socket.as_deref(), json),
         Command::Incident(what) => incident::incident(what, arguments.socket.as_deref(), json),
         Command::Replay(args) => replay::replay(args, json),
         Command::Reload { force } => reload::reload(&mut client()?, *force, json),

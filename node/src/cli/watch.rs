@@ -10,7 +10,7 @@ use standin_core::cluster::{NodeStatus, Problem, Status};
 
 use super::client::Client;
 use super::failure::Outcome;
-use super::last_moves::ShownMove;
+use super::status::last_moves::ShownMove;
 use super::status::{address_checks, check_state};
 use super::{nodes, pause, table};
 use crate::config::words::counted;

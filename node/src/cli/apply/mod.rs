@@ -47,7 +47,7 @@ use self::plan::{Goal, Plan, Step};
 use self::protocol::{Request, Scripts, label};
 use self::session::parse_destination;
 use super::failure::{Failure, Outcome, well_if};
-use super::verdict::{self, Level};
+use super::status::verdict::{self, Level};
 use super::{table, terminal};
 use crate::cluster::ClusterFile;
 use crate::config::words::joined;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use standin_core::cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
 
-use super::{beacons, key, nodes, services};
+use super::beacons;
+use crate::cli::{key, nodes, services};
 use crate::config::words::joined;
 
 const REPAIR_CHECK: &str = "repair the service that the check tests, or correct the check and reload";

@@ -6,8 +6,9 @@ use std::net::IpAddr;
 use standin_core::cluster::{NodeName, NodeStatus, Risk, Status, Warning};
 
 use super::last_moves::{self, ShownMove};
-use super::terminal::Colour;
-use super::{beacons, key, next_steps, node_lists, nodes, services, status, table, verdict};
+use super::{beacons, next_steps, node_lists, verdict};
+use crate::cli::terminal::Colour;
+use crate::cli::{key, nodes, services, status, table};
 use crate::cluster::protection;
 use crate::config::words::joined;
 

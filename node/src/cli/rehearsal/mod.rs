@@ -1,5 +1,7 @@
 //! A cluster as the simulator knows it: the head of a scenario, from `standin.toml` or from CTDB's folder.
 
+pub(super) mod command;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
@@ -23,18 +25,18 @@ const CHECK_TIME_MAX: Duration = Duration::from_secs(60);
 const CLAIM_LATENCY: Duration = Duration::from_secs(1);
 
 /// What a file does not say about the checks that addresses name.
-pub(super) const PASS_EVERYWHERE: &str = "the checks of single addresses pass on every node; if one passes on one node \
+const PASS_EVERYWHERE: &str = "the checks of single addresses pass on every node; if one passes on one node \
     only, add the time that your service needs to promote another, or use --live";
 
 /// What a file does not tell about a cluster; none where it is to be assumed.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Surroundings<'a> {
+struct Surroundings<'a> {
     /// Of each host.
-    pub(super) cables: Option<u8>,
+    cables: Option<u8>,
     /// How long a call of a claim takes.
-    pub(super) claim_latency: Option<Duration>,
+    claim_latency: Option<Duration>,
     /// The ordinary checks that pass while no unit runs.
-    pub(super) independent_checks: &'a [String],
+    independent_checks: &'a [String],
 }
 
 /// A cluster to rehearse, and what was assumed of it.
@@ -87,7 +89,7 @@ impl Rehearsal {
     }
 
     /// The same with what is known beyond the file. All options are translated, after a few have been adapted.
-    pub(super) fn with(file: &ClusterFile, surroundings: Surroundings<'_>) -> Self {
+    fn with(file: &ClusterFile, surroundings: Surroundings<'_>) -> Self {
         let mut config = with_fewest_interfaces(file).to_config();
         let interfaces: Vec<_> = config.addresses.iter().map(|one| &one.interfaces).collect();
         let nodes = (0..).zip(config.nodes.iter().copied()).collect();

@@ -2,7 +2,7 @@
 
 use standin_core::cluster::{HostList, Problem, Status, Warning};
 
-use super::table;
+use crate::cli::table;
 use crate::config::words::joined;
 
 const WAITS_TO_JOIN: &str = "This host waits to join a running cluster: it has no stored node list, and \
@@ -32,7 +32,7 @@ pub(super) fn print(status: &Status) {
 }
 
 /// What the operator should do, a paragraph each, the least drastic first.
-pub(super) fn advice(status: &Status) -> Vec<String> {
+pub(in crate::cli) fn advice(status: &Status) -> Vec<String> {
     let mut all = Vec::new();
     all.extend(status.waits_to_join.then(|| WAITS_TO_JOIN.to_owned()));
     all.extend(other_clusters(status));

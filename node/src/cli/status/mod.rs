@@ -1,5 +1,13 @@
 //! `standin status` and `standin addresses`: views of one [`Status`] for people, programs and monitoring systems.
 
+pub(super) mod beacons;
+mod failbacks;
+pub(super) mod last_moves;
+mod next_steps;
+pub(super) mod node_lists;
+mod overview;
+pub(super) mod verdict;
+
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -11,20 +19,17 @@ use standin_core::cluster::{
 
 use super::failure::{Outcome, well_if};
 use super::read_timeout::read_within;
-use super::{
-    beacons, force_quorum, key, last_moves, next_steps, node_lists, nodes, overview, pause, table, terminal,
-};
+use super::{force_quorum, key, nodes, pause, table, terminal};
 use crate::cluster::last_reload::{self, LastReload, pending_renumbering};
 use crate::cluster::sources;
 use crate::config::words::{counted, joined};
 use crate::os::instance;
 
 /// Advice for a cluster that follows CTDB's rules. It does not affect the exit status.
-pub(super) const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run standind with --quorum, the addresses of \
+const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run standind with --quorum, the addresses of \
     a lost host are down for about 27 s (with default tunables), and a partition can cause split brain.";
 
-pub(super) const NODE_NUMBERS: &str =
-    "Node numbers start at 0. Commands also accept a node's address or name.";
+const NODE_NUMBERS: &str = "Node numbers start at 0. Commands also accept a node's address or name.";
 
 /// Prints all nodes and addresses, and what is wrong. A pipe gets the lines that scripts may rely on, unless `is_verbose`.
 pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: bool) -> u8 {
@@ -32,7 +37,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
     let mut advice = node_lists::advice(status);
     advice.extend(pending_renumbering(status).map(|change| format!("Note: {change}.")));
     advice.extend(super::services::notes(status));
-    advice.extend(super::failbacks::notes(status));
+    advice.extend(failbacks::notes(status));
     if as_json {
         let mut object = json!({
             "well": status.is_healthy(),
@@ -129,7 +134,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
     well_if(status.is_healthy())
 }
 
-pub(super) fn dropped_lines(status: &Status) -> Option<String> {
+fn dropped_lines(status: &Status) -> Option<String> {
     let lines = status.log_lines_dropped;
     (lines > 0).then(|| {
         format!("This node has dropped {lines} log lines: its log was not read, or could not be written.")
@@ -137,7 +142,7 @@ pub(super) fn dropped_lines(status: &Status) -> Option<String> {
 }
 
 /// The warnings as text. A renumbered host needs a restart rather than another reload.
-pub(super) fn troubles(status: &Status) -> Vec<String> {
+fn troubles(status: &Status) -> Vec<String> {
     let describe = |warning: &Warning| {
         if *warning == Warning::NodesPending && pending_renumbering(status).is_some() {
             "the `nodes` of standin.toml are not active yet: this host needs a restart".into()
@@ -207,7 +212,7 @@ fn without_service(status: &Status) -> impl Iterator<Item = IpAddr> {
         .map(|one| one.address)
 }
 
-pub(super) fn nagios_result(status: &Status) -> (u8, &'static str, String) {
+fn nagios_result(status: &Status) -> (u8, &'static str, String) {
     let (unserved, risks) = (joined(status.unserved(), ", "), status.risks());
     let without_service = joined(without_service(status), ", ");
     let (code, word, headline) = if unserved.is_empty() && risks.is_empty() && status.is_healthy() {
@@ -300,7 +305,7 @@ pub(super) fn address_checks(node: &NodeStatus) -> impl Iterator<Item = &CheckSt
 }
 
 /// Where each check that addresses name is up, and why it is down elsewhere.
-pub(super) fn print_address_checks(status: &Status) {
+fn print_address_checks(status: &Status) {
     let mut rows = Vec::new();
     for node in &status.nodes {
         let row = |check: &CheckStatus| {
@@ -321,7 +326,7 @@ fn fence_json(node: &NodeStatus) -> Value {
 }
 
 /// The fence of this node, and of each node that has fallen back or uses another.
-pub(super) fn fences(status: &Status) -> Vec<String> {
+fn fences(status: &Status) -> Vec<String> {
     let Some(own) = status.fence else { return Vec::new() };
     let is_witness = status.node(status.this_node).is_some_and(|node| node.witness);
     let mut lines =
@@ -337,7 +342,7 @@ pub(super) fn fences(status: &Status) -> Vec<String> {
 }
 
 /// A timing that is given as a duration has a warning instead.
-pub(super) fn timing_advice(status: &Status) -> Option<String> {
+fn timing_advice(status: &Status) -> Option<String> {
     let is_own = |warning: &Warning| matches!(warning, Warning::TimingTooShort { node, .. } if node.number == status.this_node);
     let timing = status.timing.as_ref()?;
     (!timing.fits() && !status.warnings.iter().any(is_own)).then(|| {
@@ -381,7 +386,7 @@ fn address_json(status: &Status, address: &AddressStatus) -> Value {
     nodes::with_names(status, &["node"], object)
 }
 
-pub(super) fn print_nodes(status: &Status) {
+fn print_nodes(status: &Status) {
     let row = |node: &NodeStatus| {
         let is_known = status.knows_holders() || node.witness || node.answers();
         let served = if is_known { status.served_by(node.number).count().to_string() } else { "?".into() };
@@ -415,10 +420,7 @@ pub(super) fn print_nodes(status: &Status) {
     }
 }
 
-pub(super) fn print_addresses(
-    status: &Status,
-    print: impl FnOnce([&'static str; 3], std::vec::IntoIter<[String; 3]>),
-) {
+fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::vec::IntoIter<[String; 3]>)) {
     if status.addresses.is_empty() {
         return table::say("No addresses are configured.");
     }
@@ -449,7 +451,7 @@ pub(super) fn print_addresses(
     print(["ADDRESS", "SERVED BY NODE", ""], Vec::from_iter(status.addresses.iter().map(row)).into_iter());
 }
 
-pub(super) fn majority(status: &Status) -> String {
+fn majority(status: &Status) -> String {
     let voters = || status.nodes.iter().filter(|node| node.votes);
     let (up, all) = (voters().filter(|node| node.answers()).count(), voters().count());
     let is_pair = status.pair.unwrap_or(all == 2);

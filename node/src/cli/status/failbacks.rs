@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use standin_core::cluster::{Status, rounded_up, summarise};
 
-use super::{nodes, pause};
+use crate::cli::{nodes, pause};
 
 pub(super) fn notes(status: &Status) -> Vec<String> {
     let mut by_target: BTreeMap<u32, Vec<_>> = BTreeMap::new();

@@ -2,12 +2,12 @@
 
 use standin_core::cluster::{NodeStatus, Problem, Risk, Status, Warning, summarise};
 
-use super::terminal::Colour;
-use super::{status, table};
+use crate::cli::terminal::Colour;
+use crate::cli::{status, table};
 use crate::config::words::{counted, joined};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Level {
+pub(in crate::cli) enum Level {
     Healthy,
     /// Healthy, but a service has yet to come up.
     Starting,
@@ -21,7 +21,7 @@ pub(super) enum Level {
 }
 
 impl Level {
-    pub(super) fn of(status: &Status) -> Self {
+    pub(in crate::cli) fn of(status: &Status) -> Self {
         let is_split = status.warnings.iter().any(|one| matches!(one, Warning::SplitBrain { .. }));
         match status::nagios_result(status).0 {
             2 => Self::Outage,
@@ -72,7 +72,7 @@ fn is_only_maintenance(status: &Status) -> bool {
         && status.typed_risks().iter().all(follows)
 }
 
-pub(super) fn print(status: &Status) {
+pub(in crate::cli) fn print(status: &Status) {
     let level = Level::of(status);
     let (label, colour) = level.label();
     table::labelled(label, colour, sentence(status, level));
@@ -109,7 +109,7 @@ fn maintenance(status: &Status) -> String {
         [only] => Some(format!("node {} is stopped", only.name())),
         _ => Some(format!("{} nodes are out of service", planned.len())),
     };
-    let pause = super::pause::is_paused(status).then(|| "automatic moves are paused".to_owned());
+    let pause = crate::cli::pause::is_paused(status).then(|| "automatic moves are paused".to_owned());
     joined(nodes.into_iter().chain(pause), ", and ")
 }
 

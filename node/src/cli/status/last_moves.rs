@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde::Serialize;
 use standin_core::cluster::{AddressStatus, MoveStage, Status, rounded_up};
 
-use super::read_timeout::hangs;
-use super::{table, terminal, why};
+use crate::cli::read_timeout::hangs;
+use crate::cli::{table, terminal, why};
 use crate::config::words::joined;
 use crate::ctdb::moves;
 use crate::runtime::moves_file::{Record, read_records};
@@ -19,7 +19,7 @@ const HISTORY_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A move or an outage, with the field names of `standin why --json`.
 #[derive(PartialEq, Eq, Serialize)]
-pub(super) struct ShownMove {
+pub(in crate::cli) struct ShownMove {
     time: String,
     from_address: Option<IpAddr>,
     to_address: Option<IpAddr>,
@@ -28,14 +28,14 @@ pub(super) struct ShownMove {
 
 impl ShownMove {
     /// The last move that the running daemon has seen.
-    pub(super) fn of(address: &AddressStatus) -> Option<Self> {
+    pub(in crate::cli) fn of(address: &AddressStatus) -> Option<Self> {
         let last = address.last_move.as_ref()?;
         let time = table::timestamp_of(last.unix_micros);
         Some(Self { time, from_address: last.from, to_address: last.to, why: last.why.clone() })
     }
 
     /// `from web1 to web2: REASON`.
-    pub(super) fn describe(&self, status: &Status) -> String {
+    pub(in crate::cli) fn describe(&self, status: &Status) -> String {
         format!("{}: {}", self.ends(status), self.why)
     }
 

@@ -13,16 +13,15 @@ use std::time::Duration;
 use standin_core::cluster::{NodeStatus, Status};
 use standin_core::text::parse_duration;
 
-use crate::cli::rehearsal::{PASS_EVERYWHERE, Rehearsal, Surroundings};
+use super::{PASS_EVERYWHERE, Rehearsal, Surroundings};
+use crate::cli::client::Client;
+use crate::cli::failure::{Failure, OUT, Outcome};
+use crate::cli::nodes;
 use crate::cluster;
 use crate::cluster::last_reload::IN_FORCE;
 use crate::config::words::joined;
 use crate::ctdb::paths::Paths;
 use crate::os::instance;
-
-use super::client::Client;
-use super::failure::{Failure, OUT, Outcome};
-use super::nodes;
 
 /// What to rehearse.
 #[derive(Debug, clap::Args)]
@@ -236,7 +235,7 @@ To add it, run `cargo install --locked --path sim` in a clone of the same versio
 Or install the full package, which `cargo xtask package` builds; that restarts the daemon.";
 
 /// Runs the simulator, and returns its exit status. Without `input` it reads this program's.
-pub(super) fn simulator(arguments: &[OsString], input: Option<&str>) -> Outcome {
+pub(in crate::cli) fn simulator(arguments: &[OsString], input: Option<&str>) -> Outcome {
     const NAME: &str = "standin-sim";
     let beside = env::current_exe().map(|here| here.with_file_name(NAME)).ok().filter(|path| path.exists());
     let program = beside.unwrap_or_else(|| NAME.into());

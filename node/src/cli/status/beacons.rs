@@ -2,7 +2,7 @@
 
 use standin_core::cluster::{BeaconStatus, NodeStatus, Status};
 
-use super::nodes;
+use crate::cli::nodes;
 use crate::config::words::joined;
 
 /// What keeps a pair from split brain, or that nothing does.
@@ -25,7 +25,7 @@ pub(super) fn pair_rule(status: &Status, both_are_up: bool) -> &'static str {
 }
 
 /// Whether a node's heartbeats are missing while its beacons say that it serves.
-pub(super) fn serves_unheard(status: &Status, node: &NodeStatus) -> bool {
+pub(in crate::cli) fn serves_unheard(status: &Status, node: &NodeStatus) -> bool {
     status.protected.is_some() && !node.up && status.served_by(node.number).next().is_some()
 }
 
