@@ -30,8 +30,11 @@ pub(crate) struct Check {
 pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> Outcome {
     let &Check { ref file, no_host, run_checks, strict } = arguments;
     let path = file.as_deref().unwrap_or(instance::config_file());
-    let scope =
-        if no_host { Scope::File } else { Scope::Host { socket, run_commands: run_checks, also_run: &[] } };
+    let scope = if no_host {
+        Scope::File
+    } else {
+        Scope::Host { socket, run_commands: run_checks, also_run: &[], expected: &[] }
+    };
     let findings = preflight::run(path, scope);
     let Findings { wrong, fence, timing, key, fragments, node_name, checks, .. } = &findings;
     let warnings: Vec<_> = findings.expected.iter().chain(&findings.warnings).collect();

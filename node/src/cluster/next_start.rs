@@ -11,7 +11,8 @@ use super::file::sources::Sources;
 use crate::os::instance;
 use crate::runtime::cluster_key::{Label, key_file};
 
-/// A part of the text for a key file that has none of the active keys.
+/// A part of the text for a key file that has none of the active keys. Never reword this or the next: the status has
+/// only the text, in which `apply` and `check` of every release look for them.
 pub(crate) const KEY_REPLACED: &str = "has none of the keys that its daemon uses";
 /// A part of the text for a service that does not start at boot.
 pub(crate) const NOT_ENABLED: &str = "is not enabled";

@@ -321,6 +321,7 @@ impl fmt::Display for CommandEnd {
         match self {
             Self::Exited(status) => write!(f, "exited with status {status}"),
             Self::Signalled(signal) => write!(f, "ended by signal {signal}"),
+            // Never reword this: recordings store only the text, by which `replay` recognises a check that hangs.
             Self::TimedOut => f.write_str("timed out"),
             Self::NotStarted(why) => write!(f, "cannot be run: {why}"),
             Self::NoProcess => f.write_str("no such process is running"),

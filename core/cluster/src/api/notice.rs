@@ -383,3 +383,18 @@ fn listed(nodes: &[IpAddr]) -> String {
 fn address_hash(address: IpAddr) -> u64 {
     digest(address.to_string().as_bytes())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_keeps_the_text_by_which_replay_recognises_it() {
+        let (check, failure) =
+            (String::from("web"), alloc::format!("{}", crate::api::host::CommandEnd::TimedOut));
+        let of_node = Notice::CheckDown { check: check.clone(), failure: failure.clone() };
+        for notice in [of_node, Notice::AddressCheckDown { check, failure }] {
+            assert_eq!(alloc::format!("{notice}").split_once(": ").unwrap().1, "timed out");
+        }
+    }
+}

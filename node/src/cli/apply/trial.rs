@@ -14,7 +14,7 @@ use super::extras::{Access, Extras};
 use super::files::{Files, MAIN};
 use super::protocol::{Findings, Trial, Tried};
 use super::staging::{Staging, at, create_directory};
-use crate::cli::preflight::{self, Scope};
+use crate::cli::preflight::{self, Kind, Scope};
 use crate::cli::services;
 use crate::cluster::last_reload::{IN_FORCE, LastReload, planned_restarts};
 use crate::cluster::programs::is_plain;
@@ -54,29 +54,26 @@ pub(super) fn check(
     let file = files.parse(disk.config_file())?;
     file.key_file.iter().try_for_each(|path| disk.check_key_file(path))?;
     let copy = Copy::new(files, trial.map_or(&Extras::default(), |trial| &trial.extras))?;
-    let examine = |main: &Path, commands: &[String]| {
-        preflight::run(main, Scope::Host { socket: Some(socket), run_commands: false, also_run: commands })
-    };
-    let found = examine(&copy.main, trial.map_or(&[], |trial| &trial.commands));
-    let in_place = |text: String| copy.in_message(&text, disk.config_file());
     // The key arrives with the files.
-    let missing_key = file.keys().err();
-    let errors = found.wrong.into_iter().filter(|error| Some(error) != missing_key.as_ref());
+    let mut expected = vec![Kind::UnusableKey];
+    // The other nodes may serve the addresses already.
+    expected.extend((with_moves && status.is_none()).then_some(Kind::OtherHolder));
+    let examine = |main: &Path, also_run: &[String], expected: &[Kind]| {
+        preflight::run(main, Scope::Host { socket: Some(socket), run_commands: false, also_run, expected })
+    };
+    let found = examine(&copy.main, trial.map_or(&[], |trial| &trial.commands), &expected);
+    let in_place = |text: String| copy.in_message(&text, disk.config_file());
     let mut findings = Findings {
-        errors: errors.map(in_place).collect(),
+        errors: found.wrong.into_iter().map(in_place).collect(),
         warnings: found.warnings.into_iter().map(in_place).collect(),
         checks: found.checks.into_iter().map(|check| Tried { name: check.name, up: check.passed }).collect(),
         ..Findings::default()
     };
-    let Some(status) = status else {
-        // The other nodes may serve the addresses already.
-        findings.warnings.retain(|warning| !with_moves || !warning.starts_with("another machine "));
-        return Ok(findings);
-    };
+    let Some(status) = status else { return Ok(findings) };
     if !findings.errors.is_empty() {
         // A daemon tolerates what is wrong already, such as a masked unit. The place in the file may differ.
         let cause = |error: &str| error.split_once(": ").map_or(error, |(_, cause)| cause).to_owned();
-        let active = examine(&instance::run_directory().join(IN_FORCE), &[]);
+        let active = examine(&instance::run_directory().join(IN_FORCE), &[], &[]);
         let known: Vec<_> = active.wrong.iter().map(|error| cause(error)).collect();
         findings.warnings.extend(findings.errors.extract_if(.., |error| known.contains(&cause(error))));
     }

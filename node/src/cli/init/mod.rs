@@ -16,7 +16,7 @@ use self::commands::Commands;
 use self::draft::{Draft, Node};
 use self::files::Written;
 use super::failure::{CONFIG, Failure, NO_DAEMON, Outcome, WELL};
-use super::preflight::{self, Findings, Scope};
+use super::preflight::{self, Findings, Kind, Scope};
 use super::table;
 use super::wrap::{self, Break};
 use crate::config::words::joined;
@@ -58,12 +58,10 @@ pub(crate) fn init(arguments: &Init, socket: Option<&Path>, as_json: bool) -> Ou
             what.lines().flat_map(|line| wrap::within(line, COLUMNS - "standin: ".len(), 2, Break::Clause));
         Failure { status, what: joined(lines, "\n") + "\nNothing was changed." }
     })?;
-    let mut findings =
-        preflight::run(instance::config_file(), Scope::Host { socket, run_commands: false, also_run: &[] });
-    if arguments.key_stdin {
-        // The first host has checked that the addresses were unused, and may serve them by now.
-        findings.expected.extend(findings.warnings.extract_if(.., |it| it.starts_with("another machine ")));
-    }
+    // The first host has checked that the addresses were unused, and may serve them by now.
+    let expected: &[Kind] = if arguments.key_stdin { &[Kind::OtherHolder] } else { &[] };
+    let scope = Scope::Host { socket, run_commands: false, also_run: &[], expected };
+    let mut findings = preflight::run(instance::config_file(), scope);
     let node_list = instance::state_directory().join("nodes");
     if written.config && node_list.exists() {
         findings.warnings.push(format!(

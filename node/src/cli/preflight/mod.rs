@@ -98,16 +98,28 @@ pub(crate) enum Scope<'a> {
         run_commands: bool,
         /// The names of those that run in any case.
         also_run: &'a [String],
+        /// The kinds that go to [`Findings::expected`], instead of being warnings or errors.
+        expected: &'a [Kind],
     },
+}
+
+/// A kind of finding that a command may have reason to expect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// The key file is missing, or cannot be used.
+    UnusableKey,
+    /// Another machine answers for an address.
+    OtherHolder,
 }
 
 /// Examines the configuration at `path`. Blocks for some seconds.
 pub(crate) fn run(path: &Path, scope: Scope<'_>) -> Findings {
     let mut findings = match (cluster::read_with_sources(path), scope) {
         (Ok((file, _)), Scope::File) => Findings::of(&file).with_timing(&file),
-        (Ok((file, sources)), Scope::Host { socket, run_commands, also_run }) => {
+        (Ok((file, sources)), Scope::Host { socket, run_commands, also_run, expected }) => {
             let may_run = |check: &CheckConfig| run_commands || also_run.contains(&check.name);
-            on_this_host(path, &file, &sources, running(socket).as_ref(), may_run).with_timing(&file)
+            on_this_host(path, &file, &sources, running(socket).as_ref(), expected, may_run)
+                .with_timing(&file)
         }
         (Err(why), _) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
     };
@@ -129,12 +141,15 @@ fn on_this_host(
     file: &ClusterFile,
     sources: &Sources,
     running: Option<&Status>,
+    expected: &[Kind],
     may_run: impl Fn(&CheckConfig) -> bool,
 ) -> Findings {
     let mut findings = Findings::of(file);
     // Another user cannot read the key, and need not.
     if geteuid().is_root() {
-        findings.wrong.extend(file.keys().err());
+        let list =
+            if expected.contains(&Kind::UnusableKey) { &mut findings.expected } else { &mut findings.wrong };
+        list.extend(file.keys().err());
     }
     findings.warnings.extend(file.status_group_problem());
     if let Some(status) = running {
@@ -174,6 +189,7 @@ fn on_this_host(
                    (remove the option to found one)";
         findings.warnings.push(why.to_owned());
     }
+    let mut expected_holders = Vec::new();
     if !role.is_witness {
         let file = &file.own_part(role.node);
         let unmet = sources.check_requirements(file).err().unwrap_or_default();
@@ -193,7 +209,12 @@ fn on_this_host(
         findings.warnings.extend(subnet_warnings(file, &host, running));
         findings.checks = health::run(file, running, may_run);
         findings.warnings.extend(findings.checks.iter().flat_map(CheckResult::warnings));
-        findings.warnings.extend(other_holders::warnings(file, &host, running));
+        let list = if expected.contains(&Kind::OtherHolder) {
+            &mut expected_holders
+        } else {
+            &mut findings.warnings
+        };
+        list.extend(other_holders::warnings(file, &host, running));
         if running.is_none() {
             look_for_addresses(file, &host, &served, &mut findings);
         }
@@ -214,6 +235,7 @@ fn on_this_host(
     let peers = peers::examine(file, own, is_here, running);
     findings.warnings.extend(peers.warnings);
     findings.expected.extend(peers.not_started);
+    findings.expected.extend(expected_holders);
     findings
 }
 
