@@ -1,4 +1,4 @@
-//! The layouts that a stricter rule of reachability would break, while they are upgraded from 0.5.0 in either order.
+//! The layouts that a stricter rule of reachability would break, while they are upgraded from 0.5.0 and 0.6.0 in either order.
 
 use standin_testbed::{Network, test_has, usable};
 
@@ -21,8 +21,10 @@ const FILTERED_BEACONS: Layout = Layout {
     ..PAIR
 };
 
-fn start_old(layout: &'static Layout, name: &str) -> Site {
-    let mut site = Site::start_with(layout, name, &release("6d48baaa"));
+const RELEASES: [&str; 2] = ["6d48baaa", "b17b3e73"];
+
+fn start_old(layout: &'static Layout, name: &str, commit: &str) -> Site {
+    let mut site = Site::start_with(layout, name, &release(commit));
     site.bed.discard_recordings();
     settle(&mut site);
     site
@@ -44,8 +46,9 @@ fn upgrade_in_both_orders(layout: &'static Layout, name: &str) {
     if !test_has(usable()) {
         return;
     }
-    for order in [[HOLDER, STANDBY, WITNESS], [WITNESS, STANDBY, HOLDER]] {
-        let mut site = start_old(layout, name);
+    let orders = [[HOLDER, STANDBY, WITNESS], [WITNESS, STANDBY, HOLDER]];
+    for (commit, order) in RELEASES.into_iter().flat_map(|commit| orders.map(|order| (commit, order))) {
+        let mut site = start_old(layout, name, commit);
         for node in order.into_iter().filter(|node| *node < layout.nodes.len()) {
             upgrade(&mut site, node);
             site.use_connections_for(OBSERVATION);
@@ -53,7 +56,7 @@ fn upgrade_in_both_orders(layout: &'static Layout, name: &str) {
             assert_unless_stalled(
                 &site.bed,
                 !is_broken,
-                &format!("a connection broke after node {node} of {order:?}"),
+                &format!("a connection broke after node {node} of {order:?}, from {commit}"),
             );
             wait_until_healthy(&site.bed, &Vec::from_iter(site.nodes()));
         }
@@ -96,8 +99,8 @@ fn slow_a_mixed_pair_leaves_a_dead_port_and_a_host_without_its_address() {
     if !test_has(usable()) {
         return;
     }
-    for upgraded in [HOLDER, STANDBY] {
-        let mut site = start_old(&PAIR, "up-mixed");
+    for (commit, upgraded) in RELEASES.into_iter().flat_map(|it| [(it, HOLDER), (it, STANDBY)]) {
+        let mut site = start_old(&PAIR, "up-mixed", commit);
         upgrade(&mut site, upgraded);
         site.kill_port(HOLDER);
         site.connect_to(STANDBY);
