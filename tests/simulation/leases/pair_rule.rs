@@ -48,6 +48,10 @@ struct Daemon {
     started: Instant,
     /// When this incarnation began.
     incarnation: Instant,
+    /// Its lease and grant are so much longer than those of the search.
+    extension: Duration,
+    /// It does not offer the address.
+    is_ineligible: bool,
     is_assigned: bool,
     /// A leader has just assigned the address, whatever the rule says.
     is_ordered: bool,
@@ -78,7 +82,7 @@ struct Host {
     has_slow_beacons: bool,
     /// What it has sent and the other daemon has not read, each with the time of its arrival.
     messages: Vec<(Instant, Message)>,
-    beacons: Vec<(Instant, Mark<Duration>)>,
+    beacons: Vec<(Instant, Option<Mark<Duration>>)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,8 +112,16 @@ impl Daemon {
         Self { rule, started: now, incarnation: now, last_input: now, ..Self::default() }
     }
 
-    const fn situation(&self) -> Situation {
-        Situation { times: TIMES, apart_at: self.apart_at, assigned_after: self.assigned_after }
+    fn grant(&self) -> Duration {
+        TIMES.grant + self.extension
+    }
+
+    fn situation(&self) -> Situation {
+        Situation {
+            times: Times { grant: self.grant(), ..TIMES },
+            apart_at: self.apart_at,
+            assigned_after: self.assigned_after,
+        }
     }
 
     fn assign(&mut self, now: Instant, is_assigned: bool) {
@@ -124,9 +136,9 @@ impl Daemon {
         match message {
             Message::Heartbeat { number, names_address, echo, hears } => {
                 let echo = (echo >= self.incarnation.0).then_some((echo, Instant(echo)));
-                self.rule.hear_heartbeat(now + TIMES.grant, Some(&lists(names_address)), echo);
+                self.rule.hear_heartbeat(now + self.grant(), Some(&lists(names_address)), echo);
                 self.heard = (number, now);
-                self.apart_at = if hears { now + TIMES.grant } else { self.apart_at };
+                self.apart_at = if hears { now + self.grant() } else { self.apart_at };
             }
             Message::Death(started) if self.heard.0 >= started.0 => {
                 self.rule.partner_died();
@@ -140,10 +152,10 @@ impl Daemon {
         if self.rule.confirm(now).is_some() {
             self.assign(now, false);
             (self.incarnation, self.in_kernel, self.leaves_at) = (now, false, None);
-            self.rule.listen(now + TIMES.grant, |_| true);
+            self.rule.listen(now + self.grant(), |_| true);
         }
         if now.since(self.last_input) > TICK {
-            self.rule.listen_after_stall(now + TIMES.grant);
+            self.rule.listen_after_stall(now + self.grant());
         }
         self.last_input = now;
         self.leaves_at.take_if(|at| now >= *at);
@@ -152,7 +164,9 @@ impl Daemon {
             self.receive(now, message);
         }
         for (_, mark) in other.beacons.extract_if(.., |(at, _)| *at <= now) {
-            let (heard, it) = (Heard { grant: TIMES.grant, is_mutual: true }, self.situation());
+            let (heard, it) = (Heard { grant: self.grant(), is_mutual: true }, self.situation());
+            self.rule.hear_beacon();
+            let Some(mark) = mark else { continue };
             self.rule.hear(now, (ADDRESS, mark), heard, &it);
         }
         if std::mem::take(&mut self.is_flushing) {
@@ -164,10 +178,10 @@ impl Daemon {
             self.assign(now, is_ordered || self.rule.may_hold(ADDRESS));
             self.poll(now);
         }
-        self.rule.sending(now, Some(now + LEASE));
+        self.rule.sending(now, Some(now + LEASE + self.extension));
         self.fence = self.rule.fence_end().expect("it has a lease");
         let names_address = self.is_assigned || self.leaves_at.is_some();
-        let hears = now.since(self.heard.1) < LEASE;
+        let hears = now.since(self.heard.1) < LEASE + self.extension;
         let heartbeat = Message::Heartbeat { number: now.0, names_address, echo: self.heard.0, hears };
         self.effects = Some((heartbeat, self.rule.marks().next().map(|(mark, _)| mark.aged(now))));
     }
@@ -177,6 +191,9 @@ impl Daemon {
         let mut lists = lists(self.is_assigned);
         if is_leaving && !self.is_assigned {
             lists.leaving = std::mem::take(&mut lists.offers);
+        }
+        if self.is_ineligible {
+            lists.offers.clear();
         }
         self.rule.follow(now, &lists, |_| self.is_admitted, |_| is_leaving);
         let steps = self.rule.poll(now, &self.situation());
@@ -206,7 +223,10 @@ impl Host {
         let (heartbeat, mark) = self.daemon.effects.take().expect("it has decided");
         self.daemon.in_kernel = self.daemon.is_admitted || self.daemon.leaves_at.is_some();
         let delay = if self.has_slow_beacons { TIMES.notice } else { TICK };
-        self.beacons.extend(mark.map(|mark| (now + delay, mark)));
+        // While heartbeats pass, there is no beacon without an address.
+        if mark.is_some() || now >= self.daemon.apart_at {
+            self.beacons.push((now + delay, mark));
+        }
         self.send(now, heartbeat);
     }
 }
@@ -422,6 +442,38 @@ fn a_paused_standby_waits_for_a_holder_that_hangs() {
     );
 }
 
+/// The address is vacant, and heartbeats fail. One host is paused while the other acquires it and hangs, in every phase.
+#[test]
+fn an_earlier_pause_does_not_end_the_listening() {
+    let plants = Plants::default();
+    let is_vacant = |state: &State| state.holders() == 0;
+    for first in (Search { faults: 0, plants }).init_states().into_iter().filter(is_vacant) {
+        for (paused, hangs_after) in (0..8).flat_map(|ticks| [(0, ticks), (1, ticks)]) {
+            let mut state = first.clone();
+            for host in &mut state.hosts {
+                host.daemon.is_ineligible = true;
+                // As with real timings, a whole acquisition then fits into a pause that does not end the lease.
+                host.daemon.extension = LEASE;
+            }
+            state.inject(paused, Fault::Pause { ticks: 4 }, plants).unwrap();
+            (0..10).for_each(|_| state.tick());
+            state.hosts.iter_mut().for_each(|host| host.path = Path::Cut);
+            (0..20).for_each(|_| state.tick());
+            state.inject(paused, Fault::Pause { ticks: 8 }, plants).unwrap();
+            state.hosts.iter_mut().for_each(|host| host.daemon.is_ineligible = false);
+            for tick in 0..40 {
+                if tick == hangs_after {
+                    let hang = Fault::Stall { ticks: 50, before_effects: false };
+                    state.inject(1 - paused, hang, plants).unwrap();
+                }
+                state.tick();
+                assert!(state.holders() <= 1, "host {paused} is paused, the other hangs after {hangs_after}");
+            }
+            assert!(state.hosts[paused].daemon.in_kernel, "the paused host takes over");
+        }
+    }
+}
+
 #[test]
 fn a_standby_that_stalls_again_and_again_takes_over() {
     let plants = Plants::default();
@@ -453,7 +505,7 @@ fn a_holder_does_not_yield_to_a_leaving_host() {
             state.tick();
             // An address has no age until it is served, for example while its claim is under way.
             for (_, mark) in state.hosts[1 - leaving].beacons.iter_mut().filter(|_| !is_served) {
-                *mark = Mark::Held(Duration::ZERO);
+                *mark = mark.and(Some(Mark::Held(Duration::ZERO)));
             }
         }
         let staying = &state.hosts[1 - leaving].daemon;

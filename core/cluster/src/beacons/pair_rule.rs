@@ -118,9 +118,9 @@ pub struct PairRule {
     /// What the partner's last heartbeat has named, and until when that blocks.
     claims: Addresses,
     claimed_until: Instant,
-    /// That heartbeat has arrived since this node's last stall.
+    /// This node has listened after a stall, and has had no heartbeat or beacon of the partner since.
     #[cfg_attr(feature = "serde", serde(default))]
-    are_claims_new: bool,
+    has_listened: bool,
     /// The number of this node's heartbeat that it has echoed, and when that was sent.
     echo: Option<(u64, Instant)>,
     partner_is_dead: bool,
@@ -171,17 +171,17 @@ impl PairRule {
     /// This node has stalled, and may have lost a renewal of the partner, so it listens. It does that only once for each
     /// silence of the partner, or an overloaded node would never take over.
     pub fn listen_after_stall(&mut self, until: Instant) {
-        if self.plants.has(Plant::StallCountsAsSilence) {
+        if self.has_listened || self.plants.has(Plant::StallCountsAsSilence) {
             return;
         }
-        let are_claims_new = core::mem::take(&mut self.are_claims_new);
-        for (address, slot) in self.groups.iter_mut().flatten() {
-            if !slot.has_listened || are_claims_new && self.claims.contains(address) {
-                slot.block(until, until);
-                slot.has_listened = true;
-            }
-        }
+        self.has_listened = true;
+        self.groups.iter_mut().flatten().for_each(|(_, slot)| slot.block(until, until));
         self.due = Instant::START;
+    }
+
+    /// A beacon of the partner has ended its silence, even if it names no address.
+    pub const fn hear_beacon(&mut self) {
+        self.has_listened = false;
     }
 
     /// Follows for which addresses no interface has a carrier.
@@ -254,7 +254,7 @@ impl PairRule {
     ) -> bool {
         (self.claimed_until, self.echo) = (self.claimed_until.max(until), echo);
         (self.partner_is_dead, self.due) = (false, Instant::START);
-        self.are_claims_new = true;
+        self.has_listened = false;
         let Some(Lists { holds, leaving, .. }) = lists else { return false };
         let before = core::mem::replace(&mut self.claims, holds.clone());
         self.claims.merge(leaving);
@@ -297,9 +297,6 @@ impl PairRule {
             Mark::Asked => true,
         };
         self.due = if is_routine { self.due } else { Instant::START };
-        if matches!(mark, Mark::Held(_) | Mark::Wanted) {
-            slot.has_listened = false;
-        }
         match mark {
             Mark::Standby | Mark::Ready if heard.is_mutual => {
                 (slot.partner_stands_by_until, slot.partner_is_ready) = (now + grant, mark == Mark::Ready);

@@ -59,9 +59,6 @@ pub(super) struct Slot {
     pub(super) blocked_until: Instant,
     /// The end of the blocks during which this node does not even want it.
     pub(super) defers_until: Instant,
-    /// A stall of this node has blocked it, and no beacon of the partner has since.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) has_listened: bool,
     /// The last beacon in which the partner held it ([`Instant::START`] if it did not serve it yet), and until when that counts.
     pub(super) partner_held: (Instant, Instant),
     pub(super) partner_serves: bool,

@@ -56,7 +56,10 @@ impl Beacons {
             None => may_answer(address),
         };
         let all = sections.iter().flat_map(|(mark, addresses)| addresses.iter().map(|one| (*one, *mark)));
-        let marks: Vec<_> = all.filter(|(address, _)| is_here(*address)).collect();
+        // If two interfaces share a switch, the partner may send a renewal to the hardware address of either.
+        let is_partner = self.partner.as_ref().is_some_and(|it| it.is(&own.sender, &from.sender));
+        let blocks = |mark| is_partner && matches!(mark, Mark::Held(_) | Mark::Wanted);
+        let marks: Vec<_> = all.filter(|(address, mark)| blocks(*mark) || is_here(*address)).collect();
 
         if let Some(partner) =
             self.partner.as_mut().filter(|it| it.address == from.sender.address && !marks.is_empty())
@@ -99,6 +102,7 @@ impl Beacons {
                 let holds = marks.iter().any(|(_, mark)| matches!(mark, Mark::Held(_)));
                 partner.beacon(now, &own.sender, &from, holds);
             }
+            partner.rule.hear_beacon();
             let heard = Heard { grant: from.grant, is_mutual: from.flags.contains(Flags::HEARS_PARTNER) };
             let it = partner.situation(now, times, leases);
             for mark in marks.iter().filter(|(_, mark)| relation != Relation::Rival || *mark == Mark::Wanted)
