@@ -2,7 +2,7 @@
 //!
 //! 1. First announcements go first, at once. With `announcement-rate`, or while very many addresses arrive, all their requests
 //!    go before their replies and probes.
-//! 2. An address's first repetition follows when no first announcement has left for a moment.
+//! 2. An address's first two repetitions follow when no first announcement has left for a moment.
 //! 3. All further repetitions share a budget that grows with the addresses. Their intervals vary, so that a router's limit does
 //!    not drop the same ones in each round.
 //!
@@ -22,7 +22,9 @@ use crate::api::host::AnnouncementPart;
 const FEW: u64 = 2;
 /// The budget has so many packets at once, and one more for each address in each period.
 const BURST: u64 = 8;
-const PERIOD: Duration = Duration::from_micros(1_333_333);
+const PERIOD: Duration = Duration::from_secs(1);
+/// With more addresses, a round should not begin with more packets than a router's limit lets through at once.
+const BURST_OF_MANY: u64 = 5;
 /// With thousands of addresses, repetitions leave in batches of about this time.
 const BATCH: Duration = Duration::from_millis(10);
 /// Repetitions wait this long after a first announcement. They wait longer for each address that is still being added.
@@ -35,6 +37,15 @@ const MANY_ARRIVALS: usize = 100;
 const FIRST_VARIED: usize = 2;
 /// Rounds before this one are only a request.
 const FIRST_WHOLE: usize = 4;
+/// Rounds before this one ignore the budget. It waits until the first two have left a switch's window of one second.
+const FIRST_BUDGETED: usize = 3;
+const WINDOW: Duration = Duration::from_millis(1_050);
+/// A port with spanning tree may begin to forward at any time until then, so no interval may exceed 5 s. The shorter limit leaves
+/// time to wait for the budget.
+const PORT_FORWARDS_WITHIN: Duration = Duration::from_secs(40);
+const EARLY_INTERVALS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(4)];
+/// The round that is repeated meanwhile.
+const LAST_EARLY: usize = 9;
 /// Long intervals end at multiples of this, so that an idle host with many addresses wakes seldom.
 const GRID: Duration = Duration::from_millis(100);
 
@@ -63,6 +74,19 @@ struct Rounds {
     links: u64,
     /// Whether a whole announcement has left since the address has arrived.
     has_probed: bool,
+    /// When round 0 left.
+    #[cfg_attr(feature = "serde", serde(default))]
+    began: Instant,
+    /// The last round that ignores the budget.
+    #[cfg_attr(feature = "serde", serde(default))]
+    last_prompt: usize,
+}
+
+impl Rounds {
+    /// With few addresses there is room for a reply after one second, which some routers need.
+    const fn is_whole(self) -> bool {
+        self.next >= FIRST_WHOLE || self.next == FIRST_BUDGETED && self.last_prompt == FIRST_BUDGETED
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -73,7 +97,7 @@ pub(super) struct AnnouncementQueue {
     /// The host can send single packets.
     has_parts: bool,
     rounds: BTreeMap<IpAddr, Rounds>,
-    /// The addresses whose next round is 0, 1, or a later one.
+    /// The addresses whose next round is 0, another that ignores the budget, or a later one.
     waiting: [BTreeSet<(Instant, IpAddr)>; 3],
     /// The next packet of each announcement that has been divided.
     unfinished: BTreeMap<IpAddr, AnnouncementPart>,
@@ -115,7 +139,10 @@ impl AnnouncementQueue {
         let due = before.filter(|it| it.next == 0).map_or(now, |it| it.due);
         let has_probed = before.is_some_and(|it| it.has_probed);
         self.stop(address);
-        self.schedule(address, Rounds { next: 0, due, links: links as u64, has_probed });
+        self.schedule(
+            address,
+            Rounds { next: 0, due, links: links as u64, has_probed, began: now, last_prompt: 0 },
+        );
     }
 
     pub(super) fn stop(&mut self, address: IpAddr) {
@@ -143,7 +170,11 @@ impl AnnouncementQueue {
 
     /// The index in `waiting`.
     fn rank(&self, rounds: Rounds) -> usize {
-        if self.has_parts { rounds.next.min(2) } else { 0 }
+        match rounds.next {
+            next if next == 0 || !self.has_parts => 0,
+            next if next <= rounds.last_prompt.max(1) => 1,
+            _ => 2,
+        }
     }
 
     fn schedule(&mut self, address: IpAddr, rounds: Rounds) {
@@ -164,7 +195,8 @@ impl AnnouncementQueue {
 
     /// The whole budget in the same unit.
     fn budget(&self) -> Duration {
-        self.cost().times(BURST).max(BATCH.times(2))
+        let burst = if self.rounds.len() as u64 > FEW { BURST_OF_MANY } else { BURST };
+        self.cost().times(burst).max(BATCH.times(2))
     }
 
     /// When the budget has room for so many packets.
@@ -175,7 +207,7 @@ impl AnnouncementQueue {
 
     /// The address whose turn is next, and from when on.
     fn head(&self) -> Option<(Instant, IpAddr)> {
-        let [firsts, seconds, later] = &self.waiting;
+        let [firsts, prompt, later] = &self.waiting;
         if let Some(&(due, address)) = firsts.first() {
             return Some((due.max(self.free_at), address));
         }
@@ -185,10 +217,10 @@ impl AnnouncementQueue {
         }
         let later = later.first().map(|&(due, address)| {
             let rounds = self.rounds[&address];
-            let packets = if rounds.next < FIRST_WHOLE { 1 } else { packets_of_whole(address) };
+            let packets = if rounds.is_whole() { packets_of_whole(address) } else { 1 };
             (due.max(self.affordable_at(packets * rounds.links)), address)
         });
-        let (due, address) = seconds.first().copied().or(later)?;
+        let (due, address) = prompt.first().copied().into_iter().chain(later).min()?;
         Some((due.max(self.quiet_until).max(self.free_at), address))
     }
 
@@ -221,8 +253,8 @@ impl AnnouncementQueue {
             let is_whole = match rounds.next {
                 _ if !self.has_parts => true,
                 // A request is never delayed. If the rounds begin again and again, the rest is left out.
-                0 => !rounds.has_probed || now >= self.affordable_at(whole),
-                round => round >= FIRST_WHOLE,
+                0 => !rounds.has_probed || now >= self.affordable_at(whole + 2 * rounds.links),
+                _ => rounds.is_whole(),
             };
             if !is_whole {
                 packets = Packets::One(AnnouncementPart::Request);
@@ -231,9 +263,19 @@ impl AnnouncementQueue {
                 self.unfinished
                     .extend(part_after(AnnouncementPart::Request, address).map(|next| (address, next)));
             }
-            rounds.due = self.time_after(now, address, rounds.next);
-            // The first repetition ignores the budget, so it follows only a round that was within it.
+            if is_first {
+                rounds.began = now;
+            }
+            // Repetitions that ignore the budget follow only a round that was within it.
+            if is_first && is_whole {
+                let is_few = (self.rounds.len() + 1 + arriving) as u64 * rounds.links <= FEW;
+                rounds.last_prompt = if is_few { FIRST_BUDGETED } else { FIRST_BUDGETED - 1 };
+            }
+            rounds.due = self.time_after(now, address, rounds);
             rounds.next += if is_first && !is_whole { 2 } else { 1 };
+            if self.has_parts && now.since(rounds.began) < PORT_FORWARDS_WITHIN {
+                rounds.next = rounds.next.min(LAST_EARLY);
+            }
         }
         rounds.has_probed |= matches!(packets, Packets::All | Packets::One(AnnouncementPart::Probe));
         self.schedule(address, rounds);
@@ -255,20 +297,28 @@ impl AnnouncementQueue {
         }
     }
 
-    /// When the round after `round` is due.
-    fn time_after(&self, now: Instant, address: IpAddr, round: usize) -> Instant {
+    /// When the round is due that follows the one which leaves now.
+    fn time_after(&self, now: Instant, address: IpAddr, rounds: Rounds) -> Instant {
+        let round = rounds.next;
         if !self.has_parts {
             return now + announce::interval(round, self.rounds.len());
         }
+        if round + 1 == FIRST_BUDGETED {
+            return (rounds.began + WINDOW).max(now + QUIET);
+        }
         let interval = announce::interval(round, 0);
+        let is_early = round >= FIRST_WHOLE && now.since(rounds.began) < PORT_FORWARDS_WITHIN;
+        let [shortest, longest] =
+            if is_early { EARLY_INTERVALS } else { [Duration(interval.0 / 2), interval] };
         if round + 1 < FIRST_VARIED || (self.rounds.len() as u64) < FEW {
-            return now + interval;
+            return now + interval.min(longest);
         }
         let bits = match address {
             IpAddr::V4(address) => address.to_bits().into(),
             IpAddr::V6(address) => (address.to_bits() ^ address.to_bits() >> 64) as u64,
         };
-        let due = now + Rng::new(bits, round as u64).span(Duration(interval.0 / 2), interval);
+        let due =
+            now + Rng::new(bits, now.since(rounds.began).as_secs() + round as u64).span(shortest, longest);
         if round < FIRST_WHOLE { due } else { Instant(due.0 - due.0 % GRID.0) }
     }
 }
@@ -320,10 +370,29 @@ mod tests {
         for count in [1, 2] {
             for starts in [&[0][..], &[0, 300], &[0, 2_500], &[0, 20_000]] {
                 let sent = packets(count, None, starts);
-                assert!(most_in_a_second(&sent) <= 10, "{count} at {starts:?}: {sent:?}");
-                let early = sent.iter().filter(|(at, _, part)| at.0 < 200_000 && *part == Request);
-                assert_eq!(early.count(), 2 * count as usize);
+                // No request waits, even if the rounds begin again within their first second.
+                let most = if count == 2 && starts == [0, 300] { 12 } else { 10 };
+                assert!(most_in_a_second(&sent) <= most, "{count} at {starts:?}: {sent:?}");
+                let early = sent.iter().filter(|(at, _, part)| at.0 <= 200_000 && *part == Request);
+                assert_eq!(early.count(), 3 * count as usize);
             }
+        }
+    }
+
+    #[test]
+    fn the_third_request_is_prompt_and_no_interval_of_the_first_40_s_exceeds_5_s() {
+        for count in [1, 2, 3, 4, 10, 30, 200] {
+            let sent = packets(count, None, &[0]);
+            for one in (0..count).map(address) {
+                let requests = sent.iter().filter(|(_, address, part)| *address == one && *part == Request);
+                let times = Vec::from_iter(requests.map(|(at, ..)| at.0 / 1_000));
+                assert!(times[2] <= 210, "{count}: {times:?}");
+                assert!(
+                    times.windows(2).all(|two| two[0] >= 40_000 || two[1] - two[0] <= 5_000),
+                    "{count}: {times:?}"
+                );
+            }
+            assert!(count > 3 || most_in_a_second(&sent) <= 15, "{count}");
         }
     }
 

@@ -83,7 +83,7 @@ pub(crate) struct Addresses {
     /// The addresses whose next announcement leaves although they are muted, since the gateway may merely be dead.
     #[cfg_attr(feature = "serde", serde(default))]
     just_acquired: BTreeSet<IpAddr>,
-    /// When each was taken over without the partner, and how many of the repeats of a muted node have become due since.
+    /// When a node of a pair acquired each, and how many of the repeats of a muted node have become due since.
     #[cfg_attr(feature = "serde", serde(default))]
     taken_over: BTreeMap<IpAddr, (Instant, usize)>,
 }

@@ -54,6 +54,10 @@ impl Addresses {
     ) {
         let is_muted = matches!(outcome, Outcome::Acquired(_)) && self.is_muted(address);
         self.just_acquired.extend(is_muted.then_some(address));
+        if is_muted || matches!(outcome, Outcome::Acquired(_)) && quorum.mode() == Mode::Pair {
+            // The partner may have consented, and fall silent a moment later.
+            self.taken_over.insert(address, (cx.now, 0));
+        }
         if is_muted
             || matches!(outcome, Outcome::Acquired(_))
                 && pace.is_apart(cx, quorum)
@@ -61,7 +65,6 @@ impl Addresses {
         {
             self.provisional.insert(address);
             self.contested = cx.now;
-            self.taken_over.insert(address, (cx.now, 0));
         } else if matches!(outcome, Outcome::Absent(_)) {
             self.provisional.remove(&address);
             self.taken_over.remove(&address);
