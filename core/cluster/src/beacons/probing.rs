@@ -34,6 +34,8 @@ const CHECK_EVERY: Duration = Duration::from_millis(150);
 const CHECK_EVERY_WHILE_APART: Duration = Duration::from_millis(20);
 /// Probes begin after so many unanswered pings, so that their results are known when the peer counts as lost.
 const PINGS_BEFORE_PROBES: u8 = 8;
+/// The same if several links miss replies, since they take turns at probing.
+const PINGS_BEFORE_SHARED_PROBES: u8 = 1;
 /// A peer is missed if it has never replied within this time of coming up.
 const FIRST_REPLY_WITHIN: Duration = Duration::from_millis(500);
 /// The same after its last reply. It gets no burst of pings while a heartbeat path on the link works.
@@ -127,6 +129,13 @@ impl Link {
         }
     }
 
+    /// Whether a gateway that only `routes` names is asked. Where a switch isolates its ports, all hosts would ask without end,
+    /// and exceed the gateway's limit on ARP. Until the first answer, this host may have started behind a dead port instead.
+    fn asks_configured_gateway(&self) -> bool {
+        let has_had_contact = self.contacts.values().any(|it| it.heard.is_some() || it.path_checks > 0);
+        has_had_contact || self.is_suspect || !self.gateway.has_answered
+    }
+
     fn verdict(&self) -> Option<Verdict> {
         if self.is_cut_off {
             Some(Verdict::CutOff)
@@ -155,6 +164,7 @@ struct Neighbours<'a> {
     ports: &'a DeadPorts,
     /// The partner of a pair, if its heartbeats are overdue.
     overdue: Option<IpAddr>,
+    pings_before_probes: u8,
 }
 
 impl Neighbours<'_> {
@@ -201,7 +211,9 @@ impl Neighbours<'_> {
         let missed = peers.iter().filter(|(at, peer)| self.misses(link, *at, peer));
         let mut missed: Vec<IpAddr> = missed.map(|(at, _)| at).collect();
         let is_losing = link.contacts.iter().any(|(at, it)| {
-            it.misses >= PINGS_BEFORE_PROBES && !it.is_lost() && peers.get(*at).is_some_and(|peer| peer.up)
+            it.misses >= self.pings_before_probes
+                && !it.is_lost()
+                && peers.get(*at).is_some_and(|peer| peer.up)
         });
         let is_in_doubt = link.is_suspect || link.probation.is_running() || is_losing;
         let need = if is_in_doubt || has_lost_route || !missed.is_empty() {
@@ -257,7 +269,10 @@ impl Beacons {
                     || peer.lists.holds.iter().any(|address| parts.local.holds(*address))
             })
         };
-        let neighbours = Neighbours { now, parts, ports: &self.ports, overdue };
+        let missing = self.links.values().filter(|link| link.contacts.values().any(|it| it.misses > 0));
+        let pings_before_probes =
+            if missing.count() > 1 { PINGS_BEFORE_SHARED_PROBES } else { PINGS_BEFORE_PROBES };
+        let neighbours = Neighbours { now, parts, ports: &self.ports, overdue, pings_before_probes };
         for link in self.links.values_mut().filter(|link| link.is_up) {
             neighbours.follow(link);
             let is_apart = overdue.is_some_and(|at| now >= leases.apart_at() && !link.is_mutual(now, at));
@@ -336,6 +351,9 @@ impl Beacons {
         let floating = self.reachability.floating.entry(interface.clone()).or_default();
         let is_ours = |hop| parts.settings.is_cluster_address(hop);
         match floating.choose(routes, link.unanswered, link.default_route.is_expected(), is_ours) {
+            Ok(question) if question.role == Role::Configured && !link.asks_configured_gateway() => {
+                self.gateway_probed(cx.now, &interface, GatewayProbe::Absent, parts);
+            }
             Ok(question) => {
                 self.reachability.question = Some(question);
                 self.reachability.probed = cx.now;

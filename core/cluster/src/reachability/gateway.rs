@@ -84,6 +84,8 @@ pub(crate) struct Gateway {
     is_muted: bool,
     /// Only an address's `routes` name it. Its silence alone does not make this node count as isolated.
     pub(crate) is_configured: bool,
+    /// Some probe has been answered since the link came up.
+    pub(crate) has_answered: bool,
 }
 
 impl Gateway {
@@ -158,6 +160,7 @@ impl Gateway {
         }
         self.asked = asked;
         self.last = Some(result);
+        self.has_answered |= matches!(result, GatewayProbe::Reached | GatewayProbe::OtherReached);
         if matches!(result, GatewayProbe::Reached | GatewayProbe::OtherReached | GatewayProbe::Absent) {
             self.failures = 0;
         } else {
