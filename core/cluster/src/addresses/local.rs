@@ -101,6 +101,9 @@ pub(crate) struct LocalAddresses {
     reported_problems: BTreeMap<String, String>,
     #[cfg_attr(feature = "serde", serde(default))]
     verdicts: BTreeMap<String, Verdict>,
+    /// The assigned addresses that could not be added. Only the first attempt is logged.
+    #[cfg_attr(feature = "serde", serde(default))]
+    failing: BTreeSet<IpAddr>,
     #[cfg_attr(feature = "serde", serde(default))]
     own: OwnAddresses,
     /// When the host last stopped reporting a problem of each interface.
@@ -280,7 +283,7 @@ impl LocalAddresses {
         }
         let is_repair = self.begin_repair(cx, &target);
         if then == Then::Add {
-            if !is_repair {
+            if !is_repair && !self.failing.contains(&address) {
                 cx.notice(Notice::Acquiring { address, interface: target.interface.clone() });
             }
             self.reconciler.started(address);
@@ -354,6 +357,7 @@ impl LocalAddresses {
 
     fn arrived(&mut self, cx: &mut Context<'_>, to: Placed) -> Outcome {
         let (address, interface) = (to.address, to.interface.clone());
+        self.failing.remove(&address);
         let outcome = match self.held.get_mut(&address) {
             Some(held) if held.repair.is_none() && held.place == to => {
                 // It may have been assigned again before its release was complete.
@@ -392,6 +396,7 @@ impl LocalAddresses {
         sockets: Sockets,
     ) -> Outcome {
         self.queue.stop(address);
+        self.failing.remove(&address);
         if self.is_guarded(address) && !places.is_empty() {
             cx.notice(Notice::Releasing { address });
             places.into_iter().for_each(|place| self.remove(cx, place, sockets));
@@ -427,7 +432,11 @@ impl LocalAddresses {
         result: Result<(), AddressError>,
     ) {
         if !self.reconciler.finished(cx.now, address, adding, result) && adding {
-            cx.notice(Notice::AcquireFailed { address });
+            // This may be the only host that is left.
+            self.reconciler.retry_soon(cx.now, address);
+            if self.failing.insert(address) {
+                cx.notice(Notice::AcquireFailed { address });
+            }
             let is_lost = !self.is_here(address);
             if let Some(held) = self.held.get_mut(&address).filter(|held| held.repair.is_some()) {
                 held.is_lost = is_lost;

@@ -18,9 +18,12 @@ use crate::transport::wire::{Client, ListId, Message};
 pub const CONNECTIONS_MAX: usize = 100_000;
 
 /// The time before each round of tickles. The first follows the announcement, or clients would answer the previous holder.
-/// Linux answers one tickle in 500 ms, so an earlier second round would be wasted. The last outlasts spanning tree.
-const ROUNDS: [Duration; 4] =
-    [Duration::from_millis(10), Duration::from_millis(550), Duration::from_secs(3), Duration::from_secs(32)];
+/// Linux answers one tickle in 500 ms, so an earlier second round would be wasted.
+const ROUNDS: [Duration; 3] = [Duration::from_millis(10), Duration::from_millis(550), Duration::from_secs(3)];
+/// The last of those intervals is repeated until so many rounds have left, which outlasts spanning tree.
+const ROUNDS_IN_ALL: usize = 14;
+/// With more clients only the last of the repeats is sent: a round takes four packets for each.
+const REPEATED_CLIENTS_MAX: usize = 5_000;
 /// So many rounds are sent although clients may not reach this host. The next one waits, and checks this often whether they do.
 const ROUNDS_WHILE_IMPAIRED: usize = 2;
 const IMPAIRED_RETRY: Duration = Duration::from_secs(1);
@@ -328,6 +331,8 @@ impl Resets {
         if cx.now < self.due {
             return finished;
         }
+        let has_many =
+            self.running.keys().map(|list| self.lists.len_of(*list)).sum::<usize>() > REPEATED_CLIENTS_MAX;
         self.running.retain(|&list, reset| {
             if cx.now < reset.due {
                 return true;
@@ -358,11 +363,15 @@ impl Resets {
             let connections = clients.iter().map(|client| client.connection_to(list.address)).collect();
             cx.run(Job::Tickle { interface, connections });
             reset.round = if is_first { 1 } else { reset.round + 1 };
-            match ROUNDS.get(reset.round) {
-                Some(pause) => reset.due = cx.now + *pause,
-                None => finished.push(list),
+            if reset.round >= ROUNDS_IN_ALL {
+                finished.push(list);
+                return false;
             }
-            reset.round < ROUNDS.len()
+            let skips = has_many && reset.round >= ROUNDS.len();
+            let skipped = if skips { ROUNDS_IN_ALL - 1 - reset.round } else { 0 };
+            reset.round += skipped;
+            reset.due = cx.now + ROUNDS[reset.round.min(ROUNDS.len() - 1)].times(1 + skipped as u64);
+            true
         });
         self.due = self.running.values().map(|reset| reset.due).min().unwrap_or(Instant::NEVER);
         finished

@@ -228,6 +228,14 @@ impl Reconciler {
         self.refusals.insert(address, refusal);
     }
 
+    /// Has a refused address tried again within a second, however often it has failed.
+    pub fn retry_soon(&mut self, now: Instant, address: IpAddr) {
+        if let Some(refusal) = self.refusals.get_mut(&address) {
+            refusal.retry = refusal.retry.min(now + RETRY);
+            self.refusal_due = self.refusal_due.map(|due| due.min(refusal.retry));
+        }
+    }
+
     /// Ranks the addresses that have a working interface. None gets more than the rank of the `host`.
     pub fn offers(&self, available: impl Iterator<Item = IpAddr>, host: Rank) -> Lists {
         let rank = |address| match self.refusal(address) {

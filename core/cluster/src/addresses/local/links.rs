@@ -161,7 +161,7 @@ impl LocalAddresses {
         }
         missing.retain(|place| self.reconciler.step(place, Vec::new()).then == Then::Add);
         for place in &missing {
-            if !self.held.contains_key(&address) {
+            if !self.held.contains_key(&address) && !self.failing.contains(&address) {
                 cx.notice(Notice::Acquiring { address, interface: place.interface.clone() });
             }
             // The announcements begin anew once it is there.

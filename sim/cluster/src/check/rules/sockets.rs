@@ -330,6 +330,8 @@ impl Rule for Sockets {
         notice: &Notice,
     ) -> Verdict {
         if let Notice::Acquired { address, .. } = notice {
+            // A repeated attempt logs only its success.
+            self.added.insert((*address, host));
             self.follow_destructions(seen, world)?;
             self.acquired(seen, world, (*address, host))?;
         } else if let Notice::Claiming { address } = notice {
