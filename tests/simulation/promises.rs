@@ -3,7 +3,6 @@
 //!
 //! In the texts, `$A` and `$B` are the two addresses, `$P` the preferred host and `$Q` the next. `$OWN` is the own address of `$P`.
 
-use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use standin_sim_cluster::ClusterKit;
@@ -26,22 +25,6 @@ const LAYOUTS: [(&str, u32, &str); 3] = [
     ),
     (THREE, 3, "set networks 1"),
 ];
-
-/// The promises that are broken, each with its layout and the known defect in `bursts/exceptions.txt`.
-const BROKEN: &[(&str, &str, &str)] = &[
-    ("return-home-after: begins again with each flap", PAIR, NEW_LEADER),
-    ("return-home-after: begins again with each flap", ROUTER, PER_HOST),
-    ("return-home: waits after a lost cable", PAIR, NEW_LEADER),
-    ("return-home: waits after a lost cable", ROUTER, PER_HOST),
-    ("priority: waits after a lost cable", PAIR, NEW_LEADER),
-    ("priority: waits after a lost cable", ROUTER, PER_HOST),
-    ("return-home: waits after a lost own address", PAIR, NEW_LEADER),
-    ("return-home: waits after a lost own address", ROUTER, PER_HOST),
-    ("priority: waits after a lost own address", PAIR, NEW_LEADER),
-    ("priority: waits after a lost own address", ROUTER, PER_HOST),
-];
-const NEW_LEADER: &str = "new-leader-skips-the-failback-delay";
-const PER_HOST: &str = "failback-delay-is-per-host";
 
 const PREFER: &str = "set prefer $A@$P+$Q,$B@$P+$Q";
 const PRIORITY: &str = "set priority $A $P=150 $Q=120,$B $P=150 $Q=120";
@@ -231,7 +214,6 @@ fn variants(nodes: u32, layout: &str, promise: &str) -> Vec<String> {
 
 #[test]
 fn options_keep_their_promises_whoever_leads() {
-    let broken = Mutex::new(BTreeSet::new());
     let unexpected = Mutex::new(String::new());
     let promises = promises();
     parallel::for_each(&promises, |(name, promise)| {
@@ -243,24 +225,9 @@ fn options_keep_their_promises_whoever_leads() {
                 (verdict != Verdict::Passed).then_some((verdict, text))
             });
             let Some((verdict, text)) = failure else { continue };
-            broken.lock().unwrap().insert((name.as_str(), layout));
-            // A known defect excuses its expectation, and no invariant.
-            let is_known = BROKEN.iter().any(|known| (known.0, known.1) == (name, layout));
-            if !is_known || !verdict.signature().ends_with(": expect") {
-                *unexpected.lock().unwrap() += &format!("\n# {name}; {layout}\n# {}\n{text}", verdict.what());
-            }
+            *unexpected.lock().unwrap() += &format!("\n# {name}; {layout}\n# {}\n{text}", verdict.what());
         }
     });
     let unexpected = unexpected.into_inner().unwrap();
     assert!(unexpected.is_empty(), "{unexpected}");
-    let known = BTreeSet::from_iter(BROKEN.iter().map(|(name, layout, _)| (*name, *layout)));
-    assert_eq!(broken.into_inner().unwrap(), known, "remove the promises that are kept now from BROKEN");
-}
-
-#[test]
-fn each_broken_promise_is_a_known_defect() {
-    let list = include_str!("../../sim/cluster/src/bursts/exceptions.txt");
-    for (promise, _, defect) in BROKEN {
-        assert!(list.contains(&format!("\ndefect  {defect}\n")), "{promise}: {defect} is not listed");
-    }
 }

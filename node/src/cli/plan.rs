@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::json;
 use standin_core::cluster::{
-    Config, PlannedWait, Renumbering, Status, plan as place, planned_waits, summarise,
+    Config, PlannedWait, Renumbering, Status, plan as place, planned_waits, rounded_up, summarise,
 };
 
 use super::failure::{Failure, Outcome, WELL};
@@ -105,7 +105,11 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
                 }
             }
             if let Some(wait) = waits.get(address) {
-                object["waits_for"] = json!(wait);
+                object["waits_for"] =
+                    json!(if *wait == PlannedWait::Resume { "resume" } else { "return-home-after" });
+                if let PlannedWait::ReturnHomeAfter(Some(seconds)) = wait {
+                    object["seconds_left"] = json!(seconds);
+                }
             }
             object
         };
@@ -174,13 +178,16 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
 }
 
 fn print_waits(waits: &BTreeMap<IpAddr, PlannedWait>) {
-    for (wait, words) in [
-        (PlannedWait::Resume, "waits for `standin resume`, because the cluster is paused"),
-        (
-            PlannedWait::ReturnHomeAfter,
-            "may wait for `return-home-after`, if its new node has only just become eligible",
-        ),
-    ] {
+    for wait in BTreeSet::from_iter(waits.values().copied()) {
+        let words = match wait {
+            PlannedWait::Resume => "waits for `standin resume`, because the cluster is paused".into(),
+            PlannedWait::ReturnHomeAfter(Some(seconds)) => {
+                format!("waits for {} (`return-home-after`)", rounded_up(seconds))
+            }
+            PlannedWait::ReturnHomeAfter(None) => {
+                "may wait for `return-home-after`, if the leader has only just returned".into()
+            }
+        };
         let addresses = waits.iter().filter(|(_, known)| **known == wait).map(|(address, _)| *address);
         if let Some(addresses) = summarise(addresses) {
             table::item(format_args!("The move of {addresses} {words}."));

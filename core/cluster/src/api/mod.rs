@@ -4,6 +4,7 @@ pub(crate) mod beacon_types;
 pub(crate) mod claim_types;
 pub(crate) mod config;
 pub(crate) mod control;
+pub(crate) mod held_back;
 pub(crate) mod host;
 pub(crate) mod host_name;
 pub(crate) mod node_flags;

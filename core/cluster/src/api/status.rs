@@ -11,6 +11,7 @@ use core::net::IpAddr;
 use super::beacon_types::BeaconStatus;
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
+pub use super::held_back::HeldBack;
 use super::host_name::HostName;
 use super::service_types::{Remark, ServiceOutage, ServiceStatus};
 use super::timing_status::TimingStatus;
@@ -68,22 +69,13 @@ pub struct Status {
     /// This node's interfaces for floating addresses; none with `beacons = false`.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
     pub beacons: Vec<BeaconStatus>,
-    /// On the leader: the nodes that get no failback yet.
+    /// The nodes that get no failback yet, by this node's clocks. The leader's decide.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
     pub held_back: Vec<HeldBack>,
-}
-
-/// A node that has not been eligible for `return-home-after` yet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
-pub struct HeldBack {
-    /// The node's number.
-    pub node: u32,
-    /// The checks that have only just come up there, if the wait concerns only the addresses that require those.
-    pub checks: Option<String>,
-    /// When the wait ends.
-    pub seconds_left: u32,
+    /// The same, including those to which only another configuration would move an address.
+    #[doc(hidden, alias = "internal")]
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub recent_offers: Vec<HeldBack>,
 }
 
 /// The latest node list that a host knows.

@@ -11,7 +11,7 @@ use core::net::IpAddr;
 
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_leases::Member;
-use standin_leases::lists::{Addresses, CheckResults, Lists, digest};
+use standin_leases::lists::{CheckResults, Lists, digest};
 use standin_leases::message::Report;
 use standin_leases::ranks::Rank;
 
@@ -114,16 +114,6 @@ impl Criteria {
     pub(crate) fn addresses_with(&self, check: &str) -> Vec<IpAddr> {
         let names = |group: &&Group| group.required.contains(check) || group.weights.contains_key(check);
         self.groups.iter().filter(names).flat_map(|group| group.addresses.iter().copied()).collect()
-    }
-
-    /// The addresses that require the same checks, by a name for those. A node becomes eligible for them together.
-    pub(crate) fn by_required_checks(&self) -> BTreeMap<String, Addresses> {
-        let mut sets: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
-        for group in self.groups.iter().filter(|group| !group.required.is_empty()) {
-            let name = group.required.iter().map(String::as_str).collect::<Vec<_>>().join(" ");
-            sets.entry(name).or_default().extend(&group.addresses);
-        }
-        sets.into_iter().map(|(name, addresses)| (name, addresses.into_iter().collect())).collect()
     }
 
     /// What a node reports of the checks that addresses name, given whether each is `up`.

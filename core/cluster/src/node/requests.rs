@@ -361,7 +361,7 @@ impl Node {
     /// Passes each part its share of the configuration. Returns how many addresses were added and removed.
     pub(super) fn apply_config(&mut self, cx: &mut Context<'_>, first_runs: &FirstRuns) -> (u32, u32) {
         self.health.configure(cx, self.shutdown.is_releasing(), &self.settings, first_runs);
-        self.assignment.configure(&self.settings.config, self.health.criteria());
+        self.assignment.configure(&self.settings.config);
         let (counts, changed) = self.addresses.configure(cx, &self.settings);
         self.changes.record(changed);
         counts

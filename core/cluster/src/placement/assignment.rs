@@ -5,8 +5,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::time::Instant;
-use standin_leases::addresses::failback::{Failback, Waiting};
+use standin_base::time::{Duration, Instant};
+use standin_leases::addresses::failback::Failback;
 use standin_leases::addresses::placement::{Policy, Preference, manual_moves};
 use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::Report;
@@ -16,6 +16,7 @@ use standin_leases::{Leases, Member, Mode};
 use super::handovers::{self, Handovers};
 use super::outages::Outages;
 use super::paused_placement::PausedPlacement;
+use super::recent_offers::RecentOffers;
 use super::rollout::Rollout;
 use super::stages::{forget_holders, place_in_stages};
 use super::stranded::Stranded;
@@ -37,8 +38,10 @@ use crate::transport::wire::Details;
 pub(crate) struct Assignment {
     pub(super) preferences: Vec<Preference>,
     failback: Failback,
-    /// The revision of all offers, and the number of stable nodes; none if placement is due.
-    placed: Option<(u64, usize)>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) recent: RecentOffers,
+    /// The revision of all offers at the last placement; none if another is due.
+    placed_revision: Option<u64>,
     paused: Option<PausedPlacement>,
     #[cfg_attr(feature = "serde", serde(default))]
     rollout: Rollout,
@@ -54,9 +57,6 @@ pub(crate) struct Assignment {
     /// The host can remember the end of the start-up, and has not been told of that yet.
     #[cfg_attr(feature = "serde", serde(default))]
     must_store_start: bool,
-    /// The nodes that the last placement has held back, if this node leads.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) waiting: Vec<Waiting>,
 }
 
 impl Assignment {
@@ -79,8 +79,7 @@ impl Assignment {
         }
     }
 
-    pub(crate) fn configure(&mut self, config: &Config, criteria: &Criteria) {
-        self.failback.distinguish(criteria.by_required_checks());
+    pub(crate) fn configure(&mut self, config: &Config) {
         self.preferences = config.preferences();
         self.rollout.configure(config);
         self.outages.configure(config);
@@ -110,7 +109,7 @@ impl Assignment {
 
     /// Has the addresses placed again, if this node leads.
     pub(crate) const fn invalidate(&mut self) {
-        self.placed = None;
+        self.placed_revision = None;
     }
 
     pub(crate) fn set_paused(&mut self, is_paused: bool) {
@@ -145,23 +144,28 @@ impl Assignment {
     ) {
         self.stranded.poll(now, quorum);
         let leases = quorum.leases();
+        let mut delay = config.return_home_after;
         if !self.failback.has_started() && leases.lease_end().is_some() {
-            self.failback.poll_startup(now, leases.all_report(now, has_arrived));
+            let have_all_arrived = leases.all_report(now, has_arrived);
+            self.failback.poll_startup(now, have_all_arrived);
+            // Not earlier: a rebooted node, too, believes that the cluster is starting until it hears another.
+            if have_all_arrived {
+                delay = Duration::ZERO;
+            }
         }
-        if self.outages.poll(now, config, leases, last_holders, nodes) {
+        let has_wait_ended = self.recent.poll(now, delay, leases, quorum.me());
+        if has_wait_ended | self.outages.poll(now, config, leases, last_holders, nodes) {
             self.invalidate();
         }
         if !leases.leads() {
-            self.failback.forget_nodes();
-            self.waiting.clear();
             self.paused.iter_mut().for_each(PausedPlacement::forget);
             return self.invalidate();
         }
         if self.awaits_echo && !beacons.doubts_partner(now) || self.handovers.is_due(now, leases) {
             self.invalidate();
         }
-        let inputs = (leases.offers_changed(), self.failback.stable_nodes(now, config.return_home_after));
-        if !leases.all_use_leases(now) || self.placed.replace(inputs) == Some(inputs) {
+        let revision = leases.offers_changed();
+        if !leases.all_use_leases(now) || self.placed_revision.replace(revision) == Some(revision) {
             return;
         }
         self.place(now, config, criteria, (beacons, last_holders), quorum);
@@ -200,7 +204,9 @@ impl Assignment {
             list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
         });
         let offered = reports.clone();
-        self.waiting = self.failback.hold_back(now, config.return_home_after, &mut reports);
+        if self.failback.has_started() {
+            self.recent.hold_back(&self.preferences, &mut reports);
+        }
         let ranking = Ranking {
             offered: &offered,
             manual: &manual,

@@ -6,6 +6,7 @@ pub(crate) mod offers;
 mod outages;
 mod paused_placement;
 pub(crate) mod plan;
+mod recent_offers;
 mod rollout;
 mod stages;
 mod stranded;

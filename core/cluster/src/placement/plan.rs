@@ -14,7 +14,7 @@ use standin_leases::ranks::Rank;
 
 use super::stages::{place_in_stages, placed_on};
 use crate::api::config::Config;
-use crate::api::status::{AddressStatus, CheckStatus, HeldBack, NodeStatus, Problem, Status, Warning};
+use crate::api::status::{AddressStatus, CheckStatus, NodeStatus, Problem, Status, Warning};
 use crate::health::criteria::{Criteria, Ranking};
 
 /// The node that would serve each address of `config` if all nodes of a cluster in this state switched to it at once.
@@ -57,14 +57,13 @@ pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>
 }
 
 /// Why a move of a [`plan`] would not happen at once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "kebab-case"))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden, alias = "internal")]
 pub enum PlannedWait {
     /// The cluster is paused.
     Resume,
-    /// Its target may not have been eligible for long enough.
-    ReturnHomeAfter,
+    /// Its target must be eligible for so many seconds more; none if only the leader can tell whether it must.
+    ReturnHomeAfter(Option<u32>),
 }
 
 /// The moves of a `plan` that would wait, or might.
@@ -83,10 +82,17 @@ pub fn planned_waits(
             .iter()
             .for_each(|group| holders.entry(group).or_default().extend(status.holder(one.address)));
     }
-    // Only the leader knows that a node has been eligible for long enough.
-    let may_be_held_back = |target: IpAddr| {
-        let is_held_back = |one: &HeldBack| status.node(one.node).is_some_and(|node| node.address == target);
-        status.leader != Some(status.this_node) || status.held_back.iter().any(is_held_back)
+    let delay = |address: IpAddr, target: IpAddr| {
+        let node = status.nodes.iter().find(|node| node.address == target)?.number;
+        // A daemon of 0.6.0 reports only `held_back`.
+        let known = status.recent_offers.iter().chain(&status.held_back).find(|it| it.delays(address, node));
+        let seconds = match status.address(address)?.eligible.contains(&node) {
+            true => known.map(|it| it.seconds_left),
+            false => u32::try_from(config.return_home_after.as_secs().max(1)).ok(),
+        };
+        // A leader that has been away waits for longer than this node would.
+        let may_wait = seconds.is_some() || status.leader != Some(status.this_node);
+        may_wait.then_some(PlannedWait::ReturnHomeAfter(seconds))
     };
     let mut waits = BTreeMap::new();
     for node in status.nodes.iter().filter(|node| config.nodes.contains(&node.address)) {
@@ -101,8 +107,8 @@ pub fn planned_waits(
             let is_failback = report.lists().offers.contains(&one.address) && config.return_home_after.0 > 0;
             if is_paused && !joins_group {
                 waits.insert(one.address, PlannedWait::Resume);
-            } else if is_failback && target.is_some_and(may_be_held_back) {
-                waits.insert(one.address, PlannedWait::ReturnHomeAfter);
+            } else if is_failback && let Some(wait) = target.and_then(|target| delay(one.address, target)) {
+                waits.insert(one.address, wait);
             }
         }
     }
@@ -160,6 +166,7 @@ mod tests {
 
     use super::*;
     use crate::api::config::{AddressConfig, CheckConfig, Probe};
+    use crate::api::held_back::HeldBack;
     use crate::api::service_types::{ServiceState, ServiceStatus};
 
     fn node(number: u8) -> IpAddr {
@@ -203,11 +210,14 @@ mod tests {
         let wait = |config: &Config, status: &Status| {
             planned_waits(config, status, &plan(config, status)).get(&floating(0)).copied()
         };
-        assert_eq!(wait(&config, &status), Some(PlannedWait::ReturnHomeAfter));
+        assert_eq!(wait(&config, &status), Some(PlannedWait::ReturnHomeAfter(None)));
         status.leader = Some(status.this_node);
         assert_eq!(wait(&config, &status), None);
-        status.held_back.push(HeldBack { node: 1, checks: None, seconds_left: 9 });
-        assert_eq!(wait(&config, &status), Some(PlannedWait::ReturnHomeAfter));
+        let other = HeldBack { node: 1, addresses: vec![floating(2)], checks: None, seconds_left: 9 };
+        status.recent_offers.push(other);
+        assert_eq!(wait(&config, &status), None);
+        status.recent_offers[0].addresses.clear();
+        assert_eq!(wait(&config, &status), Some(PlannedWait::ReturnHomeAfter(Some(9))));
         status.warnings.push(Warning::Paused { by: None, seconds_since: 1, seconds_left: None });
         assert_eq!(wait(&config, &status), Some(PlannedWait::Resume));
         config.addresses[0].nodes = vec![node(1), node(2)];

@@ -1,17 +1,18 @@
-//! The failbacks that have not happened yet, for the status. Only the leader knows its timers.
+//! The failbacks that have not happened yet, for the status.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
 use standin_leases::Member;
-use standin_leases::addresses::failback::Wait;
 use standin_leases::addresses::placement::{Policy, manual_moves};
 use standin_leases::addresses::spread::Algorithm;
 use standin_leases::message::Report;
 use standin_leases::ranks::Rank;
 
 use super::assignment::Assignment;
+use super::recent_offers::Wait;
 use crate::api::config::Config;
 use crate::api::status::{AddressStatus, HeldBack, Status};
 use crate::health::criteria::{Criteria, Ranking};
@@ -29,16 +30,20 @@ impl Assignment {
         for one in &mut status.addresses {
             one.fails_back_to = targets.get(&one.address).copied();
         }
-        for (node, wait, until) in self.waiting.iter().filter(|(.., until)| now < *until) {
+        if !self.cluster_started() {
+            return;
+        }
+        let most_held = reports.iter().map(|(_, report)| report.lists().holds.len()).max().unwrap_or(0);
+        for wait in self.recent.waits(&self.preferences, reports) {
+            let one = held_back(now, &wait, config, criteria);
+            let is_target = wait.addresses.iter().any(|address| targets.get(address) == Some(&one.node));
+            let has_few =
+                reports.iter().any(|(node, it)| *node == wait.node && it.lists().holds.len() + 1 < most_held);
             // Otherwise no address would move there anyway.
-            if config.return_home || targets.values().any(|target| *target == node.0) {
-                let checks = match wait {
-                    Wait::Returned => None,
-                    Wait::ForSet(name) => Some(name.replace(' ', ", ")),
-                };
-                let seconds_left = u32::try_from(until.since(now).as_secs() + 1).unwrap_or(u32::MAX);
-                status.held_back.push(HeldBack { node: node.0, checks, seconds_left });
+            if is_target || config.return_home && has_few {
+                status.held_back.push(one.clone());
             }
+            status.recent_offers.push(one);
         }
     }
 
@@ -80,5 +85,18 @@ impl Assignment {
             (target != holder).then_some(target)
         };
         status.addresses.iter().filter_map(|one| Some((one.address, target(one)?))).collect()
+    }
+}
+
+fn held_back(now: Instant, wait: &Wait, config: &Config, criteria: &Criteria) -> HeldBack {
+    let addresses = if wait.is_whole_node { Vec::new() } else { wait.addresses.iter().copied().collect() };
+    let group = addresses.first().and_then(|address| criteria.group_of(*address));
+    let required = Vec::from_iter(group.into_iter().flat_map(|group| &group.required).cloned());
+    let left = (wait.since + config.return_home_after).since(now);
+    HeldBack {
+        node: wait.node.0,
+        addresses,
+        checks: (!required.is_empty()).then(|| required.join(", ")),
+        seconds_left: u32::try_from(left.as_secs() + 1).unwrap_or(u32::MAX),
     }
 }

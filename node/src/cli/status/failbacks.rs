@@ -1,6 +1,8 @@
 //! The notes of `standin status` on failbacks that have not happened yet.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use standin_core::cluster::{Status, rounded_up, summarise};
 
@@ -14,21 +16,33 @@ pub(super) fn notes(status: &Status) -> Vec<String> {
     let mut notes = Vec::new();
     let is_paused = pause::is_paused(status);
     let delayed = if is_paused { &[] } else { status.held_back.as_slice() };
+    // The longest wait first, since a group waits for its last address.
+    let mut delayed = Vec::from_iter(delayed);
+    delayed.sort_by_key(|one| Reverse(one.seconds_left));
     for one in delayed {
-        by_target.remove(&one.node);
-        let cause = match &one.checks {
-            Some(checks) => format!("has only just passed {checks}"),
-            None => "has only just become eligible".to_owned(),
+        let group_of = |address: &IpAddr| status.address(*address)?.group.as_ref();
+        let groups = BTreeSet::from_iter(one.addresses.iter().filter_map(group_of));
+        let waits = |address: &mut IpAddr| {
+            one.delays(*address, one.node) || group_of(address).is_some_and(|group| groups.contains(group))
         };
-        notes.push(format!(
-            "Note: node {} {cause}, and gets no failback for {} (`return-home-after`).",
-            nodes::name(status, one.node),
-            rounded_up(one.seconds_left)
-        ));
+        let node = nodes::name(status, one.node);
+        let time = rounded_up(one.seconds_left);
+        let Some(due) = by_target.get_mut(&one.node) else {
+            let which =
+                summarise(one.addresses.iter().copied()).map(|it| format!(" of {it}")).unwrap_or_default();
+            notes
+                .push(format!("Note: node {node} gets no failback{which} for {time} (`return-home-after`)."));
+            continue;
+        };
+        if let Some(addresses) = summarise(Vec::from_iter(due.extract_if(.., waits)).into_iter()) {
+            notes.push(format!(
+                "Note: the failback of {addresses} to node {node} waits for {time} (`return-home-after`)."
+            ));
+        }
     }
     let wait = if is_paused { "waits for `standin resume`" } else { "has not happened yet" };
     for (node, addresses) in by_target {
-        let addresses = summarise(addresses.into_iter()).unwrap_or_default();
+        let Some(addresses) = summarise(addresses.into_iter()) else { continue };
         notes
             .push(format!("Note: the failback of {addresses} to node {} {wait}.", nodes::name(status, node)));
     }

@@ -438,13 +438,13 @@ impl Quorum {
     /// The leader gives addresses out, if what the nodes could serve has changed.
     fn distribute(&mut self, via: &mut Access<'_>, effects: &mut Vec<Effect>) {
         let (now, daemon) = (via.now, &mut *via.daemon);
-        let stable = daemon.placement.failback.stable_nodes(now, Duration::ZERO);
+        let stable = daemon.placement.offering;
         let state = (self.leases.offers_changed(), daemon.placement.changes(), stable);
         if !self.leases.all_use_leases(now) || self.distributed.replace(state) == Some(state) {
             return;
         }
         let reports = self.leases.reports(now);
-        self.leases.assign(now, daemon.lease_goal(now, reports), effects);
+        self.leases.assign(now, daemon.lease_goal(reports), effects);
     }
 
     /// A node that is told to stop has given its addresses away once others have all there are: no takeover run says

@@ -46,6 +46,9 @@ pub(in super::super) struct Placement {
     /// Since when the move of each address waits.
     since: BTreeMap<IpAddr, Instant>,
     pub(in super::super) failback: Failback,
+    /// How many nodes offered addresses in the last placement. A change repeats it once.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) offering: usize,
     /// The last order of an operator for an address: where it was to go, and when that was heard. None once a
     /// leader by CTDB's rules has placed it.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -120,10 +123,10 @@ impl Daemon {
     /// The node that should hold each address, given the reports of the live nodes.
     pub(in super::super) fn lease_goal(
         &mut self,
-        now: Instant,
-        mut reports: Vec<(Member, Report)>,
+        reports: Vec<(Member, Report)>,
     ) -> BTreeMap<IpAddr, Member> {
-        self.placement.failback.hold_back(now, Duration::ZERO, &mut reports);
+        let offers = |(_, report): &&(Member, Report)| report.leased && !report.lists().offers.is_empty();
+        self.placement.offering = reports.iter().filter(offers).count();
         self.placement.moved = manual_moves(&reports);
         let tunables = &self.config.tunables;
         Policy {

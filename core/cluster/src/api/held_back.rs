@@ -1,0 +1,30 @@
+//! A wait for `return-home-after`, as the status reports it.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+/// A node that has not been eligible for `return-home-after` yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct HeldBack {
+    /// The node's number.
+    pub node: u32,
+    /// The addresses that wait, in order; empty if the whole node has only just become eligible.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub addresses: Vec<IpAddr>,
+    /// The checks that those addresses require, if any.
+    pub checks: Option<String>,
+    /// When the wait ends.
+    pub seconds_left: u32,
+}
+
+impl HeldBack {
+    /// Whether it keeps an address from a node.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn delays(&self, address: IpAddr, node: u32) -> bool {
+        self.node == node && (self.addresses.is_empty() || self.addresses.binary_search(&address).is_ok())
+    }
+}
