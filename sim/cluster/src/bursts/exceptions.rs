@@ -26,11 +26,13 @@ pub(super) const CONDITIONS: &[Condition] = &[
     ("group", |burst, _| burst.sets("groups")),
     ("weights", |burst, _| burst.sets("weights")),
     ("instant-failback", |burst, _| burst.has("return-home-after", "0s")),
+    ("long-timing", |burst, _| burst.has("timing", "3s")),
+    ("units", |burst, _| burst.sets("units")),
+    ("return-home", |burst, _| burst.has("return-home", "true")),
     ("guard", |burst, _| burst.has("fence", "guard")),
     ("socket-closed", |_, finding| finding.evidence.contains(Evidence::CLOSED)),
     ("socket-superseded", |_, finding| finding.evidence.contains(Evidence::SUPERSEDED)),
     ("assigned-elsewhere", |_, finding| finding.evidence.contains(Evidence::ASSIGNED)),
-    ("new-leader", |_, finding| finding.evidence.contains(Evidence::NEW_LEADER)),
 ];
 /// A harm is watched for so long beyond its bound.
 const BEYOND_BOUND: Duration = Duration::from_secs(5);

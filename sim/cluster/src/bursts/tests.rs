@@ -78,7 +78,7 @@ fn every_case_has_a_scenario_that_still_shows_its_harm() {
     assert_eq!(fs::read_dir(SCENARIOS).unwrap().count(), cases.len(), "a scenario has no case");
 }
 
-/// Each shows what one of the rules loss, repair, target and policy accepts.
+/// Each shows what one of the rules loss, repair, target and policy accepts, or a defect that has been fixed.
 #[test]
 fn the_rules_accept_their_scenarios() {
     let mut findings = Vec::new();
@@ -131,8 +131,9 @@ fn a_failback_must_wait_for_its_delay() {
         burst_of(&text).run().unwrap().iter().filter(|finding| finding.harm == Harm::Early).count()
     };
     assert_eq!(early("drain n0", "undrain n0"), 0);
-    // The defect `new-leader-skips-the-failback-delay`.
-    assert_eq!(early("cable-pull n0 public", "cable-plug n0 public"), 1);
+    assert_eq!(early("cable-pull n0 public", "cable-plug n0 public"), 0);
+    let findings = saved(SCENARIOS, "ignored-holder-delays-nobody").run().unwrap();
+    assert!(findings.iter().any(|finding| finding.harm == Harm::Early));
 }
 
 #[test]

@@ -114,8 +114,6 @@ bitflags::bitflags! {
         const SUPERSEDED = 1 << 1;
         /// A leader has assigned the connection's address to another host, or an operator has moved it there.
         const ASSIGNED = 1 << 2;
-        /// A leader has been elected since the start-up.
-        const NEW_LEADER = 1 << 3;
     }
 }
 

@@ -14,10 +14,9 @@ use standin_sim_engine::world::time::Moment;
 use super::faults::{Faults, Trouble};
 use super::ideal::{AT_ONCE, UNFIT, WITHOUT_UDP};
 use super::policy::{START_UP, is_starting};
-use super::record::TICK;
 use super::rules::Case;
 use super::timeline::{before, describe, length};
-use super::{Evidence, Finding, Harm};
+use super::{Finding, Harm};
 
 /// How long a `move` may wait for its target.
 const MOVE_WAIT: Duration = Duration::from_secs(1);
@@ -50,7 +49,7 @@ impl Case<'_> {
             let requested = self.requested_targets(left);
             let mut targets = self.failback_targets(departure, is_starting);
             if requested.is_empty() && !is_starting && !targets.is_empty() {
-                findings.extend(self.early_failback(departure, first + start_up));
+                findings.extend(self.early_failback(departure));
             }
             let overlaps =
                 !requested.is_empty() && targets.iter().any(|host| self.is_failback_due(*host, left));
@@ -187,8 +186,7 @@ impl Case<'_> {
         !self.ideal.is_sound(&faults, host)
     }
 
-    /// The cluster had its first leader by `started`.
-    fn early_failback(&self, departure: &Departure, started: Moment) -> Option<Finding> {
+    fn early_failback(&self, departure: &Departure) -> Option<Finding> {
         let Departure { holder, successor, ref gap } = *departure;
         let (left, successor) = (gap.start, successor.filter(|host| *host != holder)?);
         let earlier = self.actual.during(Moment::START..left);
@@ -204,10 +202,7 @@ impl Case<'_> {
         let what = format!(
             "fails back from {holder} to {successor} at {left}s, although that was unfit at {away}s and must wait for {delay}"
         );
-        let mut finding = Finding { evident: gap.end, ..self.finding(Harm::Early, left..left, &what) };
-        let has_new_leader = self.record.elections.iter().any(|at| (started..=gap.end + TICK).contains(at));
-        finding.evidence.set(Evidence::NEW_LEADER, has_new_leader);
-        Some(finding)
+        Some(Finding { evident: gap.end, ..self.finding(Harm::Early, left..left, &what) })
     }
 
     /// The last moment before `until` at which the cluster must have known that a host was unfit: a fault was evident to the

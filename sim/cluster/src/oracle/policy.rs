@@ -1,7 +1,10 @@
 //! What the manual prescribes beyond the faults themselves: a repair takes a moment, a failed unit backs off, and a cluster
 //! whose hosts have all rebooted starts anew.
 
+use std::ops::Range;
+
 use standin_base::time::Duration;
+use standin_cluster::START_PROVEN_AFTER;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
@@ -39,7 +42,11 @@ impl UnitFailure {
 }
 
 /// The faults that the ideal cluster reckons with: each lasts for [`REPAIR`] longer, and failed units back off.
-pub(super) fn assumed(actual: &Timeline, unit_failures: &[UnitFailure]) -> Timeline {
+pub(super) fn assumed(
+    actual: &Timeline,
+    unit_failures: &[UnitFailure],
+    holders: &[(Range<Moment>, Option<HostId>)],
+) -> Timeline {
     let periods = actual.within(Moment::START..Moment::NEVER).filter(|(time, _)| time.end < Moment::NEVER);
     let mut more =
         Vec::from_iter(periods.map(|(time, faults)| (time.end..time.end + REPAIR, faults.lasting())));
@@ -51,7 +58,11 @@ pub(super) fn assumed(actual: &Timeline, unit_failures: &[UnitFailure]) -> Timel
         let own_turn = failure.after(RETRY);
         let turn = next.filter(|next| next.at < own_turn + RETRY).map_or(own_turn, |next| next.after(RETRY));
         // "A node whose own start has failed lets the holder start its units twice."
-        if let Some(next) = next.filter(|next| failure.earlier > 0 && next.at < failure.back_off_ends()) {
+        let tenure =
+            holders.iter().rfind(|(time, host)| *host == Some(failure.host) && time.start <= failure.at);
+        let is_failed_start = failure.earlier > 0
+            || tenure.is_none_or(|(time, _)| failure.at < time.start + START_PROVEN_AFTER);
+        if let Some(next) = next.filter(|next| is_failed_start && next.at < failure.back_off_ends()) {
             let second_start = UnitFailure { earlier: next.earlier.max(1), ..*next }.after(RETRY);
             more.push((next.at..second_start, only(Trouble::UNIT)));
         }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Connection, Request, TimingProfile};
+use standin_cluster::{Connection, Request, TimingProfile};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
@@ -31,8 +31,6 @@ pub(crate) struct Record {
     pub(super) layout: Rc<Layout>,
     pub(super) periods: Timeline,
     pub(super) unit_failures: Vec<UnitFailure>,
-    /// When a daemon has become the leader. Only exceptions ask.
-    pub(super) elections: Vec<Moment>,
     pub(super) sessions: Vec<Session>,
     /// When a host's status was not healthy, [`RECOVERY`] after the last repair.
     pub(super) alarms: Vec<(Moment, HostId)>,
@@ -71,7 +69,6 @@ struct KnownHost {
     started: Moment,
     power_losses: u32,
     orders: Orders,
-    is_leader: bool,
 }
 
 impl Record {
@@ -80,7 +77,6 @@ impl Record {
             layout: layout.clone(),
             periods: Timeline::default(),
             unit_failures: Vec::new(),
-            elections: Vec::new(),
             sessions: Vec::new(),
             alarms: Vec::new(),
             waiting_moves: Vec::new(),
@@ -133,7 +129,6 @@ impl Record {
             if reports_stalls && known.daemon.is_some() && !world.host(host).brisk() {
                 self.may_complain_until = self.may_complain_until.max(now + STALL_MEMORY + RECOVERY);
             }
-            self.elections.extend((known.is_leader && !before.is_leader).then_some(now));
             if known.daemon.is_some() && now < known.started + START + long_timing(&self.layout.files[0]) {
                 momentary.hosts[host.index()] |= Trouble::STARTING;
                 lasting.hosts[host.index()] |= Trouble::STARTING;
@@ -236,7 +231,6 @@ impl KnownHost {
         self.daemon = there.runs().then_some(there.lives);
         self.power_losses = there.power_losses;
         self.orders = host::orders(world, host);
-        self.is_leader = there.cluster().is_some_and(Cluster::is_leader);
 
         let mut trouble = Trouble::empty();
         if self.daemon != before.daemon {

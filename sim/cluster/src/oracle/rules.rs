@@ -79,15 +79,17 @@ impl<'r> Case<'r> {
         let needs = Needs { layout: &record.layout, address };
         let actual =
             Timeline(record.periods.0.iter().map(|(at, faults)| (*at, needs.faults(faults))).collect());
+        let holders = holders(history, end);
+        let unit_failures = if needs.has_units() { &record.unit_failures[..] } else { &[] };
         Self {
             record,
             ideal: Ideal(&record.layout),
             needs,
-            assumed: policy::assumed(&actual, if needs.has_units() { &record.unit_failures } else { &[] }),
+            assumed: policy::assumed(&actual, unit_failures, &holders),
             actual,
             history,
             servers: spans(history.iter().map(|seen| (seen.at, seen.by)), end),
-            holders: holders(history, end),
+            holders,
             end,
         }
     }
