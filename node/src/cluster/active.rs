@@ -260,6 +260,7 @@ impl Active {
         if file.metrics != self.file.metrics {
             self.metrics.listen(file.metrics);
         }
+        self.net.configure_addresses(file.preferred_addresses.clone());
         let label = |one: &Address| Some((one.public.address, one.label.clone()?));
         self.net.label(file.addresses.iter().filter_map(label).collect());
         let served =

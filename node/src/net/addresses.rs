@@ -19,7 +19,7 @@ use standin_core::host::{AddressError, Placed};
 use super::conntrack;
 use super::kernel_state::{Kernel, Key, is_secondary};
 use super::link_scope::is_among;
-use super::netlink::{Change, Link, Netlink, address_message, flags, is_usable, local, set_options};
+use super::netlink::{Change, Link, Netlink, address_message, flags, is_usable, local};
 use super::packet_fence::FencedInterfaces;
 
 /// How often connection tracking is searched while translated connections use an address. A large table takes long.
@@ -39,7 +39,8 @@ pub(super) fn add(kernel: &mut Kernel, all: &[&Placed]) -> Vec<Result<(), Addres
         if options.keeps_secondaries {
             touched.insert(link.index);
         }
-        let mut message = address_message(link.index, placed, options);
+        let mut message = address_message(link.index, placed);
+        kernel.settings.apply(&mut message, options);
         message.attributes.extend(label_at(&kernel.labels, &link.name, placed.address));
         Ok(message)
     };
@@ -99,10 +100,14 @@ pub(super) fn restore_options(
     // Expiring addresses get their options with each renewal.
     for (&(index, address, bits, _), there) in here.flatten().filter(|_| !kernel.expiring) {
         let wanted = options(index, address, bits, false, &[]);
-        if !is_permanent_with(there, wanted) {
+        let differs = !is_permanent_with(there, kernel.settings.options(address, wanted));
+        if differs && !kernel.settings.are_new {
             tracing::warn!(%address, "another program changed the lifetime or flags of an address; restoring them");
+        }
+        // An earlier release may have left it without a metric.
+        if differs || kernel.settings.missing_metric(there).is_some() {
             let mut message = there.clone();
-            set_options(&mut message, wanted);
+            kernel.settings.apply(&mut message, wanted);
             changes.push(Change::renew(message));
         }
     }
@@ -128,6 +133,7 @@ pub(super) fn restore_options(
     if !still() {
         return;
     }
+    kernel.settings.are_new = false;
     // One kind of repair at a time: each outdates the state that the others have read.
     if let Some(Placed { address, .. }) = replaced.first() {
         tracing::warn!(%address, "{what}; adding it anew");
@@ -244,7 +250,7 @@ pub(super) fn renew(kernel: &mut Kernel, all: &BTreeSet<IpAddr>) -> Result<(), E
         kernel.state.addresses.iter().filter(|((index, address, ..), _)| is_among(all, *index, *address));
     let renewed = |((index, address, bits, _), message): (&Key, &AddressMessage)| {
         let mut message = message.clone();
-        set_options(&mut message, options(*index, *address, *bits, kernel.expiring, &own));
+        kernel.settings.apply(&mut message, options(*index, *address, *bits, kernel.expiring, &own));
         Change::renew(message)
     };
     let changes: Vec<_> = here.clone().map(renewed).collect();

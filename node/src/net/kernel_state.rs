@@ -19,6 +19,7 @@ use nix::libc;
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 
+use super::address_settings::AddressSettings;
 use super::link_layers::reported_blocked;
 use super::netlink::{
     ANSWER_BYTES, LINK_HEADER, Link, Message, Netlink, flags, local, messages, peer, read_address, subscribe,
@@ -76,6 +77,7 @@ pub(crate) struct Kernel {
     pub(super) fence: Option<Arc<FencedInterfaces>>,
     /// What tools are to call addresses.
     pub(super) labels: BTreeMap<IpAddr, String>,
+    pub(super) settings: AddressSettings,
     /// When translated connections last kept addresses from being reordered.
     pub(super) translation_seen: Option<std::time::Instant>,
     /// The host's own IPv4 addresses that have been the first of their subnet.
@@ -97,6 +99,7 @@ impl Kernel {
             expiring: false,
             fence: None,
             labels: BTreeMap::new(),
+            settings: AddressSettings::default(),
             translation_seen: None,
             former_primaries: BTreeSet::new(),
         })

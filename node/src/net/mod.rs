@@ -30,6 +30,7 @@ use crate::clock::Clock;
 use crate::os::mutex::lock;
 
 mod address_filter;
+mod address_settings;
 mod addresses;
 pub(crate) mod announcements;
 mod arp;
@@ -219,6 +220,11 @@ impl Net {
     /// name its label does not begin has none.
     pub fn label(&self, all: BTreeMap<IpAddr, String>) {
         self.shared.requests.send(Request::Label(all));
+    }
+
+    /// From now on IPv4 addresses get a metric, and these IPv6 addresses are not deprecated.
+    pub(crate) fn configure_addresses(&self, preferred: BTreeSet<IpAddr>) {
+        self.shared.requests.send(Request::Configure(preferred));
     }
 
     /// From now on attaches the packet fence to an interface before it adds an address there.

@@ -405,7 +405,7 @@ pub(super) fn is_usable(message: &AddressMessage) -> bool {
 }
 
 /// The message for an address to be put on.
-pub(super) fn address_message(index: u32, placed: &Placed, options: AddressOptions) -> AddressMessage {
+pub(super) fn address_message(index: u32, placed: &Placed) -> AddressMessage {
     let mut message = AddressMessage::default();
     message.header.index = index;
     message.header.prefix_len = placed.prefix;
@@ -421,7 +421,6 @@ pub(super) fn address_message(index: u32, placed: &Placed, options: AddressOptio
         }
         IpAddr::V6(_) => message.header.family = AddressFamily::Inet6,
     }
-    set_options(&mut message, options);
     message
 }
 

@@ -34,6 +34,8 @@ pub(super) enum Request {
     PutBehind(Arc<FencedInterfaces>),
     /// Gives addresses these labels from now on.
     Label(BTreeMap<IpAddr, String>),
+    /// Uses the settings of a cluster in which these IPv6 addresses are preferred.
+    Configure(BTreeSet<IpAddr>),
     /// Restores the options of these addresses, if the function says that this is still wanted then.
     RestoreOptions(Arc<[Placed]>, Arc<BTreeSet<IpAddr>>, Box<dyn Fn() -> bool + Send>),
 }
@@ -107,6 +109,7 @@ fn take_in(kernel: &Mutex<Kernel>, requests: impl Iterator<Item = Request>, wait
             Request::RestoreOptions(all, floating, still) => {
                 addresses::restore_options(&mut kernel.blocking_lock(), &all, &floating, &still);
             }
+            Request::Configure(preferred) => kernel.blocking_lock().settings.configure(preferred),
             Request::Label(all) => addresses::label(&mut kernel.blocking_lock(), all),
         }
     }

@@ -48,6 +48,7 @@ fn survives(it: &Cluster, [reconfigure, down, up]: [&str; 3]) {
     shell(bed, 0, down);
     it.served_by(&[1]);
     shows(|| standin(bed, 1, "status --nagios"), "eth1 has lost the host's own address");
+    shows(|| standin(bed, 1, "status"), "nmcli connection up");
     shell(bed, 0, up);
     wait_until_healthy(bed, &[0, 1]);
     wait_for_own_source(bed);
@@ -95,6 +96,37 @@ fn a_link_that_returns_without_the_default_route_is_the_last_resort() {
     shell(&it.bed, 0, &format!("ip route add default via {GATEWAY}"));
     wait_until_healthy(&it.bed, &[0, 1]);
     it.assert_no_split_brain();
+}
+
+#[test]
+fn addresses_get_their_metric_and_preference_with_each_fence() {
+    let Some(bed) = hosts("metric", 1) else { return };
+    shell(&bed, 0, "sysctl -qw net.ipv6.conf.all.disable_ipv6=0");
+    for fence in ["packets", "kernel"] {
+        let file = |deprecated: bool| {
+            format!(
+                "{}fence = '{fence}'\n[[address]]\naddress = '192.0.2.9/24'\ninterface = 'eth1'\nroutes = ['192.0.2.0/24 mtu 1400']\n\
+                 [[address]]\naddress = 'fd78::1/64'\ninterface = 'eth1'\ndeprecated = {deprecated}\n",
+                nodes_line(&[0])
+            )
+        };
+        write(&bed, &file(false));
+        // As a killed daemon of 0.6.0 leaves it.
+        shell(&bed, 0, "ip address add 192.0.2.9/24 dev eth1");
+        bed.start(0).unwrap();
+        shows(|| shell(&bed, 0, "ip route show proto kernel"), "src 192.0.2.9 metric 1");
+        shows(|| shell(&bed, 0, "ip route get 192.0.2.77"), "mtu 1400");
+        shows(|| shell(&bed, 0, "ip address show -deprecated"), "fd78::1/64");
+        let findings = shell(&bed, 0, &format!("{STANDIN} check /etc/ctdb/standin.toml 2>&1 || true"));
+        assert_eq!(findings.contains("`deprecated = false`"), fence == "kernel", "{findings}");
+        for (deprecated, filter) in [(true, "deprecated"), (false, "-deprecated")] {
+            write(&bed, &file(deprecated));
+            shell(&bed, 0, &format!("{STANDIN} reload; ip address change 192.0.2.9/24 dev eth1 metric 0"));
+            shows(|| shell(&bed, 0, &format!("ip address show {filter}")), "fd78::1/64");
+            shows(|| shell(&bed, 0, "ip address"), "192.0.2.9/24 metric 1");
+        }
+        bed.stop(0).unwrap();
+    }
 }
 
 /// Starts a system bus and a network manager on node 0. With `/sys` read-only, neither manager waits for udev.

@@ -67,6 +67,7 @@ pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -
         }
         section = section
             .optional("group", groups[one.unit].as_deref().map(quoted))
+            .optional("deprecated", one.first.is_preferred.then(|| "false".to_owned()))
             .optional("label", one.first.label.as_deref().map(quoted));
         // What belongs to an instance comes and goes with its first address.
         let keys = one.hosts.iter().map(|(node, instance)| (*node, &instance.name));

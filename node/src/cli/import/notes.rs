@@ -38,7 +38,7 @@ impl Kind {
             Self::Mistake => "Errors in the original, and how they were handled:",
             Self::Missing => "Not imported; what to do instead:",
             Self::Different => "Imported, with different behaviour:",
-            Self::Needless => "Omitted; no action needed:",
+            Self::Needless => "For information; no action needed:",
         }
     }
 }

@@ -8,6 +8,7 @@
 //! | a file in `standin.d` does not end in `.toml` | hidden files, and endings such as `~`, `.bak` and `.disabled` | `plan` |
 
 pub(super) mod health;
+mod network_manager;
 mod other_holders;
 mod peers;
 
@@ -206,6 +207,7 @@ fn on_this_host(
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
         findings.warnings.extend(file.network_warnings());
+        findings.warnings.extend(network_manager::warnings(file));
         findings.warnings.extend(subnet_warnings(file, &host, running));
         findings.checks = health::run(file, running, may_run);
         findings.warnings.extend(findings.checks.iter().flat_map(CheckResult::warnings));

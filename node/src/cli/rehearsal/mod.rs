@@ -339,6 +339,7 @@ fn with_fewest_interfaces(file: &ClusterFile) -> ClusterFile {
 #[expect(deprecated, reason = "every field is named")]
 fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     let ClusterFile {
+        preferred_addresses,
         key_file,
         accept_without_key,
         status_group,
@@ -377,6 +378,7 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     translated.omit_if(status_group.is_some(), "`status-group`");
     translated.omit_if(metrics.is_some(), "`metrics`");
     translated.omit_if(addresses.iter().any(|one| one.label.is_some()), "`label`");
+    translated.omit_if(!preferred_addresses.is_empty(), "`deprecated`");
     translated.omit_if(!recorder.is_default(), "`[recorder]`");
 }
 

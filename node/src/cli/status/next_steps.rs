@@ -18,7 +18,7 @@ pub(super) fn all(status: &Status) -> Vec<String> {
             steps.entry(step).or_default().push(place_of_step(status, node));
         }
         for interface in node.interfaces.iter().filter(|one| one.problem.is_some()) {
-            steps.entry(for_interface(&interface.name)).or_default().push(node);
+            steps.entry(for_interface(&interface.name, Some(node))).or_default().push(node);
         }
     }
     let sentence = |(step, mut nodes): (String, Vec<&NodeStatus>)| {
@@ -41,9 +41,11 @@ pub(super) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String> {
 
 /// The step for a warning whose text has none.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the text of a warning includes its remedy")]
-pub(super) fn for_warning(warning: &Warning) -> Option<String> {
+pub(super) fn for_warning(status: &Status, warning: &Warning) -> Option<String> {
     match warning {
-        Warning::InterfaceUnreachable { interface, .. } => Some(for_interface(interface)),
+        Warning::InterfaceUnreachable { node, interface, .. } => {
+            Some(for_interface(interface, status.node(node.number)))
+        }
         Warning::CheckDown { .. } => Some(REPAIR_CHECK.into()),
         Warning::Unavailable { .. } => Some("repair the service there, or drain that node".into()),
         _ => None,
@@ -60,7 +62,15 @@ fn place_of_step<'a>(status: &'a Status, node: &'a NodeStatus) -> &'a NodeStatus
     if is_odd_one { status.node(status.this_node).unwrap_or(node) } else { node }
 }
 
-fn for_interface(name: &str) -> String {
+fn for_interface(name: &str, node: Option<&NodeStatus>) -> String {
+    if node
+        .is_some_and(|node| node.interfaces.iter().any(|one| one.name == name && one.has_lost_own_address()))
+    {
+        return format!(
+            "restore the host's own address on {name}. With NetworkManager, run `nmcli connection up NAME`, and see \
+             \"Network managers\" in docs/guides/network.md"
+        );
+    }
     format!("check the configuration of {name}, its switch port and its VLAN")
 }
 

@@ -98,7 +98,7 @@ fn findings(now: &Status, advice: &[String]) -> Vec<Finding> {
             Warning::NotReloaded { .. } if now.reload_expected => ("Note", Colour::Cyan, format!("{text}.")),
             _ => ("Problem", Colour::Red, format!("{text}.")),
         });
-        all.extend(next_steps::for_warning(warning).as_deref().map(next_step));
+        all.extend(next_steps::for_warning(now, warning).as_deref().map(next_step));
     }
     let risks =
         now.typed_risks().into_iter().map(|risk| ((), node_of_risk(&risk), describe_risk(now, &risk)));

@@ -30,7 +30,7 @@ pub(super) mod servers;
 pub(crate) mod sources;
 pub(super) mod timing;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
@@ -119,6 +119,8 @@ pub struct ClusterFile {
     pub claim_options: machine::ClaimOptions,
     /// The options of `[recorder]`.
     pub recorder: RecorderOptions,
+    /// The IPv6 addresses with `deprecated = false`.
+    pub preferred_addresses: BTreeSet<IpAddr>,
 }
 
 /// An address that the cluster serves.
@@ -344,6 +346,14 @@ impl ClusterFile {
         // With beacons, only the running daemons can tell.
         warnings.extend(self.pair_warning().filter(|_| self.no_beacons));
         warnings.extend(self.floating_target_warnings());
+        if let Some(addresses) = machine::summarise(self.preferred_addresses.iter().copied())
+            && self.fence == Some(Fence::Kernel)
+        {
+            warnings.push(format!(
+                "`deprecated = false` does not help {addresses}: with `fence = \"kernel\"` a router would advertise a lifetime \
+                 of one second (give dnsmasq or radvd an explicit prefix, or use the default fence)"
+            ));
+        }
         if self.key_file.is_some() && self.accept_without_key {
             warnings.push(
                 "`accept-without-key`: nodes without the key are accepted too (remove this option once all nodes \

@@ -7,6 +7,7 @@ mod events;
 mod faults;
 mod flow;
 mod layouts;
+mod managers;
 mod site;
 mod upgrades;
 

@@ -52,6 +52,13 @@ impl Site {
 
     /// The same with another daemon, and in namespaces of this name.
     pub(super) fn start_with(layout: &'static Layout, name: &str, daemon: &Program) -> Self {
+        let site = Self::create(layout, name, daemon);
+        site.nodes().for_each(|node| site.bed.start(node).unwrap());
+        site
+    }
+
+    /// Creates the hosts, and starts no daemon.
+    pub(super) fn create(layout: &'static Layout, name: &str, daemon: &Program) -> Self {
         let hosts = layout.nodes.len() + usize::from(layout.masquerades);
         let options = Options { public: 1, ..Options::new(hosts, daemon) };
         let bed = Testbed::without_ctdb(&unique(name), &options).unwrap();
@@ -70,7 +77,6 @@ impl Site {
         if layout.masquerades {
             site.on(hosts - 1, "ip address flush dev eth1; ip route add default via 10.77.0.100");
         }
-        site.nodes().for_each(|node| site.bed.start(node).unwrap());
         site
     }
 

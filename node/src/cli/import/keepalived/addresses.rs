@@ -15,24 +15,43 @@ pub(in super::super) struct Address {
     pub(in super::super) bits: u8,
     pub(in super::super) interface: String,
     pub(in super::super) label: Option<String>,
+    /// It is an IPv6 address that keepalived does not deprecate.
+    pub(in super::super) is_preferred: bool,
 }
 
 /// Reads an address; none if keepalived leaves it out.
 pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> Option<Address> {
     let (address, bits) = values::address(line, line.keyword(), notes)?;
-    let mut read = Address { place: line.place, address, bits, interface: interface.to_owned(), label: None };
+    let is_preferred = address.is_ipv6() && bits < 128;
+    let mut read = Address {
+        place: line.place,
+        address,
+        bits,
+        interface: interface.to_owned(),
+        label: None,
+        is_preferred,
+    };
     let mut words = line.words[1..].iter();
     while let Some(word) = words.next() {
         match word.as_str() {
             "dev" => read.interface = words.next().cloned().unwrap_or_default(),
             "label" => read.label = words.next().cloned(),
-            "brd" | "broadcast" | "preferred_lft" => {
+            "preferred_lft" => {
                 let value = words.next().map_or("", String::as_str);
-                if value != "forever" {
-                    let what =
-                        format!("`{word}` is omitted: if needed, set it in `address-up` with `ip address`");
-                    notes.add(Kind::Missing, line.place, what);
+                read.is_preferred = address.is_ipv6() && value != "0";
+                if read.is_preferred && value != "forever" {
+                    notes.add(
+                        Kind::Different,
+                        line.place,
+                        "`preferred_lft`: the address stays preferred, without a time limit",
+                    );
                 }
+            }
+            "brd" | "broadcast" => {
+                words.next();
+                let what =
+                    format!("`{word}` is omitted: if needed, set it in `address-up` with `ip address`");
+                notes.add(Kind::Missing, line.place, what);
             }
             "-nodad" | "nodad" => {}
             "use_vmac" => notes.add(Kind::Different, line.place, VIRTUAL_MAC),
@@ -59,6 +78,11 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
                 notes.mistake(line.place, what);
             }
         }
+    }
+    if read.is_preferred {
+        let what = "`deprecated = false` keeps this address preferred, as keepalived does: it can be the source of the host's own \
+                    connections, which a move breaks";
+        notes.add(Kind::Needless, line.place, what);
     }
     Some(read)
 }

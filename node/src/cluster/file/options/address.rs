@@ -109,6 +109,21 @@ pub(super) const ADDRESS: &[Spec] = &[
             "is killed, or is frozen until the address is lost. The next holder does not wait for it.",
         ])
         .read(|value, parsed| super::commands::own_hook(value, parsed, false)),
+    Spec::new("deprecated")
+        .takes("true or false")
+        .default("true")
+        .says(&[
+            "Whether an IPv6 address has a preferred lifetime of 0. With false, a router can advertise its prefix, but it can",
+            "become the source of the host's own connections, which each move then breaks. IPv4 addresses ignore it.",
+        ])
+        .read(|value, parsed| {
+            let address = parsed.address().public.address;
+            // IPv4 has no such state, so a list of both families may share the option.
+            if !value.yes_no()? && address.is_ipv6() {
+                parsed.file.preferred_addresses.insert(address);
+            }
+            Ok(())
+        }),
     Spec::new("label")
         .takes("at most 15 characters, starting with the interface name")
         .unset("none", "\"eth0:web\"")
