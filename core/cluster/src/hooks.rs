@@ -170,14 +170,17 @@ impl Hooks {
         }
     }
 
-    /// Forgets all failures, and runs `address-up` for the `held` addresses if it has changed or had failed.
+    /// Runs `address-up` for the `held` addresses if it has changed or had failed, and forgets the failures of changed hooks.
+    /// With `forgets_all`, as after an operator's reload, it forgets the others too.
     pub(super) fn reloaded<'a>(
         &mut self,
         cx: &mut Context<'_>,
         [before, config]: [&HookConfig; 2],
         held: impl Iterator<Item = (&'a Placed, Option<Serial>)>,
+        forgets_all: bool,
     ) {
-        let failed = core::mem::take(&mut self.failed);
+        let failed = self.failed.clone();
+        self.failed.retain(|one| !forgets_all && command_of(before, one) == command_of(config, one));
         let failed: BTreeSet<_> = failed.iter().map(|one| (one.address, one.hook.as_str())).collect();
         for (place, serial) in held {
             let [old, new] = [before, config].map(|config| up_commands(config, place.address));
@@ -409,6 +412,21 @@ impl Hooks {
             self.await_next(cx.now, config.timeout);
         }
     }
+}
+
+fn command_of<'a>(config: &'a HookConfig, failed: &FailedHook) -> Option<&'a String> {
+    let own = |hooks: &'a BTreeMap<IpAddr, String>| hooks.get(&failed.address?);
+    let all = [
+        ("start", config.start.as_ref()),
+        ("fit", config.fit.as_ref()),
+        ("unfit", config.unfit.as_ref()),
+        ("node-lost", config.node_lost.as_ref()),
+        (UP[0], config.address_up.as_ref()),
+        (UP[1], own(&config.own_up)),
+        (DOWN[0], config.address_down.as_ref()),
+        (DOWN[1], own(&config.own_down)),
+    ];
+    all.into_iter().find(|(name, _)| *name == failed.hook)?.1
 }
 
 fn up_commands(config: &HookConfig, address: IpAddr) -> [Option<&String>; 2] {

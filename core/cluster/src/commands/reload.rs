@@ -86,9 +86,9 @@ impl Commands {
         self.request_reload(cx, Some(id), force);
     }
 
-    /// Whether the reload in flight is not one of `standin apply`, which reloads all hosts for any change.
-    pub(crate) fn is_reload_by_hand(&self) -> bool {
-        self.reloads.loading.as_ref().is_some_and(|loading| !loading.is_edited)
+    /// Whether `standin apply` has asked for the running reload, and not an operator.
+    pub(crate) fn is_reload_of_edit(&self) -> bool {
+        self.reloads.loading.as_ref().is_some_and(|loading| loading.is_edited)
     }
 
     /// Starts the new and changed checks of a valid file.

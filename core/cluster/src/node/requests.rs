@@ -293,7 +293,7 @@ impl Node {
                 if !host.is_edited && *config == self.settings.config {
                     self.addresses.accept_losses();
                 }
-                if self.commands.is_reload_by_hand() {
+                if !self.commands.is_reload_of_edit() {
                     self.addresses.forget_failed_starts();
                 }
                 self.assignment.reloading(&config);
@@ -339,8 +339,13 @@ impl Node {
         let (local, serials) = (self.addresses.local(), self.addresses.serials());
         let held = local.held().filter(|place| local.configured(place.address).is_some());
         let held = held.map(|place| (place, serials.current(place.address)));
-        self.hooks.reloaded(cx, [&before.hooks, &self.settings.config.hooks], held);
-        self.changes.record(self.host.set_failed_hook(None));
+        // `standin apply` reloads hosts that nobody has looked at.
+        let forgets_all = !self.commands.is_reload_of_edit();
+        self.hooks.reloaded(cx, [&before.hooks, &self.settings.config.hooks], held, forgets_all);
+        if forgets_all || before.hooks.own_down != self.settings.config.hooks.own_down {
+            self.changes.record(self.host.set_failed_hook(None));
+        }
+        self.changes.record(Changed::STATE.when(!forgets_all));
     }
 
     /// Completes the active configuration.
