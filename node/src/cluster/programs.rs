@@ -73,6 +73,24 @@ fn named_paths(command: &ProgramProbe, directory: &Path) -> Vec<(String, bool)> 
     paths
 }
 
+/// The words of a shell's text that begin with a directory, without quotes around them.
+fn words_below<'a>(text: &'a str, directory: &Path) -> Vec<&'a str> {
+    let word = |(start, _): (usize, &str)| {
+        let (before, rest) = text.split_at(start);
+        let mut quote = before.chars().next_back().filter(|letter| ['\'', '"'].contains(letter));
+        let mut is_escaped = false;
+        let end = rest.find(|letter: char| {
+            if std::mem::replace(&mut is_escaped, letter == '\\') {
+                return false;
+            }
+            quote.take_if(|quote| *quote == letter);
+            quote.is_none() && (letter.is_whitespace() || "|&;()<>`".contains(letter))
+        });
+        (!before.ends_with(is_plain)).then(|| rest[..end.unwrap_or(rest.len())].trim_end_matches(['\'', '"']))
+    };
+    text.match_indices(&format!("{}/", directory.display())).filter_map(word).collect()
+}
+
 /// The paths below a directory that a check's command names.
 pub(crate) fn paths_of_probe(probe: &Probe, directory: &Path) -> Vec<String> {
     let paths = of_probe(probe).map(|command| named_paths(&command, directory)).unwrap_or_default();
@@ -86,6 +104,30 @@ fn launches(word: &str) -> bool {
 impl ClusterFile {
     /// The paths below a directory that checks, hooks and claims name. Each comes with whether one certainly runs it.
     pub(crate) fn named_paths(&self, directory: &Path) -> BTreeMap<String, bool> {
+        let mut paths = BTreeMap::new();
+        for (path, is_run) in self.all_commands().iter().flat_map(|command| named_paths(command, directory)) {
+            *paths.entry(path).or_default() |= is_run;
+        }
+        paths
+    }
+
+    /// The paths below a directory that only a shell could resolve, as they are written. `exists` tests what was parsed instead.
+    pub(crate) fn unresolved_paths(
+        &self,
+        directory: &Path,
+        exists: impl Fn(&str) -> bool,
+    ) -> BTreeSet<String> {
+        let commands = self.all_commands();
+        let texts =
+            commands.iter().flat_map(|it| it.words.iter().filter(|word| it.shell || !word.starts_with('/')));
+        let words = texts.flat_map(|text| words_below(text, directory));
+        let is_cut = |word: &&str| {
+            word.split_once(|letter| !is_plain(letter)).is_some_and(|(parsed, _)| !exists(parsed))
+        };
+        words.filter(is_cut).map(String::from).collect()
+    }
+
+    fn all_commands(&self) -> Vec<ProgramProbe> {
         let Commands { address_up, address_down, start, unfit, fit, node_lost, own_up, own_down, .. } =
             &self.commands;
         let general = [address_up, address_down, start, unfit, fit, node_lost].into_iter().flatten();
@@ -95,11 +137,7 @@ impl ClusterFile {
         let mut commands: Vec<_> = hooks.into_iter().map(|hook| of_shell(hook.clone())).collect();
         commands.extend(checks.filter_map(|check| of_probe(&check.probe)));
         commands.extend(self.claims.values().cloned());
-        let mut paths = BTreeMap::new();
-        for (path, is_run) in commands.iter().flat_map(|command| named_paths(command, directory)) {
-            *paths.entry(path).or_default() |= is_run;
-        }
-        paths
+        commands
     }
 
     /// The hooks that cannot run on this host. A witness runs only those that concern no address. Blocks.
@@ -164,6 +202,18 @@ pub(super) fn shell_accepts(arguments: &[&str]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_path_is_found_as_it_is_written() {
+        for (text, expected) in [
+            ("'/etc/standin/start app.sh' now", &["/etc/standin/start app.sh"][..]),
+            ("/etc/standin/a@b;/etc/standin/$X.sh|cat", &["/etc/standin/a@b", "/etc/standin/$X.sh"]),
+            (r"/etc/standin/ä\ b c", &[r"/etc/standin/ä\ b"]),
+            ("sh -c 'test -e /etc/standin/off' /srv/etc/standin/a:b", &["/etc/standin/off"]),
+        ] {
+            assert_eq!(words_below(text, Path::new("/etc/standin")), expected);
+        }
+    }
 
     #[test]
     fn a_command_names_the_scripts_that_it_runs_and_other_files() {

@@ -1,12 +1,14 @@
 //! Which bytes, modes and scripts each host gets. Pure.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::extras::{Access, Extras, TOP, for_host};
+use super::extras::{Access, Extras, NOTIFY_SETTINGS, TOP, for_host};
 use super::files::Files;
-use super::protocol::{Record, Script, Scripts};
+use super::protocol::{Record, Request, Script, Scripts};
 use super::survey::Survey;
+use super::versions::{History, compare};
 
 /// A difference between a host and the wanted files that their text does not show.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +35,10 @@ pub(super) enum Difference {
         name: String,
         theirs: Option<Vec<u8>>,
         ours: Vec<u8>,
+    },
+    /// This host has an earlier version of it.
+    LaterScript {
+        name: String,
     },
     /// This host has it as a link, or it is too large.
     UncopiedScript {
@@ -65,15 +71,17 @@ pub(super) struct Copies {
     pub(super) is_private: bool,
     pub(super) differences: BTreeMap<Difference, Vec<IpAddr>>,
     /// The scripts that a host has already, and has yet to record.
-    pub(super) unrecorded: BTreeMap<IpAddr, Vec<String>>,
+    pub(super) unrecorded: Vec<(IpAddr, Request)>,
 }
 
 impl Copies {
-    /// `scripts` has those of each host that takes part in them. The local ones are the wanted ones.
+    /// `scripts` has those of each host that takes part in them. The local ones are the wanted ones. The operator has asked that
+    /// those in `forced` replace unrelated versions too.
     pub(super) fn new(
         (files, wanted): (&Files, &Extras),
         survey: &Survey,
         scripts: &BTreeMap<IpAddr, Scripts>,
+        forced: &[String],
     ) -> Self {
         let mut copies = Self { is_private: wanted.is_private(), ..Self::default() };
         for (node, host) in &survey.hosts {
@@ -96,7 +104,7 @@ impl Copies {
         }
         if let Some(own) = scripts.get(&survey.local) {
             for (name, script) in &own.found {
-                copies.add_script((name, script), wanted, survey, scripts);
+                copies.add_script((name, script), wanted, survey, scripts, forced.contains(name));
             }
         }
         copies
@@ -106,6 +114,30 @@ impl Copies {
     pub(super) fn outdated(&self) -> BTreeSet<IpAddr> {
         let corrected = self.differences.iter().filter(|(difference, _)| difference.is_corrected());
         corrected.flat_map(|(_, nodes)| nodes).copied().collect()
+    }
+
+    /// The scripts that will still differ afterwards, each with those hosts.
+    pub(super) fn kept(&self) -> BTreeMap<&String, Vec<IpAddr>> {
+        let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (difference, nodes) in &self.differences {
+            if let Difference::KeptScript { name, .. }
+            | Difference::LaterScript { name }
+            | Difference::UncopiedScript { name } = difference
+            {
+                all.entry(name).or_default().extend(nodes);
+            }
+        }
+        all
+    }
+
+    /// Has a host that has the wanted bytes record their history, unless it has.
+    fn record(&mut self, node: IpAddr, name: &str, script: &Script, history: &History) {
+        let is_recorded = script.record == Record::Unchanged;
+        if script.history.is_empty() {
+            self.unrecorded.extend((!is_recorded).then(|| (node, Request::RecordScripts(vec![name.into()]))));
+        } else if !is_recorded || script.history != *history {
+            self.unrecorded.push((node, Request::RecordHistories([(name.into(), history.clone())].into())));
+        }
     }
 
     fn note(&mut self, node: IpAddr, difference: Difference) {
@@ -138,6 +170,7 @@ impl Copies {
         wanted: &Extras,
         survey: &Survey,
         scripts: &BTreeMap<IpAddr, Scripts>,
+        is_forced: bool,
     ) {
         let local = survey.local;
         let top = |extras: &Extras| extras.access.get(TOP).map(|access| (TOP.to_owned(), access.clone()));
@@ -145,9 +178,17 @@ impl Copies {
         let mut access = scripts[&local].access.clone();
         access.retain(|path, _| std::path::Path::new(name).starts_with(path));
         access.extend(top(wanted));
+        // Another host with the same bytes may know more, for example that they are a revert.
+        let identical =
+            scripts.values().filter_map(|host| host.found.get(name)).filter(|it| it.bytes == own.bytes);
+        let history = identical.chain([own]).map(Script::versions).max_by_key(Vec::len).unwrap_or_default();
         let mut is_shared = false;
         for (node, host) in scripts.iter().filter(|(node, _)| **node != local) {
             let theirs = host.found.get(name);
+            if name == NOTIFY_SETTINGS && (theirs.is_some() || survey.hosts[node].has_notify_settings) {
+                continue;
+            }
+            let order = theirs.and_then(|theirs| compare(&theirs.versions(), &history));
             let name = name.clone();
             let Some(ours) = own.bytes.clone() else {
                 if theirs.is_none() {
@@ -158,10 +199,11 @@ impl Copies {
             let difference = match theirs {
                 None => Some(Difference::NewScript { name: name.clone() }),
                 Some(theirs) if theirs.bytes == own.bytes => None,
-                // A script that has never been shared may be this host's own variant.
-                Some(Script { bytes: Some(before), record: Record::Unchanged })
-                    if own.record != Record::None =>
-                {
+                Some(_) if order == Some(Ordering::Greater) => {
+                    self.note(*node, Difference::LaterScript { name });
+                    continue;
+                }
+                Some(Script { bytes: Some(before), .. }) if order == Some(Ordering::Less) || is_forced => {
                     Some(Difference::ReplacedScript {
                         name: name.clone(),
                         before: before.clone(),
@@ -187,14 +229,15 @@ impl Copies {
             let extras = self.extras.entry(*node).or_default();
             extras.access.extend(access);
             if let Some(difference) = difference {
+                extras.histories.insert(name.clone(), history.clone());
                 extras.scripts.insert(name, ours);
                 self.note(*node, difference);
-            } else if theirs.is_some_and(|theirs| theirs.record != Record::Unchanged) {
-                self.unrecorded.entry(*node).or_default().push(name);
+            } else if let Some(theirs) = theirs {
+                self.record(*node, &name, theirs, &history);
             }
         }
-        if is_shared && own.record != Record::Unchanged {
-            self.unrecorded.entry(local).or_default().push(name.clone());
+        if is_shared {
+            self.record(local, name, own, &history);
         }
     }
 }
@@ -202,32 +245,31 @@ impl Copies {
 #[cfg(test)]
 mod tests {
     use super::super::protocol::HostState;
+    use super::super::versions::hash;
     use super::*;
 
     const NAME: &str = "/etc/standin/check";
 
-    /// What the second host gets, and which hosts record the script as they have it.
-    fn decide(own: Record, theirs: Option<(&str, Record)>) -> (bool, Vec<u8>) {
+    /// A script with a version for each letter.
+    fn script(letters: &str, record: Record) -> Script {
+        let history = letters.bytes().map(|letter| hash(&[letter])).collect();
+        Script { bytes: letters.bytes().last().map(|letter| vec![letter]), record, history }
+    }
+
+    /// Whether the second host gets the first one's script, and whether it keeps another.
+    fn decide(own: Script, theirs: Option<Script>, forced: &[String]) -> (bool, bool) {
         let nodes = [1, 2].map(|number| IpAddr::from([10, 0, 0, number]));
         let host = HostState { extras: Some(Extras::default()), ..HostState::default() };
         let survey = Survey { local: nodes[0], hosts: nodes.map(|node| (node, host.clone())).into() };
-        let scripts = |script: Option<(&str, Record)>| {
-            let found =
-                script.map(|(text, record)| (NAME.into(), Script { bytes: Some(text.into()), record }));
-            Scripts { found: found.into_iter().collect(), access: BTreeMap::new() }
+        let scripts = |script: Option<Script>| Scripts {
+            found: script.into_iter().map(|script| (NAME.into(), script)).collect(),
+            access: BTreeMap::new(),
         };
-        let all = [(nodes[0], scripts(Some(("new", own)))), (nodes[1], scripts(theirs))].into();
-        let copies = Copies::new((&Files::default(), &Extras::default()), &survey, &all);
+        let all = [(nodes[0], scripts(Some(own))), (nodes[1], scripts(theirs))].into();
+        let copies = Copies::new((&Files::default(), &Extras::default()), &survey, &all, forced);
         let is_written = copies.extras[&nodes[1]].scripts.contains_key(NAME);
         assert_eq!(copies.outdated().contains(&nodes[1]), is_written);
-        (
-            is_written,
-            (1..)
-                .zip(nodes)
-                .filter(|(_, node)| copies.unrecorded.contains_key(node))
-                .map(|(at, _)| at)
-                .collect(),
-        )
+        (is_written, !copies.kept().is_empty())
     }
 
     #[test]
@@ -236,12 +278,16 @@ mod tests {
         let host = HostState { extras: Some(Extras::default()), ..HostState::default() };
         let survey = Survey { local: nodes[0], hosts: nodes.map(|node| (node, host.clone())).into() };
         let scripts = |mode| Scripts {
-            found: [(NAME.into(), Script { bytes: Some(Vec::new()), record: Record::Unchanged })].into(),
+            found: [(
+                NAME.into(),
+                Script { bytes: Some(Vec::new()), record: Record::Unchanged, history: Vec::new() },
+            )]
+            .into(),
             access: [(NAME.into(), Access::with_mode(mode))].into(),
         };
         for (own, theirs, expected) in [(0o644, 0o755, 0o755), (0o700, 0o755, 0o755), (0o755, 0o644, 0o755)] {
             let all = [(nodes[0], scripts(own)), (nodes[1], scripts(theirs))].into();
-            let copies = Copies::new((&Files::default(), &Extras::default()), &survey, &all);
+            let copies = Copies::new((&Files::default(), &Extras::default()), &survey, &all, &[]);
             assert_eq!(
                 copies.extras[&nodes[1]].access[NAME].narrowed(theirs),
                 expected,
@@ -261,23 +307,39 @@ mod tests {
         let survey =
             Survey { local: nodes[0], hosts: [(nodes[0], host(0o700)), (nodes[1], host(0o755))].into() };
         let own = Scripts {
-            found: [(NAME.into(), Script { bytes: Some(Vec::new()), record: Record::None })].into(),
+            found: [(
+                NAME.into(),
+                Script { bytes: Some(Vec::new()), record: Record::None, history: Vec::new() },
+            )]
+            .into(),
             access: [(NAME.into(), Access::with_mode(0o755))].into(),
         };
         let none = Scripts { found: BTreeMap::new(), access: BTreeMap::new() };
         let all = [(nodes[0], own), (nodes[1], none)].into();
-        let copies = Copies::new((&Files::default(), &extras(0o700)), &survey, &all);
+        let copies = Copies::new((&Files::default(), &extras(0o700)), &survey, &all, &[]);
         assert_eq!(copies.extras[&nodes[1]].access, [(NAME.into(), Access::with_mode(0o700))].into());
     }
 
     #[test]
-    fn only_a_recorded_copy_of_a_shared_script_is_replaced() {
-        assert_eq!(decide(Record::None, None), (true, vec![1]));
-        assert_eq!(decide(Record::None, Some(("new", Record::None))), (false, vec![1, 2]));
-        assert_eq!(decide(Record::Unchanged, Some(("new", Record::Unchanged))), (false, vec![]));
-        assert_eq!(decide(Record::Edited, Some(("old", Record::Unchanged))), (true, vec![1]));
-        assert_eq!(decide(Record::Edited, Some(("theirs", Record::Edited))), (false, vec![]));
-        assert_eq!(decide(Record::Edited, Some(("theirs", Record::None))), (false, vec![]));
-        assert_eq!(decide(Record::None, Some(("shared by others", Record::Unchanged))), (false, vec![]));
+    fn only_an_earlier_version_is_replaced_unless_the_operator_asks() {
+        let of_0_6_0 = |record| Script { history: Vec::new(), ..script("a", record) };
+        for (theirs, is_replaced, can_be_forced) in [
+            (None, true, true),
+            (Some(script("a", Record::Unchanged)), true, true),
+            (Some(script("a", Record::None)), true, true),
+            (Some(script("ac", Record::Edited)), false, true),
+            (Some(script("c", Record::None)), false, true),
+            (Some(script("aba", Record::Edited)), false, false),
+            (Some(of_0_6_0(Record::Unchanged)), true, true),
+            (Some(of_0_6_0(Record::Edited)), false, true),
+        ] {
+            let own = script("ab", Record::Unchanged);
+            assert_eq!(decide(own.clone(), theirs.clone(), &[]), (is_replaced, !is_replaced));
+            assert_eq!(decide(own, theirs, &[NAME.into()]), (can_be_forced, !can_be_forced));
+        }
+        assert_eq!(
+            decide(script("ab", Record::Edited), Some(script("b", Record::None)), &[]),
+            (false, false)
+        );
     }
 }

@@ -6,45 +6,76 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
+use serde::de::DeserializeOwned;
+
+use super::protocol::HostState;
 use super::session::parse_destination;
 use crate::runtime::jobs::files::read_json;
 
 /// A name that no entry is meant for.
 const UNKNOWN_HOST: &str = "standin.invalid";
 
-/// The destinations that flags have given. They belong to the user, since a colleague logs in under another name.
-pub(super) struct Remembered(BTreeMap<IpAddr, String>);
+/// The destinations of each cluster. 0.6.0 has one list for all clusters, in another file.
+const LOGINS: &str = "logins.json";
+const OF_0_6_0: &str = "destinations.json";
 
-fn file() -> Option<PathBuf> {
+pub(super) type Destinations = BTreeMap<IpAddr, String>;
+
+/// The destinations that have worked for one cluster. They belong to the user, since a colleague logs in under another name.
+pub(super) struct Remembered {
+    /// The cluster's key in the file.
+    cluster: String,
+    /// Its key until it has been founded.
+    unfounded: String,
+}
+
+fn file(name: &str) -> Option<PathBuf> {
     let given = env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
     let directory = given.or_else(|| Some(env::home_dir()?.join(".local/state")))?;
-    Some(directory.join("standin/destinations.json"))
+    Some(directory.join("standin").join(name))
+}
+
+fn read<T: DeserializeOwned + Default>(name: &str) -> T {
+    file(name).and_then(|path| read_json(&path).ok()).unwrap_or_default()
 }
 
 impl Remembered {
-    pub(super) fn read() -> Self {
-        let mut all: BTreeMap<IpAddr, String> =
-            file().and_then(|path| read_json(&path).ok()).unwrap_or_default();
-        all.retain(|_, destination| parse_destination(destination).is_ok());
-        Self(all)
+    /// Those of this host's cluster.
+    pub(super) fn of(local: &HostState) -> Self {
+        let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        let unfounded = format!("{}:{}", host.trim(), local.config_file.display());
+        Self {
+            cluster: local.founded().map_or_else(|| unfounded.clone(), |time| time.to_string()),
+            unfounded,
+        }
     }
 
     pub(super) fn get(&self, node: IpAddr) -> Option<String> {
-        self.0.get(&node).cloned()
+        let all: BTreeMap<String, Destinations> = read(LOGINS);
+        let own =
+            [&self.cluster, &self.unfounded].into_iter().find_map(|key| all.get(key)?.get(&node).cloned());
+        let found = own.or_else(|| read::<Destinations>(OF_0_6_0).remove(&node));
+        found.filter(|destination| parse_destination(destination).is_ok())
     }
 
-    /// Remembers a destination, or forgets one. Without a writable home, the flag is needed each time.
-    pub(super) fn set(&mut self, node: IpAddr, destination: Option<&str>) {
-        if self.get(node).as_deref() == destination {
-            return;
+    /// Without a writable home, the flags are needed each time.
+    pub(super) fn store(&self, used: &Destinations) {
+        let before: BTreeMap<String, Destinations> = read(LOGINS);
+        let mut all = before.clone();
+        let mut own = all.remove(&self.unfounded).unwrap_or_default();
+        own.extend(all.remove(&self.cluster).unwrap_or_default());
+        own.extend(used.clone());
+        // A node's own address needs an entry only to override one of 0.6.0.
+        let earlier: Destinations = read(OF_0_6_0);
+        own.retain(|node, destination| *destination != node.to_string() || earlier.contains_key(node));
+        if !own.is_empty() {
+            all.insert(self.cluster.clone(), own);
         }
-        match destination {
-            Some(destination) => self.0.insert(node, destination.into()),
-            None => self.0.remove(&node),
-        };
-        if let Some(path) = file() {
+        if let Some(path) = file(LOGINS)
+            && all != before
+        {
             let _ = fs::create_dir_all(path.with_file_name(""));
-            let _ = fs::write(path, format!("{:#}\n", serde_json::json!(self.0)));
+            let _ = fs::write(path, format!("{:#}\n", serde_json::json!(all)));
         }
     }
 }

@@ -37,11 +37,14 @@ enum Stop {
     Failed(String),
 }
 
-/// All hosts have all files: records the scripts that they share, and removes what was needed only until now.
-pub(super) fn finish(copies: &Copies, hosts: &mut Hosts, has_changed_key: bool) -> Result<(), String> {
-    for (node, paths) in &copies.unrecorded {
-        hosts.ask::<()>(*node, &Request::RecordScripts(paths.clone()))?;
-    }
+/// Records the scripts that hosts have already. That comes before any copy, so that an edit after an interruption continues the
+/// history that has travelled.
+pub(super) fn record_scripts(copies: &Copies, hosts: &mut Hosts) -> Result<(), String> {
+    copies.unrecorded.iter().try_for_each(|(node, request)| hosts.ask(*node, request))
+}
+
+/// All hosts have all files: removes what was needed only until now.
+pub(super) fn finish(hosts: &mut Hosts, has_changed_key: bool) -> Result<(), String> {
     let current = hosts.survey.hosts.iter().filter(|(_, host)| host.extras.is_some());
     for node in Vec::from_iter(current.map(|(node, _)| *node)) {
         hosts.ask::<()>(node, &Request::Finish { has_changed_key })?;
@@ -56,7 +59,8 @@ impl Execution<'_> {
         let store =
             |hosts: &mut Hosts, unfinished| hosts.session(local).ask::<()>(&Request::Store(unfinished));
         let earlier = self.hosts.survey.own().unfinished.clone();
-        store(self.hosts, Some(self.plan.unfinished.clone()))
+        record_scripts(self.copies, self.hosts)
+            .and_then(|()| store(self.hosts, Some(self.plan.unfinished.clone())))
             .map_err(|why| Failure::refused(format!("{why}\nNothing was changed.")))?;
         catch_interruptions();
         for (done, step) in steps.iter().enumerate() {
@@ -82,7 +86,7 @@ impl Execution<'_> {
             )));
         }
         let has_changed_key = self.plan.changes_key || self.plan.unfinished.new_key.is_some();
-        finish(self.copies, self.hosts, has_changed_key).map_err(|why| {
+        finish(self.hosts, has_changed_key).map_err(|why| {
             Failure::refused(format!("{why}\nAll steps are done. Run the same command again to finish."))
         })
     }

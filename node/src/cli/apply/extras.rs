@@ -12,11 +12,15 @@ use nix::unistd::{Group, User};
 use serde::{Deserialize, Serialize};
 
 use super::files::{Files, MAIN, text_of};
+use super::versions::History;
 use crate::os::instance;
 use crate::runtime::jobs::files::read_now;
 
 /// The name of the configuration's directory.
 pub(super) const TOP: &str = ".";
+
+/// The settings of the packaged script `notify`. They may hold a secret, and may differ between hosts.
+pub(super) const NOTIFY_SETTINGS: &str = "/etc/standin/notify.conf";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Extras {
@@ -26,6 +30,9 @@ pub(super) struct Extras {
     pub(super) access: BTreeMap<String, Access>,
     /// The scripts to be written.
     pub(super) scripts: BTreeMap<String, Vec<u8>>,
+    /// Their histories. 0.6.0 neither sends nor stores them.
+    #[serde(default)]
+    pub(super) histories: BTreeMap<String, History>,
 }
 
 /// Who may use a file or directory. Hosts number their users differently, so owners have names.

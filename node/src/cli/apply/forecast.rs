@@ -46,6 +46,8 @@ pub(super) struct Forecast {
     pub(super) lost: Option<IpAddr>,
     /// One that failing checks would cost, with their names.
     pub(super) lost_to_checks: Option<(IpAddr, BTreeSet<String>)>,
+    /// Each holder on which a check with `only-on-holder` fails, with the check and the reason.
+    pub(super) failing_holders: Vec<(IpAddr, Tried)>,
 }
 
 fn all_checks(config: &Config) -> impl Iterator<Item = &CheckConfig> {
@@ -110,14 +112,14 @@ impl Forecast {
         let mut failing = BTreeSet::new();
         for node in status.nodes.iter().filter(|node| node.up && !config.only_votes(node.address)) {
             let Some(report) = reports.get(&node.address) else { continue };
-            for Tried { name, up } in report.results() {
+            for Tried { name, up, failure } in report.results() {
                 let is_for_holder = config.checks.iter().all(|check| check.name != name);
                 if is_for_holder {
                     forecast.add_holder_check(
                         config,
                         (status, &survey.hosts[&node.address]),
                         node.address,
-                        Tried { name, up },
+                        Tried { name, up, failure },
                     );
                     continue;
                 }
@@ -177,7 +179,8 @@ impl Forecast {
         match check.up {
             Some(true) => {}
             Some(false) if is_running && status.unavailable().all(|one| one != held.address) => {
-                self.lost_to_checks = Some((held.address, [check.name].into()));
+                self.lost_to_checks = Some((held.address, [check.name.clone()].into()));
+                self.failing_holders.push((node, check));
             }
             _ => self.untried.entry(check.name).or_default().push(node),
         }
@@ -239,7 +242,10 @@ mod tests {
         let host =
             HostState { status: Some(status), active: Some(files(FILE.into())), ..HostState::default() };
         let report = |up| Report {
-            findings: Findings { checks: vec![Tried { name: "web".into(), up }], ..Findings::default() },
+            findings: Findings {
+                checks: vec![Tried { failure: None, name: "web".into(), up }],
+                ..Findings::default()
+            },
             changed: changed_checks(&config, &host, &BTreeSet::new()),
         };
         let reports = [(node(1), report(results[0])), (node(2), report(results[1]))].into();

@@ -17,7 +17,7 @@ use standin_core::cluster::{self as machine, Response, Status};
 use standin_core::leases::node_list_file;
 
 use super::disk::{self, Disk};
-use super::extras::Extras;
+use super::extras::{Extras, NOTIFY_SETTINGS};
 use super::files::Files;
 use super::protocol::{GREETING, HostState, Reload, Request, SILENCE_MAX, Unfinished, label};
 use super::staging::{Staging, at};
@@ -112,7 +112,14 @@ fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String>
         (Request::Store(unfinished), Some(_)) => store(unfinished.as_ref()).map(|()| Value::Null),
         (Request::ReadKey(key), Some(disk)) => Ok(json!(disk.secret(key)?)),
         (Request::ReadScripts(paths), Some(disk)) => Ok(json!(disk.scripts.read(&paths))),
-        (Request::RecordScripts(paths), Some(disk)) => disk.scripts.record(&paths).map(|()| Value::Null),
+        (Request::RecordScripts(paths), Some(disk)) => {
+            let histories = paths.into_iter().map(|path| (path, Vec::new())).collect();
+            disk.scripts.record(&histories).map(|()| Value::Null)
+        }
+        (Request::RecordHistories(histories), Some(disk)) => {
+            disk.scripts.record(&histories).map(|()| Value::Null)
+        }
+        (Request::ReadNodeList, Some(_)) => Ok(json!(committed_list()?)),
         (Request::RestoreScripts, Some(disk)) => disk.scripts.restore().map(|()| Value::Null),
         (Request::Finish { has_changed_key }, Some(_)) => finish(has_changed_key).map(|()| Value::Null),
     }
@@ -217,6 +224,7 @@ fn open(hides_keys: bool) -> Result<(Disk, HostState), String> {
         extras: Some(extras),
         modified: disk.modified(),
         is_instance: instance::name().is_some(),
+        has_notify_settings: fs::symlink_metadata(NOTIFY_SETTINGS).is_ok(),
     };
     trial::adopt_environment(state.runs());
     Ok((disk, state))

@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::net::IpAddr;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
 
 use super::Apply;
-use super::destinations::{self, Remembered};
+use super::destinations::{self, Destinations, Remembered};
 use super::protocol::{HostState, Request, Secret, label};
 use super::session::Session;
 use super::survey::Survey;
@@ -19,9 +21,14 @@ use crate::config::words::joined;
 use crate::os::instance;
 use crate::runtime::cluster_key::Label;
 
+/// For how long the others may still count a daemon as up after it has ended.
+const LOSS_TIMEOUT: Duration = Duration::from_secs(4);
+
 pub(super) struct Hosts {
     pub(super) survey: Survey,
     pub(super) sessions: BTreeMap<IpAddr, Session>,
+    /// Where ssh has logged in.
+    destinations: Destinations,
     /// The names of the nodes that have one: in the new file, or else so far.
     names: BTreeMap<IpAddr, String>,
     /// The keys that have had to travel, and a new one.
@@ -96,8 +103,14 @@ impl Hosts {
             .collect();
         let survey = Survey { local: own, hosts: [(own, state)].into() };
         let secrets = [(label(&fresh_key), fresh_key)].into();
-        let mut hosts =
-            Self { survey, sessions: [(own, session)].into(), names, secrets, sent: BTreeSet::new() };
+        let mut hosts = Self {
+            survey,
+            sessions: [(own, session)].into(),
+            destinations: Destinations::new(),
+            names,
+            secrets,
+            sent: BTreeSet::new(),
+        };
         // Root's ssh may ask for a password before it fails.
         if env::var_os("SUDO_USER").is_some()
             && arguments.user.is_none()
@@ -139,7 +152,50 @@ impl Hosts {
             failures
                 .extend(failure.map(|why| format!("{why}; if it is gone for good, add `--remove {node}`")));
         }
+        // A host that was opened later may hear a node that the earlier ones do not.
+        for node in Vec::from_iter(hosts.sessions.keys().copied()) {
+            failures.extend(hosts.check_identity(node, file).err());
+        }
+        Remembered::of(hosts.survey.own()).store(&hosts.destinations);
         if failures.is_empty() { Ok(hosts) } else { Err(Failure::refused(failures.join("\n"))) }
+    }
+
+    /// Drops the login to a host that is not the node that it has answered for.
+    fn check_identity(&mut self, node: IpAddr, file: &ClusterFile) -> Result<(), String> {
+        let start = Instant::now();
+        while self.survey.is_heard_elsewhere(node) && start.elapsed() < LOSS_TIMEOUT {
+            sleep(Duration::from_millis(250));
+            for (other, host) in self.survey.hosts.iter_mut().filter(|(_, host)| host.runs()) {
+                if let Some(Ok(Some(status))) =
+                    self.sessions.get_mut(other).map(|it| it.ask(&Request::Status))
+                {
+                    host.status = Some(status);
+                }
+            }
+        }
+        let mut name = self.name(node);
+        if let Some((_, destination)) = self.other_destinations().find(|(other, _)| *other == node) {
+            name += &format!(" at `ssh {destination}`");
+        }
+        let result = self.survey.check_identity(node, &name, file.nodes.contains(&node));
+        if result.is_err() && node != self.survey.local {
+            self.survey.hosts.remove(&node);
+            self.sessions.remove(&node);
+            self.destinations.remove(&node);
+        }
+        result
+    }
+
+    /// The destinations that are not simply a node's address.
+    pub(super) fn other_destinations(&self) -> impl Iterator<Item = (IpAddr, &String)> {
+        self.destinations.iter().filter(|(node, it)| **it != node.to_string()).map(|(node, it)| (*node, it))
+    }
+
+    /// Remembers the logins for the cluster that this run has founded.
+    pub(super) fn remember_for_new_cluster(&mut self) {
+        if let Ok(node_list) = self.ask(self.survey.local, &Request::ReadNodeList) {
+            Remembered::of(&HostState { node_list, ..self.survey.own().clone() }).store(&self.destinations);
+        }
     }
 
     /// The nodes of `--skip` and `--remove`.
@@ -198,7 +254,7 @@ impl Hosts {
         if self.sessions.contains_key(&node) {
             return Ok(None);
         }
-        let mut remembered = Remembered::read();
+        let remembered = Remembered::of(self.survey.own());
         let usual = || destinations::hosts(node, self.names.get(&node).map(String::as_str));
         let candidates = match (given, &arguments.user) {
             (Some(given), _) => vec![given],
@@ -216,17 +272,22 @@ impl Hosts {
         let open =
             Request::Open { addresses, instance, port: Some(effective_port(file.port)), hides_keys: true };
         let mut failure = None;
+        let mut wrong_host = None;
         for destination in &candidates {
             match Session::open(Some(destination), password)
                 .and_then(|mut session| Ok((session.ask(&open)?, session)))
             {
                 Ok((state, session)) => {
-                    remembered.set(node, Some(destination.as_str()).filter(|it| *it != node.to_string()));
                     self.add(node, state, session);
-                    return Ok(None);
+                    self.destinations.insert(node, destination.clone());
+                    let Err(why) = self.check_identity(node, file) else { return Ok(None) };
+                    wrong_host.get_or_insert(why);
                 }
                 Err(why) => drop(failure.get_or_insert(why)),
             }
+        }
+        if let Some(why) = wrong_host {
+            return Err(Failure::refused(why));
         }
         Ok(failure.map(|why| format!("{}: {why}", self.name(node))))
     }

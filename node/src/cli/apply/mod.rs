@@ -6,7 +6,7 @@
 //! | `hosts`, `destinations`, `session`, `protocol` | logging in, and talking to each host |
 //! | `files`, `extras` | a configuration's text; its bytes, modes and scripts |
 //! | `host`, `trial`, `disk`, `script_store`, `staging`, `previous` | the other end, which runs as root |
-//! | `survey`, `copies`, `plan`, `forecast` | what the hosts have, and the steps and moves that follow from it; all pure |
+//! | `survey`, `copies`, `versions`, `plan`, `forecast` | what the hosts have, and the steps and moves that follow from it; all pure |
 //! | `preview`, `execute` | showing the steps, and taking them |
 
 mod copies;
@@ -27,10 +27,12 @@ mod session;
 mod staging;
 mod survey;
 mod trial;
+mod versions;
 
 use std::collections::BTreeMap;
+use std::io::{self, IsTerminal as _};
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -38,7 +40,7 @@ use standin_core::cluster::Status;
 
 use self::copies::Copies;
 use self::execute::Execution;
-use self::extras::{Extras, own_directory};
+use self::extras::{Extras, NOTIFY_SETTINGS, own_directory};
 use self::files::Files;
 use self::forecast::Forecast;
 pub(crate) use self::host::serve;
@@ -100,6 +102,9 @@ pub(crate) struct Apply {
     /// Remove a host that is no longer in `nodes` without logging in to it
     #[arg(long, value_name = "NODE")]
     remove: Vec<String>,
+    /// Replace this script on the hosts where it differs, and is neither an earlier version nor a later one
+    #[arg(long, value_name = "PATH")]
+    replace_script: Vec<String>,
     /// Apply even if that leaves an address unserved
     #[arg(long)]
     force: bool,
@@ -131,9 +136,14 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
     if plan.steps.is_empty() {
         preview::print_copies(&copies, &hosts);
         if !arguments.dry_run {
-            execute::finish(&copies, &mut hosts, false).map_err(Failure::refused).map_err(printable)?;
+            execute::record_scripts(&copies, &mut hosts)
+                .and_then(|()| execute::finish(&mut hosts, false))
+                .map_err(Failure::refused)
+                .map_err(printable)?;
         }
-        table::item(format_args!("Nothing to do on {}.", hosts.names(hosts.survey.hosts.keys())));
+        if copies.kept().is_empty() {
+            table::item(format_args!("Nothing to do on {}.", hosts.names(hosts.survey.hosts.keys())));
+        }
     } else if let Some(forecast) = review(arguments, &goal, &plan, &copies, &mut hosts).map_err(unchanged)? {
         let is_forced = arguments.force;
         Execution {
@@ -148,8 +158,14 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
         .map_err(printable)?;
         table::say("Done.");
         level = print_verdict(&goal, &mut hosts);
+        if plan.founds {
+            hosts.remember_for_new_cluster();
+        }
     }
     print_left_out(&goal, &plan, &hosts);
+    for (name, nodes) in copies.kept() {
+        table::item(preview::printable(&format!("{name} still differs on {}.", hosts.names(&nodes))));
+    }
     Ok(well_if(level != Some(Level::Outage)))
 }
 
@@ -174,7 +190,25 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
     let fresh_key = key_file::generate().map_err(Failure::refused)?;
     let mut hosts = Hosts::open(arguments, &file, local, fresh_key)?;
     let scripts = read_scripts(&file, &mut hosts).map_err(Failure::refused)?;
-    let copies = Copies::new((&files, &extras), &hosts.survey, &scripts);
+    let is_found =
+        |path: &str| scripts.get(&hosts.survey.local).is_some_and(|own| own.found.contains_key(path));
+    if let Some(unknown) = arguments.replace_script.iter().find(|path| !is_found(path)) {
+        let expected = "the absolute path of a script on this host that the configuration names";
+        return Err(Failure::usage(format!("--replace-script {unknown}: expected {expected}")));
+    }
+    let exists = |path: &str| is_found(path) || Path::new(path).is_file();
+    for path in file.unresolved_paths(own_directory(), exists) {
+        let text = format!(
+            "{path} is not copied (expected a path of only letters, digits and `/._-+`): rename it, or copy it yourself."
+        );
+        table::labelled("Warning", terminal::Colour::Yellow, preview::printable(&text));
+    }
+    let decide = |forced: &[String]| Copies::new((&files, &extras), &hosts.survey, &scripts, forced);
+    let mut forced = arguments.replace_script.clone();
+    if !arguments.yes && !arguments.dry_run && io::stdin().is_terminal() {
+        forced.extend(preview::ask_for_replacements(&decide(&forced), &hosts));
+    }
+    let copies = decide(&forced);
     let goal = Goal {
         files,
         file,
@@ -198,12 +232,19 @@ fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr
     }
     let others: Vec<_> =
         file.nodes.iter().copied().filter(|node| *node != local && takes_part(node)).collect();
-    let own: Scripts = hosts.ask(local, &Request::ReadScripts(file.named_paths(own_directory())))?;
-    let request = Request::ReadScripts(own.found.keys().map(|path| (path.clone(), true)).collect());
-    all.insert(local, own);
-    for node in others {
-        all.insert(node, hosts.ask(node, &request)?);
+    let mut paths = file.named_paths(own_directory());
+    let notifies = file.named_paths(Path::new("/")).keys().any(|path| path.ends_with("lib/standin/notify"));
+    if notifies && others.iter().any(|node| !hosts.survey.hosts[node].has_notify_settings) {
+        paths.insert(NOTIFY_SETTINGS.into(), true);
     }
+    let own: Scripts = hosts.ask(local, &Request::ReadScripts(paths))?;
+    for node in others {
+        let is_needed =
+            |path: &&String| *path != NOTIFY_SETTINGS || !hosts.survey.hosts[&node].has_notify_settings;
+        let paths = own.found.keys().filter(is_needed).map(|path| (path.clone(), true)).collect();
+        all.insert(node, hosts.ask(node, &Request::ReadScripts(paths))?);
+    }
+    all.insert(local, own);
     Ok(all)
 }
 

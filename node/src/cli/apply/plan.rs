@@ -153,18 +153,8 @@ fn begun_key(survey: &Survey) -> Option<Label> {
 fn check_hosts(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<(), String> {
     for (node, host) in &survey.hosts {
         let name = goal.file.describe_node(*node);
-        if survey.is_foreign(*node) {
-            return Err(match goal.file.nodes.contains(node) {
-                true => format!(
-                    "{name} is a node of another cluster than this host. Remove it from that one first, or run this \
-                     command there. To make it a witness of both, use `--witness-instance {node}=NAME`. If it has \
-                     been reinstalled and started with a key of its own, stop its daemon first"
-                ),
-                false => {
-                    format!("{name} belongs to another cluster by now: leave it alone with `--remove {node}`")
-                }
-            });
-        } else if let Some(own) = host.running_as().filter(|own| own != node) {
+        survey.check_identity(*node, &name, goal.file.nodes.contains(node))?;
+        if let Some(own) = host.running_as().filter(|own| own != node) {
             return Err(format!(
                 "{name} runs as {own}, and a new node address needs a restart: see \"Renumber hosts\" in \
                  docs/guides/maintenance.md"

@@ -8,16 +8,17 @@ use std::time::Duration;
 use similar::TextDiff;
 
 use super::copies::{Copies, Difference};
+use super::extras::NOTIFY_SETTINGS;
 use super::files::{Files, text_of};
 use super::forecast::{Forecast, Move, Report, changed_checks};
 use super::hosts::Hosts;
 use super::plan::{Goal, Plan, Step};
 use super::previous::PREVIOUS;
-use super::protocol::{Findings, Request, Trial};
+use super::protocol::{Findings, Request, Trial, Tried};
 use super::script_store::SIZE_MAX;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::table;
-use crate::cli::terminal::{Colour, paint};
+use crate::cli::terminal::{Colour, confirm, paint};
 
 /// The most moves that are listed.
 const MOVES_SHOWN: usize = 20;
@@ -95,6 +96,9 @@ pub(super) fn print_warnings(warnings: &Warnings, hosts: &Hosts) {
 }
 
 pub(super) fn print(goal: &Goal, plan: &Plan, copies: &Copies, hosts: &Hosts) {
+    for (node, destination) in hosts.other_destinations() {
+        table::item(format_args!("{} is reached by `ssh {destination}`.", hosts.name(node)));
+    }
     print_differences(goal, hosts);
     print_copies(copies, hosts);
     if plan.founds {
@@ -146,7 +150,9 @@ fn print_newer(goal: &Goal, hosts: &Hosts) {
     let mut newer = Vec::new();
     for (node, host) in hosts.survey.hosts.iter().filter(|(_, host)| host.modified > own.modified) {
         let files = host.on_disk.without_temporary();
-        if !files.are_blank() && files != goal.files {
+        // A copy is younger than its original, although nobody has changed it.
+        let is_copy = own.active.as_ref().is_some_and(|active| active.without_temporary() == files);
+        if !files.are_blank() && files != goal.files && !is_copy {
             newer.push(node);
         }
     }
@@ -172,15 +178,23 @@ pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
             Difference::Mode { name, from, to } => {
                 item(format!("The mode of {} changes from {from:o} to {to:o} on {on}.", shown(name)));
             }
+            Difference::NewScript { name } if name == NOTIFY_SETTINGS => {
+                item(format!("{name} is copied to {on}."));
+            }
+            Difference::LaterScript { name } => warn(format!(
+                "{name} is newer on {on}, and is kept. Run `standin apply` there to give it to all hosts."
+            )),
             Difference::NewScript { name } => item(format!("The script {name} is copied to {on}.")),
             Difference::ReplacedScript { name, before, after } => {
                 item(format!("The script {name} is replaced on {on}:"));
                 print_script_diff(name, before, after);
             }
             Difference::KeptScript { name, theirs, ours } => {
-                warn(format!(
-                    "{name} differs on {on}, perhaps on purpose, and is kept. To have it replaced, remove it there."
-                ));
+                let advice = match theirs {
+                    Some(_) => format!("To replace it as follows, add `--replace-script {name}`:"),
+                    None => "It is a link there, or too large: to replace it, copy over it.".into(),
+                };
+                warn(format!("{name} differs on {on}, perhaps on purpose, and is kept. {advice}"));
                 theirs.iter().for_each(|theirs| print_script_diff(name, theirs, ours));
             }
             Difference::UncopiedScript { name } => warn(format!(
@@ -196,6 +210,28 @@ pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
             }
         }
     }
+}
+
+/// Asks about each script that may differ on purpose, and returns those that are to be replaced.
+pub(super) fn ask_for_replacements(copies: &Copies, hosts: &Hosts) -> Vec<String> {
+    let is_confirmed = |script: &&String| {
+        let mut differing = Vec::new();
+        for (difference, nodes) in &copies.differences {
+            if let Difference::KeptScript { name, theirs: Some(theirs), ours } = difference
+                && name == *script
+            {
+                table::item(printable(&format!(
+                    "{name} differs on {}, perhaps on purpose:",
+                    hosts.names(nodes)
+                )));
+                print_script_diff(name, theirs, ours);
+                differing.extend(nodes);
+            }
+        }
+        !differing.is_empty()
+            && confirm(&format!("Replace it on {}?", hosts.names(differing)), "kept").is_ok()
+    };
+    copies.kept().into_keys().filter(is_confirmed).cloned().collect()
 }
 
 fn print_script_diff(name: &str, before: &[u8], after: &[u8]) {
@@ -241,6 +277,11 @@ pub(super) fn print_forecast(forecast: &Forecast, hosts: &Hosts) {
             hosts.names(nodes)
         ));
     }
+    for (node, Tried { name, failure, .. }) in &forecast.failing_holders {
+        let why = failure.as_deref().unwrap_or("`standin check --run-checks` there says why");
+        let text = format!("on {}: check {name}: fails on the holder: {why}", hosts.name(*node));
+        table::labelled("Warning", Colour::Yellow, printable(&text));
+    }
     let Some(moves) = &forecast.moves else { return };
     for (node, unit) in &forecast.stopping {
         table::item(format_args!("Unit {unit} stops on {}.", hosts.name(*node)));
@@ -254,7 +295,7 @@ pub(super) fn print_forecast(forecast: &Forecast, hosts: &Hosts) {
         });
     }
     match moves.len() {
-        0 => table::say("No address moves."),
+        0 if forecast.lost_to_checks.is_none() => table::say("No address moves."),
         count if count > MOVES_SHOWN => {
             table::say(format_args!("{} more addresses change.", count - MOVES_SHOWN));
         }

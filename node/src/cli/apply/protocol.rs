@@ -14,6 +14,7 @@ use standin_core::cluster::Status;
 
 use super::extras::{Access, Extras};
 use super::files::Files;
+use super::versions::{History, hash};
 use crate::runtime::cluster_key::{Key, Label};
 
 /// The first line that a host prints. It changes if this protocol does so incompatibly.
@@ -87,6 +88,12 @@ pub(super) enum Request {
     RestoreScripts,
     /// All hosts have all files.
     Finish { has_changed_key: bool },
+
+    // The rest is unknown to 0.6.0 too.
+    /// Like `RecordScripts`, and replaces their histories.
+    RecordHistories(BTreeMap<String, History>),
+    /// Answers with the text of the committed node list, or with none.
+    ReadNodeList,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,6 +134,9 @@ pub(super) struct HostState {
     pub(super) modified: Option<i64>,
     #[serde(default)]
     pub(super) is_instance: bool,
+    /// It is known to have `notify.conf`, so that need not be read.
+    #[serde(default)]
+    pub(super) has_notify_settings: bool,
 }
 
 /// The scripts that a host has, by their paths.
@@ -141,7 +151,21 @@ pub(super) struct Scripts {
 pub(super) struct Script {
     /// None for a symbolic link, or a file that is too large.
     pub(super) bytes: Option<Vec<u8>>,
+    /// What 0.6.0 has instead of a history.
     pub(super) record: Record,
+    /// It ends with these bytes. Empty if the host runs 0.6.0.
+    #[serde(default)]
+    pub(super) history: History,
+}
+
+impl Script {
+    /// Its history, as far as that is known. 0.6.0 does not say what an edit was made from.
+    pub(super) fn versions(&self) -> History {
+        match &self.bytes {
+            Some(bytes) if self.history.is_empty() && self.record != Record::Edited => vec![hash(bytes)],
+            _ => self.history.clone(),
+        }
+    }
 }
 
 /// What a host has recorded of a script.
@@ -197,4 +221,7 @@ pub(super) struct Tried {
     pub(super) name: String,
     /// None if it has not run.
     pub(super) up: Option<bool>,
+    /// Why it has failed, if the host says so.
+    #[serde(default)]
+    pub(super) failure: Option<String>,
 }

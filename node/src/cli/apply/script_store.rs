@@ -6,13 +6,13 @@ use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 use super::extras::{Access, Extras, own_directory, protect_hidden};
 use super::previous::Previous;
 use super::protocol::{Record, Script, Scripts};
 use super::staging::Staging;
+use super::versions::{HISTORY_MAX, History, continued, hash};
 use crate::os::instance;
 use crate::runtime::jobs::files::read_json;
 
@@ -24,10 +24,23 @@ pub(super) const SIZE_MAX: u64 = 1 << 20;
 struct Records {
     /// The SHA-256 of each script that `apply` has installed or found identical.
     sha256: BTreeMap<String, String>,
+    /// 0.6.0 writes only `sha256`, which continues these.
+    #[serde(default)]
+    history: BTreeMap<String, History>,
+}
+
+impl Records {
+    /// Empty for a script without a record.
+    fn history_of(&self, name: &str) -> History {
+        let Some(last) = self.sha256.get(name) else { return History::new() };
+        continued(self.history.get(name).cloned().unwrap_or_default(), last.clone())
+    }
 }
 
 #[derive(Default)]
 pub(super) struct ScriptStore {
+    /// As they were before this run.
+    records: Records,
     /// Each script that has been read, as it was then.
     originals: BTreeMap<String, Vec<u8>>,
     /// Those that this run has written, or tried to.
@@ -38,13 +51,8 @@ fn records_file() -> PathBuf {
     instance::state_directory().join("scripts.json")
 }
 
-/// Without a readable record, no script is replaced.
 fn read_records() -> Records {
     read_json(&records_file()).unwrap_or_default()
-}
-
-fn hash(bytes: &[u8]) -> String {
-    digest(&SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Other files, such as one whose presence takes a host out of service, belong to their host.
@@ -55,18 +63,21 @@ fn looks_like_a_script(path: &Path) -> bool {
     has_text && (file.mode() & 0o100 != 0 || start == *b"#!")
 }
 
-/// Adds scripts to the record, or removes them.
+/// Replaces the histories of scripts. An empty one removes the record.
 fn stage_records<'a>(
     staging: &mut Staging,
-    scripts: impl Iterator<Item = (&'a String, Option<&'a Vec<u8>>)>,
+    scripts: impl Iterator<Item = (&'a String, History)>,
 ) -> Result<(), String> {
     let before = read_records();
     let mut records = before.clone();
-    for (path, bytes) in scripts {
-        match bytes {
-            Some(bytes) => records.sha256.insert(path.clone(), hash(bytes)),
-            None => records.sha256.remove(path),
-        };
+    for (path, history) in scripts {
+        if let Some(last) = history.last() {
+            records.sha256.insert(path.clone(), last.clone());
+            records.history.insert(path.clone(), history[history.len().saturating_sub(HISTORY_MAX)..].into());
+        } else {
+            records.sha256.remove(path);
+            records.history.remove(path);
+        }
     }
     if records == before {
         return Ok(());
@@ -77,7 +88,7 @@ fn stage_records<'a>(
 impl ScriptStore {
     /// Each path comes with whether it is known to be a script.
     pub(super) fn read(&mut self, paths: &BTreeMap<String, bool>) -> Scripts {
-        let records = read_records();
+        self.records = read_records();
         let mut scripts = Scripts::default();
         for (name, is_script) in paths {
             let path = Path::new(name);
@@ -91,23 +102,35 @@ impl ScriptStore {
                 continue;
             }
             let bytes = if file.is_file() && file.len() <= SIZE_MAX { fs::read(path).ok() } else { None };
-            let record = match (records.sha256.get(name), &bytes) {
+            let record = match (self.records.sha256.get(name), &bytes) {
                 (None, _) => Record::None,
                 (Some(recorded), Some(bytes)) if *recorded == hash(bytes) => Record::Unchanged,
                 (Some(_), _) => Record::Edited,
             };
+            let history =
+                bytes.as_ref().map(|bytes| self.history_with(name, bytes, None)).unwrap_or_default();
             self.originals.extend(bytes.clone().map(|bytes| (name.clone(), bytes)));
             scripts.access.insert(name.clone(), Access::of(&file));
-            scripts.found.insert(name.clone(), Script { bytes, record });
+            scripts.found.insert(name.clone(), Script { bytes, record, history });
         }
         protect_hidden(&mut scripts.access, Path::new(instance::CONFIG));
         scripts
     }
 
+    /// The history that ends with these bytes: the `given` one, or else this host's own.
+    fn history_with(&self, name: &str, bytes: &[u8], given: Option<&History>) -> History {
+        let given = given.filter(|history| !history.is_empty()).cloned();
+        continued(given.unwrap_or_else(|| self.records.history_of(name)), hash(bytes))
+    }
+
     /// Records scripts as they were read.
-    pub(super) fn record(&self, paths: &[String]) -> Result<(), String> {
+    pub(super) fn record(&self, histories: &BTreeMap<String, History>) -> Result<(), String> {
         let mut staging = Staging::default();
-        stage_records(&mut staging, paths.iter().map(|path| (path, self.originals.get(path))))?;
+        let read = self.originals.iter().filter(|(name, _)| histories.contains_key(*name));
+        stage_records(
+            &mut staging,
+            read.map(|(name, bytes)| (name, self.history_with(name, bytes, histories.get(name)))),
+        )?;
         staging.commit()
     }
 
@@ -133,7 +156,13 @@ impl ScriptStore {
             staging.file(path, bytes, extras.access.get(name).unwrap_or(&Access::with_mode(0o700)))?;
             self.written.insert(name.clone(), bytes.clone());
         }
-        stage_records(staging, extras.scripts.iter().map(|(path, bytes)| (path, Some(bytes))))
+        stage_records(
+            staging,
+            extras
+                .scripts
+                .iter()
+                .map(|(path, bytes)| (path, self.history_with(path, bytes, extras.histories.get(path)))),
+        )
     }
 
     /// Undoes what this run has written.
@@ -149,7 +178,7 @@ impl ScriptStore {
                 _ => staging.remove(name.into()),
             }
         }
-        stage_records(&mut staging, written.keys().map(|name| (name, self.originals.get(name))))?;
+        stage_records(&mut staging, written.keys().map(|name| (name, self.records.history_of(name))))?;
         staging.commit()
     }
 }

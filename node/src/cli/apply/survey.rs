@@ -30,6 +30,11 @@ impl HostState {
         node_list_file::parse(self.node_list.as_ref()?).ok()
     }
 
+    /// When its cluster was founded, which identifies that.
+    pub(super) fn founded(&self) -> Option<u64> {
+        self.list()?.founded()
+    }
+
     /// Its list, unless it has been removed from that cluster and stopped.
     fn list_in_use(&self, node: IpAddr) -> Option<NodeList> {
         self.list().filter(|list| self.runs() || list.find(node).is_some())
@@ -54,7 +59,7 @@ impl Survey {
     pub(super) fn is_foreign(&self, node: IpAddr) -> bool {
         let (own, host) = (self.own(), &self.hosts[&node]);
         let list = host.list_in_use(node);
-        if node == self.local || list.is_none() && !host.runs() || own.sees(node).is_some_and(|it| it.up) {
+        if node == self.local || list.is_none() && !host.runs() {
             return false;
         }
         let shares_key = host.keys.iter().any(|key| own.keys.contains(key));
@@ -67,7 +72,36 @@ impl Survey {
         }
         let has_other_identity = list.founded().is_some()
             && own.list_in_use(self.local).is_some_and(|own| own.founded().is_some());
-        has_other_identity || has_other_key || list.find(self.local).is_none()
+        // The list of a node that is heard may be from before this host has joined.
+        let is_heard = own.sees(node).is_some_and(|it| it.up);
+        has_other_identity || has_other_key || list.find(self.local).is_none() && !is_heard
+    }
+
+    /// Whether the cluster hears a node, but no daemon runs on the host that has answered for it.
+    pub(super) fn is_heard_elsewhere(&self, node: IpAddr) -> bool {
+        let mut own = self.hosts.iter().filter(|(other, _)| !self.is_foreign(**other));
+        !self.hosts[&node].runs() && own.any(|(_, host)| host.sees(node).is_some_and(|it| it.up))
+    }
+
+    /// Fails unless the host that has answered for a node is that node, or may become it.
+    pub(super) fn check_identity(&self, node: IpAddr, name: &str, stays: bool) -> Result<(), String> {
+        let is_heard = self.own().sees(node).is_some_and(|it| it.up);
+        let other_login = format!("If ssh has led to the wrong host, add `--ssh {node}=DESTINATION`");
+        Err(match self.is_foreign(node) {
+            true if is_heard => format!("{name} is a node of another cluster than this host. {other_login}"),
+            true if stays => format!(
+                "{name} is a node of another cluster than this host. Remove it from that one first, or run this \
+                 command there. To make it a witness of both, use `--witness-instance {node}=NAME`. If it has \
+                 been reinstalled and started with a key of its own, stop its daemon first. {other_login}"
+            ),
+            true => {
+                format!("{name} belongs to another cluster by now: leave it alone with `--remove {node}`")
+            }
+            false if self.is_heard_elsewhere(node) => {
+                format!("{name} runs no daemon, but the cluster hears that node. {other_login}")
+            }
+            false => return Ok(()),
+        })
     }
 
     /// The cluster's latest node list; none if it has yet to be founded.

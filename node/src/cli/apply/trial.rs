@@ -66,7 +66,11 @@ pub(super) fn check(
     let mut findings = Findings {
         errors: found.wrong.into_iter().map(in_place).collect(),
         warnings: found.warnings.into_iter().map(in_place).collect(),
-        checks: found.checks.into_iter().map(|check| Tried { name: check.name, up: check.passed }).collect(),
+        checks: found
+            .checks
+            .into_iter()
+            .map(|check| Tried { name: check.name, up: check.passed, failure: check.failure.map(in_place) })
+            .collect(),
         ..Findings::default()
     };
     let Some(status) = status else { return Ok(findings) };

@@ -21,6 +21,9 @@ pub(crate) struct CheckResult {
     /// The same, also for a check that counts only on the holder.
     #[serde(skip)]
     pub(crate) passed: Option<bool>,
+    /// Why it has failed, if it has.
+    #[serde(skip)]
+    pub(crate) failure: Option<String>,
     /// Continues a sentence about the check.
     result: String,
     #[serde(skip)]
@@ -50,7 +53,11 @@ pub(crate) fn run(
     let config = file.to_config();
     let judge = |(check, Trial { end, target_warning }): (&CheckConfig, Trial)| {
         let is_for_holder = !config.checks.contains(check);
-        let has_failed = matches!(end, TrialEnd::Failed(_) | TrialEnd::Unrunnable(_));
+        let failure = if let TrialEnd::Failed(why) | TrialEnd::Unrunnable(why) = &end {
+            Some(why.clone())
+        } else {
+            None
+        };
         let (up, is_warning, result) = match end {
             TrialEnd::Failed(why) if is_for_holder => {
                 (None, false, format!("down here, and counts only on the holder: {why}"))
@@ -79,8 +86,8 @@ pub(crate) fn run(
             TrialEnd::Unknown(why) => (None, true, format!("not run: {why}")),
         };
         let result = result + holder_advice(&config, check);
-        let passed = if has_failed { Some(false) } else { up };
-        CheckResult { name: check.name.clone(), up, passed, result, is_warning, target_warning }
+        let passed = if failure.is_some() { Some(false) } else { up };
+        CheckResult { name: check.name.clone(), up, passed, failure, result, is_warning, target_warning }
     };
     let all: Vec<_> =
         config.checks.iter().chain(config.holder_checks.iter().map(|one| &one.check)).cloned().collect();
@@ -94,6 +101,7 @@ pub(crate) fn skip(file: &ClusterFile) -> Vec<CheckResult> {
         name,
         up: None,
         passed: None,
+        failure: None,
         result: result.into(),
         is_warning: false,
         target_warning: None,

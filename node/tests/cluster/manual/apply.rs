@@ -199,3 +199,22 @@ fn the_scripts_and_destinations_of_b17b3e73_are_known() {
     reader.on(0, "echo '# edited' >>/etc/standin/web.sh; XDG_STATE_HOME=/run/state standin apply --yes");
     assert!(reader.on(1, "cat /etc/standin/web.sh").contains("# edited"));
 }
+
+#[test]
+fn a_new_host_gets_the_settings_of_notify_and_keeps_its_failed_hook() {
+    let Some(reader) = Reader::new("apply-hooks", 2) else { return };
+    reader.start_sshd([1]);
+    reader.on(0, "standin init --nodes 10.0.0.1,10.0.0.2 --address 192.0.2.10/24 --interface eth0");
+    let hooks = r#"[commands]\nstart = "false"\nnode-lost = "/usr/lib/standin/notify; /etc/standin/a@b"\n"#;
+    reader.on(0, &format!("printf '{hooks}' >>{FILE}; umask 077; echo URL=one >/etc/standin/notify.conf"));
+    let output = reader.on(0, "standin apply --yes");
+    assert!(output.contains("/etc/standin/a@b is not copied") && !output.contains("URL=one"), "{output}");
+    assert_eq!(reader.on(1, "stat -c %a /etc/standin/notify.conf").trim(), "600");
+
+    reader.on(1, "echo URL=two >/etc/standin/notify.conf");
+    let output = reader.on(0, &format!("echo '# an edit' >>{FILE}; standin apply --yes"));
+    assert!(!output.contains("notify.conf"), "{output}");
+    reader.on(1, "grep two /etc/standin/notify.conf && standin status --json | grep hook_failed");
+    (0..2).for_each(|host| drop(reader.on(host, "standin reload")));
+    reader.on(1, "while standin status --json | grep hook_failed; do sleep 0.1; done");
+}

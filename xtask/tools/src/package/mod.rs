@@ -118,8 +118,9 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
             let witness = witness(rpm)?.max(witness(tarball)?);
             let units = try_out(root, "units-trial", &debs[..1])?;
             let services = try_out(root, "services-trial", &debs[..1])?;
-            let earlier = crate::releases::programs(root, "6d48baaa").map_err(io::Error::other)?;
-            let apply = try_out(root, "apply-trial", &[debs[0], &earlier])?;
+            let release = |commit| crate::releases::programs(root, commit).map_err(io::Error::other);
+            let apply =
+                try_out(root, "apply-trial", &[debs[0], &release("b17b3e73")?, &release("6d48baaa")?])?;
             let ansible = try_out(root, "ansible-trial", &debs)?;
             Ok(formats.max(witness).max(units).max(services).max(apply).max(ansible))
         }
