@@ -129,11 +129,16 @@ impl Link {
         }
     }
 
-    /// Whether a gateway that only `routes` names is asked. Where a switch isolates its ports, all hosts would ask without end,
+    /// Whether a gateway that only `routes` names can count against this host. Where a switch isolates its ports, all hosts would ask without end,
     /// and exceed the gateway's limit on ARP. Until the first answer, this host may have started behind a dead port instead.
-    fn asks_configured_gateway(&self) -> bool {
+    fn depends_on_configured_gateway(&self) -> bool {
         let has_had_contact = self.contacts.values().any(|it| it.heard.is_some() || it.path_checks > 0);
         has_had_contact || self.is_suspect || !self.gateway.has_answered
+    }
+
+    /// A host also asks on behalf of a peer, whose port may have died before this daemon started.
+    fn asks_configured_gateway(&self) -> bool {
+        self.depends_on_configured_gateway() || self.gateway.is_asked()
     }
 
     fn verdict(&self) -> Option<Verdict> {
@@ -230,6 +235,10 @@ impl Neighbours<'_> {
             has_lost_route = false;
         }
         link.gateway.follow(self.now, missed, has_lost_route, need);
+        if link.gateway.was_spared && link.asks_configured_gateway() {
+            link.gateway.was_spared = false;
+            link.gateway.outdate(self.now);
+        }
         link.gateway.end_demotion_if(|at, since| {
             peers.get(at).is_none() || link.contacts.get(&at).is_some_and(|it| it.replied > Some(since))
         });
@@ -352,6 +361,7 @@ impl Beacons {
         let is_ours = |hop| parts.settings.is_cluster_address(hop);
         match floating.choose(routes, link.unanswered, link.default_route.is_expected(), is_ours) {
             Ok(question) if question.role == Role::Configured && !link.asks_configured_gateway() => {
+                link.gateway.was_spared = true;
                 self.gateway_probed(cx.now, &interface, GatewayProbe::Absent, parts);
             }
             Ok(question) => {
@@ -389,6 +399,10 @@ impl Beacons {
         let Some(link) = self.links.get_mut(interface) else { return };
         link.follow_host(parts.local);
         link.gateway.is_configured = is_configured;
+        if is_configured && result == GatewayProbe::Silent && !link.depends_on_configured_gateway() {
+            // Reporting it would have the peer ask in turn, without end.
+            result = GatewayProbe::OtherSilent;
+        }
         if matches!(result, GatewayProbe::Silent | GatewayProbe::OtherSilent) {
             link.unanswered = link.unanswered.wrapping_add(1);
         }

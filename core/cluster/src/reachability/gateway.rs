@@ -86,20 +86,26 @@ pub(crate) struct Gateway {
     pub(crate) is_configured: bool,
     /// Some probe has been answered since the link came up.
     pub(crate) has_answered: bool,
+    /// The last probe has left out the gateway in `routes`.
+    pub(crate) was_spared: bool,
 }
 
 impl Gateway {
     /// Sets whom this node misses, whether it has lost its route, and why it would probe of its own accord.
     pub(crate) fn follow(&mut self, now: Instant, missed: Vec<IpAddr>, has_lost_route: bool, need: Need) {
         self.peers.retain(|_, peer| now < peer.until);
-        let is_asked = self.peers.values().any(|peer| peer.latest == Finding::Silent);
-        self.need = if is_asked || self.demotion.is_some() { Need::Answer } else { need };
+        self.need = if self.is_asked() || self.demotion.is_some() { Need::Answer } else { need };
         self.missed = missed;
         self.has_lost_route = has_lost_route;
         if self.need == Need::None {
             (self.last, self.failures, self.running) = (None, 0, None);
             self.silent_until = self.silent_until.min(now + MEETS_WITHIN);
         }
+    }
+
+    /// Whether a peer waits for this node's finding.
+    pub(crate) fn is_asked(&self) -> bool {
+        self.peers.values().any(|peer| peer.latest == Finding::Silent)
     }
 
     pub(crate) fn hear(&mut self, now: Instant, from: IpAddr, report: &Report) {

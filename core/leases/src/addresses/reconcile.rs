@@ -33,6 +33,9 @@ struct Refusal {
     /// When it is retried if it is assigned here all the same; never, if it may be tried now.
     retry: Instant,
     count: u32,
+    /// A failure before this, of an attempt that was [brought forward](Reconciler::retry_soon), does not count.
+    #[cfg_attr(feature = "serde", serde(default))]
+    counts_from: Instant,
 }
 
 impl Refusal {
@@ -212,16 +215,21 @@ impl Reconciler {
 
     /// The kernel, or a script, has refused an address.
     pub fn refuse(&mut self, now: Instant, address: IpAddr, by_script: bool) {
-        let refusal = match self.refusals.get(&address).map(|refusal| refusal.count) {
-            None if !by_script => {
-                Refusal { by_script, until: Instant::NEVER, retry: now + QUICK_RETRY, count: 0 }
-            }
-            count => {
-                let count = count.unwrap_or(0);
+        let refusal = match self.refusals.get(&address) {
+            Some(&earlier) if now < earlier.counts_from => Refusal { retry: earlier.counts_from, ..earlier },
+            None if !by_script => Refusal {
+                by_script,
+                until: Instant::NEVER,
+                retry: now + QUICK_RETRY,
+                count: 0,
+                counts_from: now,
+            },
+            earlier => {
+                let count = earlier.map_or(0, |refusal| refusal.count);
                 let factor = 1 << count.min(DOUBLINGS_MAX);
                 self.revision += 1;
                 let (until, retry) = (now + WITHHELD.times(factor), now + RETRY.times(factor));
-                Refusal { by_script, until, retry, count: count.saturating_add(1) }
+                Refusal { by_script, until, retry, count: count.saturating_add(1), counts_from: now }
             }
         };
         self.refusal_due = self.refusal_due.into_iter().chain([refusal.due()]).min();
@@ -231,6 +239,7 @@ impl Reconciler {
     /// Has a refused address tried again within a second, however often it has failed.
     pub fn retry_soon(&mut self, now: Instant, address: IpAddr) {
         if let Some(refusal) = self.refusals.get_mut(&address) {
+            refusal.counts_from = refusal.retry;
             refusal.retry = refusal.retry.min(now + RETRY);
             self.refusal_due = self.refusal_due.map(|due| due.min(refusal.retry));
         }

@@ -97,14 +97,9 @@ impl Disk {
         &self.files
     }
 
-    /// When one of the files was last written, renamed or removed, in seconds since 1970.
+    /// When one of the files was last written, in seconds since 1970.
     pub(super) fn modified(&self) -> Option<i64> {
-        let paths = self
-            .files
-            .at(&self.config_file)
-            .map(|(path, _)| path)
-            .chain([sources::directory(&self.config_file)]);
-        paths.filter_map(|path| Some(fs::metadata(path).ok()?.mtime())).max()
+        self.files.at(&self.config_file).filter_map(|(path, _)| Some(fs::metadata(path).ok()?.mtime())).max()
     }
 
     /// At first these are the keys on disk.
