@@ -50,12 +50,14 @@ impl Remembered {
         }
     }
 
-    pub(super) fn get(&self, node: IpAddr) -> Option<String> {
+    /// A node's destination, and whether it may have been stored for another cluster.
+    pub(super) fn get(&self, node: IpAddr) -> Option<(String, bool)> {
         let all: BTreeMap<String, Destinations> = read(LOGINS);
         let own =
             [&self.cluster, &self.unfounded].into_iter().find_map(|key| all.get(key)?.get(&node).cloned());
+        let is_of_any_cluster = own.is_none();
         let found = own.or_else(|| read::<Destinations>(OF_0_6_0).remove(&node));
-        found.filter(|destination| parse_destination(destination).is_ok())
+        Some((found.filter(|destination| parse_destination(destination).is_ok())?, is_of_any_cluster))
     }
 
     /// Without a writable home, the flags are needed each time.

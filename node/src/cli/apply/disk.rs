@@ -102,6 +102,10 @@ impl Disk {
         self.files.at(&self.config_file).filter_map(|(path, _)| Some(fs::metadata(path).ok()?.mtime())).max()
     }
 
+    pub(super) fn directory_modified(&self) -> Option<i64> {
+        Some(fs::metadata(sources::directory(&self.config_file)).ok()?.mtime())
+    }
+
     /// At first these are the keys on disk.
     pub(super) fn secrets(&self) -> &[Secret] {
         &self.secrets

@@ -223,6 +223,7 @@ fn open(hides_keys: bool) -> Result<(Disk, HostState), String> {
         unfinished: read_json(&unfinished_apply::path()).ok(),
         extras: Some(extras),
         modified: disk.modified(),
+        directory_modified: disk.directory_modified(),
         is_instance: instance::name().is_some(),
         has_notify_settings: fs::symlink_metadata(NOTIFY_SETTINGS).is_ok(),
     };

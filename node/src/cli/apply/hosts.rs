@@ -154,7 +154,7 @@ impl Hosts {
         }
         // A host that was opened later may hear a node that the earlier ones do not.
         for node in Vec::from_iter(hosts.sessions.keys().copied()) {
-            failures.extend(hosts.check_identity(node, file).err());
+            hosts.check_identity(node, file).map_err(Failure::refused)?;
         }
         Remembered::of(hosts.survey.own()).store(&hosts.destinations);
         if failures.is_empty() { Ok(hosts) } else { Err(Failure::refused(failures.join("\n"))) }
@@ -256,11 +256,15 @@ impl Hosts {
         }
         let remembered = Remembered::of(self.survey.own());
         let usual = || destinations::hosts(node, self.names.get(&node).map(String::as_str));
+        let mut doubtful = None;
         let candidates = match (given, &arguments.user) {
             (Some(given), _) => vec![given],
             (None, Some(user)) => usual().iter().map(|host| format!("{user}@{host}")).collect(),
             (None, None) => {
-                let known = remembered.get(node);
+                let (known, is_of_any_cluster) = remembered.get(node).unzip();
+                if is_of_any_cluster == Some(true) {
+                    doubtful = known.clone().filter(|destination| !usual().contains(destination));
+                }
                 known
                     .clone()
                     .into_iter()
@@ -277,6 +281,8 @@ impl Hosts {
             match Session::open(Some(destination), password)
                 .and_then(|mut session| Ok((session.ask(&open)?, session)))
             {
+                Ok((state, _))
+                    if doubtful.as_ref() == Some(destination) && self.survey.is_unrelated(&state) => {}
                 Ok((state, session)) => {
                     self.add(node, state, session);
                     self.destinations.insert(node, destination.clone());

@@ -14,7 +14,7 @@ use super::forecast::{Forecast, Move, Report, changed_checks};
 use super::hosts::Hosts;
 use super::plan::{Goal, Plan, Step};
 use super::previous::PREVIOUS;
-use super::protocol::{Findings, Request, Trial, Tried};
+use super::protocol::{Findings, HostState, Request, Trial, Tried};
 use super::script_store::SIZE_MAX;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::table;
@@ -148,11 +148,16 @@ fn print_newer(goal: &Goal, hosts: &Hosts) {
         return;
     }
     let mut newer = Vec::new();
-    for (node, host) in hosts.survey.hosts.iter().filter(|(_, host)| host.modified > own.modified) {
+    for (node, host) in &hosts.survey.hosts {
+        // An editor's temporary file changes the directory too, so that counts only if the names differ.
+        let have_same_names = host.on_disk.fragments.keys().eq(own.on_disk.fragments.keys());
+        let time = |it: &HostState| {
+            if have_same_names { it.modified } else { it.modified.max(it.directory_modified) }
+        };
         let files = host.on_disk.without_temporary();
         // A copy is younger than its original, although nobody has changed it.
         let is_copy = own.active.as_ref().is_some_and(|active| active.without_temporary() == files);
-        if !files.are_blank() && files != goal.files && !is_copy {
+        if !files.are_blank() && files != goal.files && !is_copy && time(host) > time(own) {
             newer.push(node);
         }
     }
@@ -182,7 +187,7 @@ pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
                 item(format!("{name} is copied to {on}."));
             }
             Difference::LaterScript { name } => warn(format!(
-                "{name} is newer on {on}, and is kept. Run `standin apply` there to give it to all hosts."
+                "{name} is newer on {on}, and is kept. Run `standin apply` there, after reverting it if you do not want it."
             )),
             Difference::NewScript { name } => item(format!("The script {name} is copied to {on}.")),
             Difference::ReplacedScript { name, before, after } => {

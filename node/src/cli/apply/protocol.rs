@@ -132,6 +132,9 @@ pub(super) struct HostState {
     /// When one of its files was last written, in seconds since 1970.
     #[serde(default)]
     pub(super) modified: Option<i64>,
+    /// The same for the directory `standin.d`, which dates a deletion or a new name.
+    #[serde(default)]
+    pub(super) directory_modified: Option<i64>,
     #[serde(default)]
     pub(super) is_instance: bool,
     /// It is known to have `notify.conf`, so that need not be read.

@@ -77,6 +77,14 @@ impl Survey {
         has_other_identity || has_other_key || list.find(self.local).is_none() && !is_heard
     }
 
+    /// Whether a host has been in a cluster that nothing ties to this host. A new host cannot tell by the node addresses.
+    pub(super) fn is_unrelated(&self, host: &HostState) -> bool {
+        let own = self.own();
+        host.founded().is_some()
+            && host.founded() != own.founded()
+            && !host.keys.iter().any(|key| own.keys.contains(key))
+    }
+
     /// Whether the cluster hears a node, but no daemon runs on the host that has answered for it.
     pub(super) fn is_heard_elsewhere(&self, node: IpAddr) -> bool {
         let mut own = self.hosts.iter().filter(|(other, _)| !self.is_foreign(**other));
@@ -96,6 +104,11 @@ impl Survey {
             ),
             true => {
                 format!("{name} belongs to another cluster by now: leave it alone with `--remove {node}`")
+            }
+            false if self.is_heard_elsewhere(node) && node == self.local => {
+                format!(
+                    "the other hosts hear another machine as {name}. If ssh has led to the wrong ones, add `--ssh`"
+                )
             }
             false if self.is_heard_elsewhere(node) => {
                 format!("{name} runs no daemon, but the cluster hears that node. {other_login}")

@@ -24,7 +24,7 @@ pub(super) fn warnings(file: &ClusterFile) -> Vec<String> {
     let warning = |(uuid, interface)| {
         format!(
             "NetworkManager would stop configuring {interface} if its DHCP server is late: run `nmcli connection modify {uuid} \
-             ipv4.dhcp-timeout infinity`, as docs/guides/network.md explains"
+             ipv4.dhcp-timeout infinity`, and set `keep-configuration=no`, as docs/guides/network.md explains"
         )
     };
     exposed.map(warning).collect()
