@@ -31,6 +31,7 @@ const NOT_PRODUCED: &[(&str, &str)] = &[
     ("OtherVrfs", "the simulated kernel has no VRFs"),
     ("InterfacesChosen", "a simulated file always names the interfaces"),
     ("MacChanged", "the simulated client's neighbour entries name hosts, not MAC addresses"),
+    ("StateCleanedUp", "the launcher process, which runs that hook for a hung daemon, is not modelled"),
     ("AddressCleanedUp", "the launcher process, which runs that hook for a hung daemon, is not modelled"),
 ];
 

@@ -48,6 +48,7 @@ pub(super) enum Purpose {
     DestroyConnections(IpAddr),
     /// Listing the routes of this interface after its addresses have changed.
     ListRoutes(String),
+    StateHook(IpAddr),
 }
 
 /// The jobs whose results are awaited.

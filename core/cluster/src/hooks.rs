@@ -7,20 +7,28 @@
 //! `at-once` limits the running `address-up` hooks, and separately the `address-down` hooks. So that slow hooks do not hold
 //! up the latter, three things change after [`HookConfig::SLOW`]: a running one no longer counts towards the limit; a waiting
 //! one cancels the `address-up` hooks of its address that have not started; and it passes node hooks that have a long timeout.
+//!
+//! `on-state` has queues of its own, in `states`. It waits only for `start`.
+
+mod states;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
+use core::cell::LazyCell;
 use core::net::IpAddr;
 
 use standin_base::host::Placed;
 use standin_base::time::{Duration, Instant};
 
+use self::states::States;
+use crate::addresses::local::LocalAddresses;
 use crate::addresses::serials::Serial;
 use crate::api::config::{Config, HookConfig};
 use crate::api::host::{FailedHook, Job};
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
+use crate::health::HealthChecks;
 
 /// The most hooks in one queue. Beyond that the two oldest that wait are dropped: an event and its opposite.
 const QUEUED_MAX: usize = 64;
@@ -84,6 +92,7 @@ pub(super) struct Hooks {
     failed: Vec<FailedHook>,
     /// Until when a shutdown waits for hooks, beyond its usual limit.
     awaited_until: Option<Instant>,
+    states: States,
 }
 
 impl Hooks {
@@ -114,10 +123,20 @@ impl Hooks {
         (place, up, serial): (&Placed, bool, Option<Serial>),
         reason: impl FnOnce() -> String,
     ) {
+        let reason = LazyCell::new(reason);
+        let reason = || String::clone(&reason);
         let address = place.address;
         self.deferred.remove(&address);
         self.cleaned_up.remove(&address);
         self.failed.retain(|one| one.address != Some(address));
+        if self.states.has(address) && (!up || config.on_state.contains_key(&address)) {
+            match (up, serial) {
+                (true, Some(serial)) => self.states.served(cx.now, place, serial, reason()),
+                (true, None) => _ = self.deferred.insert(address, reason()),
+                (false, _) => self.states.released(cx.now, address, reason()),
+            }
+            self.start_states(cx, config);
+        }
         if up {
             return self.address_up(cx, config, (place, serial), [true; 2], reason);
         }
@@ -133,6 +152,47 @@ impl Hooks {
                 self.queue(cx, config, Some(address), name, job(config, name, command, variables.clone()));
             }
         }
+    }
+
+    /// Queues `on-state` where checks, links or the shutdown have changed the state.
+    #[inline]
+    pub(super) fn follow_states(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &HookConfig,
+        host: (&LocalAddresses, &HealthChecks),
+        is_stopping: bool,
+    ) {
+        if !config.on_state.is_empty() {
+            self.states.follow(cx.now, config, host, is_stopping);
+        }
+        if !self.states.is_idle() {
+            self.start_states(cx, config);
+        }
+    }
+
+    fn start_states(&mut self, cx: &mut Context<'_>, config: &HookConfig) {
+        let has_started = self.node.front().is_none_or(|hook| hook.name != "start");
+        if has_started && self.states.start(cx, config) && config.timeout > SHORT_TIMEOUT {
+            self.await_next(cx.now, config.timeout);
+        }
+    }
+
+    /// The running `on-state` of an address has ended.
+    pub(super) fn state_finished(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &HookConfig,
+        address: IpAddr,
+        failure: Option<String>,
+    ) {
+        self.states.finished(address, failure.is_some());
+        self.record_result(cx, config, (HookConfig::ON_STATE.into(), Some(address)), failure);
+    }
+
+    /// The host has run an address's `on-state`, because this daemon was frozen.
+    pub(super) fn state_cleaned_up(&mut self, address: IpAddr) {
+        self.states.cleaned_up(address);
     }
 
     /// Registers the address's cleanup, and queues those of [`UP`] that are `wanted`.
@@ -179,6 +239,8 @@ impl Hooks {
         held: impl Iterator<Item = (&'a Placed, Option<Serial>)>,
         forgets_all: bool,
     ) {
+        let held: Vec<_> = held.collect();
+        self.states.reloaded(cx, [before, config], &held);
         let failed = self.failed.clone();
         self.failed.retain(|one| !forgets_all && command_of(before, one) == command_of(config, one));
         let failed: BTreeSet<_> = failed.iter().map(|one| (one.address, one.hook.as_str())).collect();
@@ -210,6 +272,7 @@ impl Hooks {
         config: &HookConfig,
         served: impl Fn(IpAddr) -> Option<(&'a Placed, Option<Serial>)>,
     ) {
+        self.states.resume(cx.now, &served);
         if self.cleaned_up.is_empty() && self.counted[1].is_empty() && self.addresses.is_empty() {
             return;
         }
@@ -315,13 +378,7 @@ impl Hooks {
         let Some(Hook { name: hook, .. }) = self.queue_of(address).and_then(VecDeque::pop_front) else {
             return;
         };
-        self.failed.retain(|one| one.address != address || one.hook != hook);
-        if let Some(failure) = failure {
-            self.failed.push(FailedHook { hook: hook.clone(), address, problem: failure.clone(), others: 0 });
-            cx.notice(Notice::HookFailed { hook, address, failure });
-        } else {
-            self.await_next(cx.now, config.timeout);
-        }
+        self.record_result(cx, config, (hook, address), failure);
         if let Some(address) = address {
             self.counted.iter_mut().for_each(|running| _ = running.remove(&address));
             if self.addresses.get(&address).is_some_and(VecDeque::is_empty) {
@@ -332,6 +389,22 @@ impl Hooks {
         self.start_waiting(cx, config);
     }
 
+    fn record_result(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &HookConfig,
+        (hook, address): (String, Option<IpAddr>),
+        failure: Option<String>,
+    ) {
+        self.failed.retain(|one| one.address != address || one.hook != hook);
+        if let Some(failure) = failure {
+            self.failed.push(FailedHook { hook: hook.clone(), address, problem: failure.clone(), others: 0 });
+            cx.notice(Notice::HookFailed { hook, address, failure });
+        } else {
+            self.await_next(cx.now, config.timeout);
+        }
+    }
+
     fn await_next(&mut self, now: Instant, timeout: Duration) {
         self.awaited_until = self.awaited_until.max(Some(now + timeout + HookConfig::SLOW));
     }
@@ -339,21 +412,24 @@ impl Hooks {
     /// Logs the hooks that have not ended when the daemon exits.
     pub(super) fn abandon(&self, cx: &mut Context<'_>) {
         let queues = self.addresses.iter().map(|(address, queue)| (Some(*address), queue));
-        for (address, queue) in queues.chain([(None, &self.node)]) {
-            for Hook { name, .. } in queue {
-                let failure = "abandoned: the shutdown has taken too long".into();
-                cx.notice(Notice::HookFailed { hook: name.clone(), address, failure });
-            }
+        let hooks = queues
+            .chain([(None, &self.node)])
+            .flat_map(|(address, queue)| queue.iter().map(move |hook| (address, hook.name.as_str())));
+        for (address, name) in hooks.chain(self.states.busy().map(|one| (Some(one), HookConfig::ON_STATE))) {
+            let failure = "abandoned: the shutdown has taken too long".into();
+            cx.notice(Notice::HookFailed { hook: name.into(), address, failure });
         }
     }
 
     /// Whether a hook of an address runs or waits.
     pub(super) fn has_any_for(&self, address: IpAddr) -> bool {
-        self.addresses.contains_key(&address) || self.deferred.contains_key(&address)
+        self.addresses.contains_key(&address)
+            || self.deferred.contains_key(&address)
+            || self.states.is_busy(address)
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.node.is_empty() && self.addresses.is_empty()
+        self.node.is_empty() && self.addresses.is_empty() && self.states.is_idle()
     }
 
     fn queue_of(&mut self, address: Option<IpAddr>) -> Option<&mut VecDeque<Hook>> {
@@ -425,6 +501,7 @@ fn command_of<'a>(config: &'a HookConfig, failed: &FailedHook) -> Option<&'a Str
         (UP[1], own(&config.own_up)),
         (DOWN[0], config.address_down.as_ref()),
         (DOWN[1], own(&config.own_down)),
+        (HookConfig::ON_STATE, own(&config.on_state)),
     ];
     all.into_iter().find(|(name, _)| *name == failed.hook)?.1
 }

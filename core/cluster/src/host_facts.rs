@@ -58,6 +58,7 @@ impl HostFacts {
             | Fact::OtherVrfs(_)
             | Fact::InterfacesChosen(_)
             | Fact::AddressCleanedUp(_)
+            | Fact::StateCleanedUp(_)
             | Fact::BeaconInterfaces(_)
             | Fact::Beacons(_)
             | Fact::MacChanged(_)

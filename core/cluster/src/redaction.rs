@@ -60,10 +60,15 @@ impl Redactor {
             node_lost,
             own_up,
             own_down,
+            on_state,
             timeout: _,
             at_once: _,
         } = &mut config.hooks;
-        own_up.values_mut().chain(own_down.values_mut()).for_each(|text| self.text(text));
+        own_up
+            .values_mut()
+            .chain(own_down.values_mut())
+            .chain(on_state.values_mut())
+            .for_each(|text| self.text(text));
         let hooks = [address_up, address_down, start, fit, unfit, node_lost];
         hooks.into_iter().flatten().chain(config.sections.values_mut()).for_each(|text| self.text(text));
     }

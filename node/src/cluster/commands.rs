@@ -2,10 +2,9 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 
-use standin_core::cluster::{Cluster, CommandEnd, HookConfig};
+use standin_core::cluster::{Cluster, CommandEnd, Fact, HookConfig};
 use standin_core::time::Duration;
 
 use crate::clock::Clock;
@@ -18,6 +17,28 @@ const FROZEN_AFTER: Duration = Duration::from_secs(1);
 /// In the run directory: the down hooks that a failed launcher has not run, as lines of JSON.
 const DEFERRED: &str = "deferred-hooks";
 
+/// Precedes the address in the name of the queue, and of the cleanup, of `on-state`.
+const STATE_QUEUE: &str = "the state of ";
+
+fn variable<'a>(environment: &'a [(String, String)], name: &str) -> Option<&'a str> {
+    environment.iter().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
+}
+
+/// The queue of a hook with these variables.
+pub(super) fn queue_of(environment: &[(String, String)]) -> String {
+    let subject = variable(environment, "STANDIN_ADDRESS").or(variable(environment, "STANDIN_LOST_NODE"));
+    let prefix = variable(environment, "STANDIN_STATE").map_or("", |_| STATE_QUEUE);
+    [prefix, subject.unwrap_or("this node")].concat()
+}
+
+/// What it means that the launcher has run the cleanup of a queue.
+pub(super) fn cleaned_up(queue: &str) -> Option<Fact> {
+    match queue.strip_prefix(STATE_QUEUE) {
+        Some(address) => address.parse().ok().map(Fact::StateCleanedUp),
+        None => queue.parse().ok().map(Fact::AddressCleanedUp),
+    }
+}
+
 /// The machine orders its hooks. Their queue also puts them behind a killed hook, a cleanup, and an earlier daemon's hooks.
 pub(super) fn hook(
     name: &str,
@@ -25,11 +46,10 @@ pub(super) fn hook(
     environment: Vec<(String, String)>,
     timeout: Duration,
 ) -> Program {
-    let subject =
-        environment.iter().find(|(name, _)| name == "STANDIN_ADDRESS" || name == "STANDIN_LOST_NODE");
-    let mut program = Program::shell(command, std::time::Duration::from_micros(timeout.0))
-        .in_queue(subject.map_or("this node", |(_, address)| address));
-    program.kind = Kind::Hook { replaces_cleanup: name == HookConfig::OWN_DOWN };
+    let mut program =
+        Program::shell(command, std::time::Duration::from_micros(timeout.0)).in_queue(queue_of(&environment));
+    let is_backup = variable(&environment, "STANDIN_STATE") == Some("BACKUP");
+    program.kind = Kind::Hook { replaces_cleanup: name == HookConfig::OWN_DOWN || is_backup };
     program.environment.extend(environment);
     program
 }
@@ -78,17 +98,12 @@ pub(super) fn run_deferred(launcher: &Launcher) {
     }
 }
 
-/// Sets or cancels the hook that runs for an address if the daemon cannot run it.
-pub(super) fn set_cleanup(
-    launcher: &Launcher,
-    address: IpAddr,
-    mut hook: Option<Program>,
-    at_once: Option<u32>,
-) {
+/// Sets or cancels the hook that runs in an address's queue if the daemon cannot run it.
+pub(super) fn set_cleanup(launcher: &Launcher, queue: &str, mut hook: Option<Program>, at_once: Option<u32>) {
     if let Some(hook) = &mut hook {
         hook.at_once = at_once.or(Some(HookConfig::default().at_once));
     }
-    launcher.set_cleanup(&address.to_string(), hook.into_iter().collect());
+    launcher.set_cleanup(queue, hook.into_iter().collect());
 }
 
 /// To be called after each input, before its jobs run.

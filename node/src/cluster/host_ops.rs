@@ -328,10 +328,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let run = commands::run_hook(&self.launcher, &name, hook);
                 self.spawn(job, run.map(|ended| Done::Command(ended.end, ended.line)));
             }
-            Job::SetCleanup { address, command, mut environment, timeout } => {
+            Job::SetCleanup { command, mut environment, timeout, .. } => {
+                let queue = commands::queue_of(&environment);
                 self.active.file.add_node_variables(self.address, &mut environment);
                 let hook = command.map(|command| commands::hook("cleanup", command, environment, timeout));
-                commands::set_cleanup(&self.launcher, address, hook, self.active.file.commands.at_once);
+                commands::set_cleanup(&self.launcher, &queue, hook, self.active.file.commands.at_once);
             }
             Job::Claim { action, command, mut environment, timeout, .. } => {
                 self.active.file.add_node_variables(self.address, &mut environment);

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
-use standin_core::cluster::ClaimAction;
+use standin_core::cluster::{ClaimAction, HookConfig};
 use standin_core::time::Duration;
 
 use super::file::reader::parse_sources;
@@ -66,6 +66,7 @@ impl LaunchPolicy {
             "ACTION" => ACTIONS.iter().any(|action| action.name() == value),
             "NODE_NAME" | "LOST_NODE_NAME" => is_word,
             "INTERFACE" => is_word || self.has(&Permit::Interface(value.into())),
+            "STATE" => HookConfig::STATES.contains(&value),
             "REASON" => true,
             _ => false,
         }
@@ -122,6 +123,7 @@ fn permits(file: &ClusterFile) -> BTreeSet<Permit> {
         node_lost,
         own_up,
         own_down,
+        on_state,
         timeout,
         at_once: _,
     } = &file.commands;
@@ -129,7 +131,8 @@ fn permits(file: &ClusterFile) -> BTreeSet<Permit> {
         .into_iter()
         .flatten()
         .chain(own_up.values())
-        .chain(own_down.values());
+        .chain(own_down.values())
+        .chain(on_state.values());
     let hooks = hooks.map(|text| commands::hook("", text.clone(), Vec::new(), *timeout));
     let claims = file
         .claims

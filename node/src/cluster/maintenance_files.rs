@@ -17,7 +17,9 @@ use crate::os::blocking::on_file;
 use crate::os::instance;
 use crate::runtime::jobs::files;
 
-fn drained() -> PathBuf {
+pub(crate) const DRAINED_TEXT: &[u8] = b"This node starts drained until `standin undrain`.\n";
+
+pub(crate) fn drained() -> PathBuf {
     instance::state_directory().join("drained")
 }
 
@@ -54,7 +56,7 @@ fn parse_grant_limit(text: &str) -> Option<(Duration, Duration)> {
 /// Creates the mark of a persistent drain or removes it, durably.
 pub(super) async fn store_drain(is_set: bool) -> Result<(), FileError> {
     if is_set {
-        return files::write(&drained(), b"This node starts drained until `standin undrain`.\n").await;
+        return files::write(&drained(), DRAINED_TEXT).await;
     }
     let remove = |path: &Path| {
         let removed = match fs::symlink_metadata(path) {

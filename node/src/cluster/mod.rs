@@ -35,7 +35,7 @@ pub mod last_reload;
 pub(crate) mod late_network;
 pub(crate) mod launch_policy;
 pub(crate) mod log;
-mod maintenance_files;
+pub(crate) mod maintenance_files;
 pub(crate) mod next_start;
 mod probes;
 pub(crate) mod programs;

@@ -128,10 +128,21 @@ impl ClusterFile {
     }
 
     fn all_commands(&self) -> Vec<ProgramProbe> {
-        let Commands { address_up, address_down, start, unfit, fit, node_lost, own_up, own_down, .. } =
-            &self.commands;
+        let Commands {
+            address_up,
+            address_down,
+            start,
+            unfit,
+            fit,
+            node_lost,
+            own_up,
+            own_down,
+            on_state,
+            ..
+        } = &self.commands;
         let general = [address_up, address_down, start, unfit, fit, node_lost].into_iter().flatten();
-        let hooks: BTreeSet<_> = general.chain(own_up.values()).chain(own_down.values()).collect();
+        let hooks: BTreeSet<_> =
+            general.chain(own_up.values()).chain(own_down.values()).chain(on_state.values()).collect();
         let config = self.to_config();
         let checks = config.checks.iter().chain(config.holder_checks.iter().map(|one| &one.check));
         let mut commands: Vec<_> = hooks.into_iter().map(|hook| of_shell(hook.clone())).collect();
@@ -142,14 +153,28 @@ impl ClusterFile {
 
     /// The hooks that cannot run on this host. A witness runs only those that concern no address. Blocks.
     pub(crate) fn hook_warnings(&self, is_witness: bool) -> Vec<String> {
-        let Commands { address_up, address_down, start, unfit, fit, node_lost, own_up, own_down, .. } =
-            &self.commands;
+        let Commands {
+            address_up,
+            address_down,
+            start,
+            unfit,
+            fit,
+            node_lost,
+            own_up,
+            own_down,
+            on_state,
+            ..
+        } = &self.commands;
         let mut hooks = vec![("start", start.as_ref()), ("node-lost", node_lost.as_ref())];
         if !is_witness {
             hooks.extend([("fit", fit.as_ref()), ("unfit", unfit.as_ref())]);
             hooks.extend([("address-up", address_up.as_ref()), ("address-down", address_down.as_ref())]);
             for address in self.addresses.iter().map(|one| &one.public.address) {
-                hooks.extend([("address-up", own_up.get(address)), ("address-down", own_down.get(address))]);
+                hooks.extend([
+                    ("address-up", own_up.get(address)),
+                    ("address-down", own_down.get(address)),
+                    ("on-state", on_state.get(address)),
+                ]);
             }
         }
         // A range repeats its commands thousands of times.

@@ -209,7 +209,7 @@ async fn drive<E: Extension>(
         if key == super::units::CLEANUP {
             let _ = cleanups.send(Fact::GuardedUnitsStopped);
         }
-        drop(key.parse().map(|address| cleanups.send(Fact::AddressCleanedUp(address))));
+        drop(super::commands::cleaned_up(key).map(|fact| cleanups.send(fact)));
     });
     let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
     let relay = Relay::open(instance::run_directory(), startup.address, order.clone());

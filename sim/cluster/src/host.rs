@@ -17,8 +17,8 @@ use standin_base::machine::{Datagram, JobId};
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_cluster::{
-    CheckConfig, Cluster, Config, Done, Fact, Fence, Job, MoveRecord, Request, RequestId, Response, RouteSet,
-    Startup, Status,
+    CheckConfig, Cluster, Config, Done, Fact, Fence, HookConfig, Job, MoveRecord, Request, RequestId,
+    Response, RouteSet, Startup, Status,
 };
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, Plants, node_list_file};
@@ -36,6 +36,7 @@ use self::systemd::Systemd;
 pub(super) use self::wiring::world;
 use super::beacons::{self, Dropped};
 use super::clients::{self, Clients};
+use super::hooks::state_of;
 use super::provider::{self, Provider, ProviderFault};
 use super::remedy::Remedy;
 use super::settings::Layout;
@@ -391,6 +392,13 @@ impl<M: Simulated> HostModel<M> for Layout {
     fn start_job(&self, world: &mut World<M>, host: HostId, job: JobId, what: Job) -> Option<Job> {
         let result = match what {
             Job::Check { name, probe, timeout } => Some(run_check(world, host, &name, &probe, timeout)),
+            Job::Hook { name, timeout, environment, .. } if name == HookConfig::ON_STATE => {
+                commands::run_state_hook(world, host, &environment, timeout)
+            }
+            Job::SetCleanup { address, command, environment, .. } if state_of(&environment).is_some() => {
+                activity_mut(world, host).hook_log.calls(address).has_cleanup = command.is_some();
+                None
+            }
             Job::Hook { name, timeout, environment, .. } => {
                 let lost = environment.iter().filter(|(variable, _)| variable == "STANDIN_LOST_NODE");
                 let lost = lost.filter_map(|(_, node)| node.parse::<IpAddr>().ok());

@@ -91,6 +91,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("hook-timeout", "a time from `100ms` to `1h`"),
     ("hooks-at-once", "a number from 1 to 1024"),
     ("address-hooks", "`all`, `none`, or addresses with commas between them"),
+    ("state-hooks", "`all`, `none`, or addresses with commas between them"),
 ];
 
 pub(crate) const HOOKS: [&str; 6] = HookConfig::NAMES;
@@ -256,11 +257,12 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
         "hooks" => set_hooks(&mut config.hooks, value)?,
         "hook-timeout" => config.hooks.timeout = time(value, SHORTEST..=HOUR)?,
         "hooks-at-once" => config.hooks.at_once = number(value, 1..=1024)?,
+        "state-hooks" => {
+            config.hooks.on_state =
+                hooked(config, value)?.into_iter().map(|one| (one, "state".into())).collect();
+        }
         "address-hooks" => {
-            let all: Vec<IpAddr> = match value {
-                "all" => config.addresses.iter().map(|one| one.address).collect(),
-                _ => items(value).map(|word| word.parse().ok()).collect::<Option<_>>()?,
-            };
+            let all = hooked(config, value)?;
             [config.hooks.own_up, config.hooks.own_down] =
                 ["up", "down"].map(|command| all.iter().map(|address| (*address, command.into())).collect());
         }
@@ -545,6 +547,14 @@ fn set_claims(config: &mut Config, value: &str) -> Option<()> {
         one.claim = (which == "all" || listed.contains(&one.address)).then(|| command.clone());
     }
     Some(())
+}
+
+/// The addresses that are to have a hook of their own.
+fn hooked(config: &Config, value: &str) -> Option<Vec<IpAddr>> {
+    match value {
+        "all" => Some(config.addresses.iter().map(|one| one.address).collect()),
+        _ => items(value).map(|word| word.parse().ok()).collect(),
+    }
 }
 
 fn set_hooks(hooks: &mut HookConfig, value: &str) -> Option<()> {

@@ -301,7 +301,7 @@ fn round_trip(layout: &Layout) -> bool {
         for one in config.addresses.iter_mut().filter(|one| one.group.is_some()) {
             one.group = options::members_of_group(file, one.address).next().map(|it| it.address.to_string());
         }
-        for hooks in [&mut config.hooks.own_up, &mut config.hooks.own_down] {
+        for hooks in [&mut config.hooks.own_up, &mut config.hooks.own_down, &mut config.hooks.on_state] {
             hooks.retain(|address, _| file.addresses.iter().any(|one| one.address == *address));
         }
         config

@@ -7,6 +7,7 @@ use standin_leases::message::text::addresses;
 use standin_sim_engine::world::input_text::{self, Payload, placed, result, text_or_size, variant};
 
 use crate::daemon::Simulated;
+use crate::hooks::state_of;
 
 /// A datagram, a beacon, or a piece of a stream.
 pub fn message(bytes: &[u8]) -> String {
@@ -46,6 +47,9 @@ fn job(job: &Job) -> String {
         Job::StoreGrantLimit(limit) | Job::StoreGrantLimitWithAllowance(limit, _) => {
             return format!("store grant limit {limit}");
         }
+        Job::Hook { environment, .. } if state_of(environment).is_some() => state_of(environment)
+            .map(|(address, state)| format!("on-state {state} of {address}"))
+            .unwrap_or_default(),
         Job::StoreDrain(false) => return "clear the stored drain".to_owned(),
         Job::SetCleanup { address, command: None, .. } => return format!("cancel cleanup of {address}"),
         Job::AddAddress(place)

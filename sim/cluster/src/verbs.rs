@@ -444,7 +444,8 @@ pub(super) fn check_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
 }
 
 pub(super) fn hook_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
-    words.one_of("a hook", &HOOKS.map(|name| (name, name))).map(str::to_owned)
+    let names = HOOKS.into_iter().chain(standin_cluster::HookConfig::STATES);
+    words.one_of("a hook", &Vec::from_iter(names.map(|name| (name, name)))).map(str::to_owned)
 }
 
 fn command_fault(verb: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Option<ScriptFault>, Problem> {

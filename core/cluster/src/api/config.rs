@@ -524,6 +524,8 @@ pub struct HookConfig {
     pub own_up: BTreeMap<IpAddr, String>,
     /// Their own `address-down` hooks, which run before the common one, and also if the daemon is killed or frozen.
     pub own_down: BTreeMap<IpAddr, String>,
+    /// Their `on-state` hooks, which run when the address's state on this node changes.
+    pub on_state: BTreeMap<IpAddr, String>,
 }
 
 impl HookConfig {
@@ -532,6 +534,11 @@ impl HookConfig {
     pub const SLOW: Duration = Duration::from_secs(5);
     /// The name of an address's own `address-down` in [`Job::Hook`](crate::Job::Hook).
     pub const OWN_DOWN: &'static str = "address.address-down";
+    /// The name of an address's `on-state` there.
+    pub const ON_STATE: &'static str = "address.on-state";
+    /// The values of that hook's `STANDIN_STATE`.
+    #[doc(hidden, alias = "internal")]
+    pub const STATES: [&'static str; 4] = ["MASTER", "BACKUP", "FAULT", "STOP"];
 }
 
 impl Default for HookConfig {
@@ -548,6 +555,7 @@ impl Default for HookConfig {
             at_once: 32,
             own_up: BTreeMap::new(),
             own_down: BTreeMap::new(),
+            on_state: BTreeMap::new(),
         }
     }
 }
@@ -557,5 +565,8 @@ pub(crate) fn has_commands<'a>(
     hooks: &HookConfig,
     mut served: impl Iterator<Item = &'a AddressConfig>,
 ) -> bool {
-    hooks.address_up.is_some() || !hooks.own_up.is_empty() || served.any(|one| !one.units.is_empty())
+    hooks.address_up.is_some()
+        || !hooks.own_up.is_empty()
+        || !hooks.on_state.is_empty()
+        || served.any(|one| !one.units.is_empty())
 }

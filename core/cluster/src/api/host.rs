@@ -161,6 +161,8 @@ pub enum Job {
     GuardUnits(Vec<(String, Duration)>),
     /// Set the hook that the host runs by itself if the daemon ends, or is frozen for longer than it can keep the address.
     /// Starting the hook [`OWN_DOWN`](crate::HookConfig::OWN_DOWN) of that address cancels it. No result.
+    ///
+    /// With `STANDIN_STATE` in its environment it is that of `on-state`, which is set and cancelled separately.
     SetCleanup {
         /// The address.
         address: IpAddr,
@@ -395,6 +397,8 @@ pub enum Fact {
     /// Why the daemon would not return to the cluster after a restart or a reboot, such as a broken file; none if it would.
     /// Other nodes get this text, so it must not quote a file.
     CannotRestart(Option<String>),
+    /// The host has run the [`Job::SetCleanup`] of this address's `on-state`.
+    StateCleanedUp(IpAddr),
 }
 
 /// What the operator asks for.

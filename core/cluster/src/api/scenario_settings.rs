@@ -195,6 +195,7 @@ impl ScenarioSettings {
             at_once,
             own_up,
             own_down,
+            on_state,
         } = hooks;
         let commands = [address_up, address_down, start, fit, unfit, node_lost];
         for (name, command) in HookConfig::NAMES.iter().zip(commands) {
@@ -205,6 +206,9 @@ impl ScenarioSettings {
         for one in addresses {
             if own_up.contains_key(&one.address) || own_down.contains_key(&one.address) {
                 self.add("address-hooks", one.address);
+            }
+            if on_state.contains_key(&one.address) {
+                self.add("state-hooks", one.address);
             }
         }
         let default = HookConfig::default();

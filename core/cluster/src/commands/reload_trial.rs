@@ -183,6 +183,7 @@ fn holder_checks_to_try<'a>(
             .iter()
             .any(|old| (&old.check.probe, old.check.invert) == (&check.probe, check.invert))
             && (&active.hooks.address_up, &active.hooks.own_up) == (&new.hooks.address_up, &new.hooks.own_up)
+            && active.hooks.on_state.keys().eq(new.hooks.on_state.keys())
             && held().all(is_unchanged)
             && held().any(|one| one.holder_checks.contains(&check.name))
     })

@@ -94,6 +94,10 @@ impl Criteria {
         self.checks.contains_key(check)
     }
 
+    pub(crate) fn has_scores(&self) -> bool {
+        self.groups.iter().any(Group::has_scores)
+    }
+
     pub(crate) fn group_of(&self, address: IpAddr) -> Option<&Group> {
         self.groups.get(*self.indices.get(&address)?)
     }
@@ -104,10 +108,19 @@ impl Criteria {
         address: IpAddr,
         checks: impl IntoIterator<Item = &'c CheckStatus>,
     ) -> Option<&'c CheckStatus> {
-        let applies = |name: &str| {
+        self.required(address, checks).find(|check| check.up == Some(false))
+    }
+
+    /// Those of a node's `checks` without which it cannot serve an address.
+    pub(crate) fn required<'c>(
+        &self,
+        address: IpAddr,
+        checks: impl IntoIterator<Item = &'c CheckStatus>,
+    ) -> impl Iterator<Item = &'c CheckStatus> {
+        let applies = move |name: &str| {
             !self.names(name) || self.group_of(address).is_some_and(|group| group.required.contains(name))
         };
-        checks.into_iter().find(|check| check.up == Some(false) && !check.serves_last && applies(&check.name))
+        checks.into_iter().filter(move |check| !check.serves_last && applies(&check.name))
     }
 
     /// The addresses that name a check, with the others of their groups.

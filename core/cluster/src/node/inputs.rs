@@ -205,6 +205,7 @@ impl Node {
             }
             Input::Fact(Fact::ProvisionalClaimed) => self.addresses.partner_answered(cx),
             Input::Fact(Fact::AddressCleanedUp(address)) => self.hooks.cleaned_up(address),
+            Input::Fact(Fact::StateCleanedUp(address)) => self.hooks.state_cleaned_up(address),
             Input::Fact(fact @ (Fact::GuardMissing(_) | Fact::CannotRestart(_) | Fact::OtherVrfs(_))) => {
                 self.note_fact(cx, fact);
             }
@@ -292,6 +293,9 @@ impl Node {
             }
             (Purpose::Hook(address), Done::Command(end, output)) => {
                 self.hooks.finished(cx, &self.settings.config.hooks, address, end.failure(&output));
+            }
+            (Purpose::StateHook(address), Done::Command(end, output)) => {
+                self.hooks.state_finished(cx, &self.settings.config.hooks, address, end.failure(&output));
             }
             (Purpose::Claim(address), Done::Command(end, line)) => {
                 self.addresses.claim_finished(

@@ -129,6 +129,9 @@ impl Node {
     fn update_host(&mut self, cx: &mut Context<'_>) {
         let is_fenced = self.pace.fence() == Fence::Packets && !self.shutdown.is_releasing();
         self.addresses.poll_sockets(cx.now, is_fenced, &self.settings);
+        // A release reports the state that its cause implies, so that must be known first.
+        let host = (self.addresses.local(), &self.health);
+        self.hooks.follow_states(cx, &self.settings.config.hooks, host, self.shutdown.has_begun());
         if self.addresses.needs_reconciling() {
             self.reconcile(cx);
         }

@@ -57,7 +57,13 @@ pub(crate) struct Assignment {
     /// The host can remember the end of the start-up, and has not been told of that yet.
     #[cfg_attr(feature = "serde", serde(default))]
     must_store_start: bool,
+    /// When this node first came to place the addresses.
+    #[cfg_attr(feature = "serde", serde(default))]
+    first_led: Option<Instant>,
 }
+
+/// How long the first placement of a cluster waits for the leases of nodes that are heard already.
+const LEASES_WAIT: Duration = Duration::from_millis(1_500);
 
 impl Assignment {
     /// A restart of the daemon does not reopen the cluster's start-up. Without a stored node list, the cluster may be a new one.
@@ -168,7 +174,28 @@ impl Assignment {
         if !leases.all_use_leases(now) || self.placed_revision.replace(revision) == Some(revision) {
             return;
         }
+        if self.awaits_leases(now, criteria, nodes.0, quorum) {
+            return self.invalidate();
+        }
         self.place(now, config, criteria, (beacons, last_holders), quorum);
+    }
+
+    /// The node that completes a cluster's first majority has its lease before the others, which need its vote. It would
+    /// serve, and run its hooks, for only a moment before a higher score takes over.
+    fn awaits_leases(
+        &mut self,
+        now: Instant,
+        criteria: &Criteria,
+        peers: &Peers,
+        quorum: &mut Quorum,
+    ) -> bool {
+        let is_early = now.since(*self.first_led.get_or_insert(now)) < LEASES_WAIT;
+        if !is_early || self.failback.has_started() || !criteria.has_scores() {
+            return false;
+        }
+        let (reports, (connected, _)) = (quorum.leases_mut().reports(now), peers.counts());
+        reports.iter().filter(|(_, report)| report.leased).count() < connected as usize
+            && reports.iter().all(|(_, report)| report.lists().holds.is_empty())
     }
 
     #[inline(never)]

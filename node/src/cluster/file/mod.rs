@@ -214,6 +214,8 @@ pub struct Commands {
     pub own_up: BTreeMap<IpAddr, String>,
     /// The option `address-down` of the addresses that have it.
     pub own_down: BTreeMap<IpAddr, String>,
+    /// The option `on-state` of the addresses that have it.
+    pub on_state: BTreeMap<IpAddr, String>,
 }
 
 /// The port on which nodes with this option `port` listen.
@@ -308,11 +310,13 @@ impl ClusterFile {
                 at_once,
                 own_up,
                 own_down,
+                on_state,
             },
         ) = (&mut config.hooks, self.commands.clone());
         (hooks.address_up, hooks.address_down) = (address_up, address_down);
         (hooks.start, hooks.unfit, hooks.fit, hooks.timeout) = (start, unfit, fit, timeout);
         (hooks.at_once, hooks.own_up, hooks.own_down) = (at_once.unwrap_or(hooks.at_once), own_up, own_down);
+        hooks.on_state = on_state;
         (hooks.node_lost, config.port) = (node_lost, self.port);
         config
     }

@@ -99,6 +99,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("clock-drift-is-logged", "clocks", "docs/reference/leases.md, Limits"),
     ("hooks-run-in-order", "hooks", "docs/guides/addresses.md, Hooks"),
     ("hooks-keep-their-limit", "hooks", "docs/guides/addresses.md, Hooks"),
+    ("reported-state-is-true", "hooks", "docs/guides/addresses.md, Hooks"),
     ("own-hook-has-cleanup", "hooks", "docs/guides/addresses.md, Hooks"),
     ("failed-hook-is-shown", "hooks", "docs/guides/addresses.md, Hooks"),
     ("holder-can-announce", "announcements", "docs/development/fencing.md, Dropped announcements"),

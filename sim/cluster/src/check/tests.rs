@@ -175,6 +175,14 @@ fn a_hook_that_starts_too_early_or_fails_unseen_is_found() {
 }
 
 #[test]
+fn a_false_state_is_found() {
+    let mut cluster = CalmCluster::new(&[("state-hooks", "all")]);
+    let states = host::activity_mut(&mut cluster.0.world, HostId(0)).hook_log.states.values_mut();
+    states.filter(|calls| calls.last == "BACKUP").for_each(|calls| calls.last = "FAULT".into());
+    assert_eq!(cluster.broken_within(5), Some("reported-state-is-true"));
+}
+
+#[test]
 fn a_split_group_is_found() {
     // After a secret move, destroyed sockets would be found first.
     let settings = [("groups", "10.1.0.10+10.1.0.11"), ("return-home", "true"), ("keep-connections", "0s")];

@@ -66,6 +66,19 @@ pub(super) fn run_hook(
     command(world.draw_effort(COMMAND), fault, timeout)
 }
 
+/// Runs `on-state`. Faults and facts name its calls by their state.
+pub(super) fn run_state_hook(
+    world: &mut World<impl Simulated>,
+    host: HostId,
+    environment: &[(String, String)],
+    timeout: Duration,
+) -> Option<(Duration, Done)> {
+    let (address, state) = crate::hooks::state_of(environment)?;
+    let (now, (takes, done)) = (world.now(), run_hook(world, host, state.into(), timeout));
+    activity_mut(world, host).hook_log.calls(address).record(state, now..now + takes);
+    Some((takes, done))
+}
+
 /// When and how a command ends. That is decided when it starts.
 fn command(takes: Duration, fault: Option<ScriptFault>, timeout: Duration) -> (Duration, Done) {
     let (takes, status) = match fault {

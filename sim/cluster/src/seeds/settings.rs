@@ -127,6 +127,7 @@ const STAGES: [&[Row]; 5] = [
         ("announcement-rate", 8, |rng, it| {
             Some((it.layout.vips().len().max(1) as u64 * pick(rng, &[12, 25, 50])).min(10_000).to_string())
         }),
+        ("state-hooks", 5, |_, it| word("all").filter(|_| it.layout.files[0].addresses.len() < 20)),
     ],
 ];
 

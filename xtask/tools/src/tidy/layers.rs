@@ -118,7 +118,7 @@ const TABLE: &[Row] = &[
             &["cluster::transport", "cluster::quorum", "cluster::reachability", "cluster::addresses"],
         ],
     },
-    Row { module: "cluster::hooks", may: &[CLUSTER_SHARED, &["cluster::addresses"]] },
+    Row { module: "cluster::hooks", may: &[CLUSTER_SHARED, &["cluster::addresses", "cluster::health"]] },
     Row {
         module: "cluster::clients",
         may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::quorum", "cluster::addresses"]],

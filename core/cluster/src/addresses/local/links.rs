@@ -274,6 +274,18 @@ impl LocalAddresses {
         self.kernel.is_up(name) && !self.problems.get(name).is_some_and(is_affected)
     }
 
+    /// The addresses that lack a link on which they must be, with the others of their groups.
+    pub(crate) fn without_link(&self) -> BTreeSet<IpAddr> {
+        let are_down = |names: &[String]| !names.iter().any(|name| self.kernel.is_up(name));
+        let lacks = |one: &&AddressConfig| {
+            are_down(&one.interfaces) || one.links.iter().any(|link| are_down(&link.interfaces))
+        };
+        let groups: BTreeSet<_> = self.configured.values().filter(lacks).flat_map(|one| &one.group).collect();
+        let is_affected =
+            |one: &&AddressConfig| lacks(one) || one.group.as_ref().is_some_and(|name| groups.contains(name));
+        self.configured.values().filter(is_affected).map(|one| one.address).collect()
+    }
+
     /// Whether clients could reach an address here on each of its links.
     pub(crate) fn is_reachable(&self, address: IpAddr) -> bool {
         let Some(config) = self.configured.get(&address) else { return false };

@@ -100,7 +100,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/start-app\"")
         .says(&["A hook for this address alone. It runs after the one in `[commands]`, with the same variables and limits."])
-        .read(|value, parsed| super::commands::own_hook(value, parsed, true)),
+        .read(|value, parsed| super::commands::own_hook(value, parsed, |all| &mut all.own_up)),
     Spec::new("address-down")
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/stop-app\"")
@@ -108,7 +108,20 @@ pub(super) const ADDRESS: &[Spec] = &[
             "A hook for this address alone. It runs before the one in `[commands]`. Unlike that, it also runs if the daemon",
             "is killed, or is frozen until the address is lost. The next holder does not wait for it.",
         ])
-        .read(|value, parsed| super::commands::own_hook(value, parsed, false)),
+        .read(|value, parsed| super::commands::own_hook(value, parsed, |all| &mut all.own_down)),
+    Spec::new("on-state")
+        .takes("a command for `/bin/sh -c`")
+        .unset("nothing is run", "\"/usr/local/bin/set-role\"")
+        .says(&[
+            "A hook that runs on each node that may serve the address, when its state there changes. STANDIN_STATE is the first",
+            "that applies: MASTER while the node serves it; STOP while the daemon shuts down; FAULT while a check that the host or",
+            "the group requires is down (except with `serve-last`), or an interface of the group has no link; otherwise BACKUP.",
+            "The first call waits for those checks and for `start`. BACKUP always comes between FAULT and MASTER, and is also",
+            "reported if the holder's daemon is killed or frozen. Only MASTER gets the prefix, interface, serial and metric.",
+            "Calls run in order, beside the address's other hooks; a waiting MASTER is skipped 5 s after it has ended. A reload",
+            "calls the hook only if the address had none, or if its last call has failed.",
+        ])
+        .read(|value, parsed| super::commands::own_hook(value, parsed, |all| &mut all.on_state)),
     Spec::new("deprecated")
         .takes("true or false")
         .default("true")

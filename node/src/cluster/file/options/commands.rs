@@ -1,7 +1,11 @@
 //! Options of `[commands]`, and the hooks of `[[address]]`.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
 use standin_core::time::Duration;
 
+use super::super::Commands;
 use super::super::option_values::{command, duration};
 use super::{Parsed, Spec};
 use crate::config::toml_value::{InvalidValue, Value};
@@ -58,15 +62,19 @@ pub(super) const COMMANDS: &[Spec] = &[
         .default("32")
         .says(&[
             "The most `address-up` hooks that run at a time; others wait. `address-down` hooks have the same limit among",
-            "themselves, but count only for their first 5 s.",
+            "themselves, but count only for their first 5 s. So do `on-state` hooks.",
         ])
         .read(|value, parsed| value.number(1..=1024).map(|count| parsed.file.commands.at_once = Some(count as u32))),
 ];
 
-/// Reads `address-up` or `address-down` of the current address.
-pub(super) fn own_hook(value: &Value<'_>, parsed: &mut Parsed, is_up: bool) -> Result<(), InvalidValue> {
+/// Reads a hook of the current address into the map that `of` selects.
+pub(super) fn own_hook(
+    value: &Value<'_>,
+    parsed: &mut Parsed,
+    of: fn(&mut Commands) -> &mut BTreeMap<IpAddr, String>,
+) -> Result<(), InvalidValue> {
     let (address, command) = (parsed.address().public.address, command(value)?);
-    let all = if is_up { &mut parsed.file.commands.own_up } else { &mut parsed.file.commands.own_down };
+    let all = of(&mut parsed.file.commands);
     // A link-local address may have several sections.
     if all.insert(address, command.clone()).is_some_and(|other| other != command) && !address.is_unspecified()
     {

@@ -1,11 +1,13 @@
-//! Hooks keep their order and their limit, an address's own hooks are covered by a cleanup, and failures are shown.
+//! Hooks keep their order and their limit, an address's own hooks are covered by a cleanup, states are true, and failures are shown.
 
 use standin_base::time::Duration;
 use standin_cluster::{HookConfig, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::HostId;
 
-use crate::check::observe::observer::{Daemon, Observer};
+use crate::check::observe::observer::{Daemon, Holders, Observer};
+use crate::check::observe::timeline::before;
 use crate::check::{Rule, TICK, Verdict};
 use crate::daemon::Simulated;
 use crate::hooks::HookRun;
@@ -37,6 +39,54 @@ fn broken_by(
     }
 }
 
+/// Compares what `on-state` was last told on a host with what clients see, and with the host's faults.
+fn check_states(seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
+    let (it, from) = (seen.hosts.get(host), before(world.now(), seen.hosts.reaction()).unwrap_or_default());
+    let Some(activity) = host::activity(world, host).filter(|_| !it.file.hooks.on_state.is_empty()) else {
+        return Ok(());
+    };
+    let is_settled = seen.hosts.are_well
+        && seen.changed.max(seen.stepped).max(it.loaded) < from
+        && it.stopping.is_none()
+        && !it.eligibility.had_slow_hooks;
+    for (address, holders) in world.watched().iter().zip(&seen.holders) {
+        let Some(calls) =
+            activity.hook_log.states.get(address).filter(|_| it.file.hooks.on_state.contains_key(address))
+        else {
+            continue;
+        };
+        let told = || format!("{host} was last told {} for {address}", calls.last);
+        if calls.is_out_of_order {
+            return Err(Violation::safety("hooks-run-in-order", told()));
+        } else if calls.has_cleanup != (calls.last == "MASTER") {
+            return Err(Violation::safety("own-hook-has-cleanup", told()));
+        } else if !is_settled
+            || holders.since > from
+            || it.file.addresses.iter().all(|one| one.address != *address)
+        {
+            continue;
+        }
+        let are_up =
+            || it.file.checks.iter().all(|check| it.eligibility.is_up(&check.name, from) == Some(true));
+        let expected: &[&str] = match holders.value {
+            Holders::None | Holders::Several => continue,
+            Holders::One(holder) if holder == host => &["MASTER"],
+            Holders::One(_) if it.eligibility.obstacle(from).is_some() => &["FAULT"],
+            Holders::One(_)
+                if seen.layout.interfaces.len() == 1 && it.eligibility.can_serve(from) && are_up() =>
+            {
+                &["BACKUP"]
+            }
+            Holders::One(_) => &["BACKUP", "FAULT"],
+        };
+        if !expected.contains(&calls.last.as_str()) {
+            let what = format!("{}, instead of {}", told(), expected.join(" or "));
+            return Err(Violation::liveness("reported-state-is-true", what));
+        }
+    }
+    Ok(())
+}
+
 impl Rule for Hooks {
     const NAME: &'static str = "hooks";
     const PROMISE: &'static str =
@@ -47,6 +97,7 @@ impl Rule for Hooks {
         for host in seen.hosts.running.iter() {
             let (it, runs) =
                 (seen.hosts.get(host), host::activity(world, host).map_or(&[][..], |it| &it.hook_log.runs));
+            check_states(seen, world, host)?;
             let new = runs
                 .iter()
                 .enumerate()

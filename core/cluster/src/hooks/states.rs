@@ -1,0 +1,290 @@
+//! The hook `on-state`: which state each address is in on this node, and the calls that report it.
+//!
+//! The state follows from what is true now, not from the order of events. An address's calls run one after the other, and
+//! beside its other hooks. From the start of MASTER until that of the next call, the host has a cleanup that reports BACKUP.
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::host::Placed;
+use standin_base::time::Instant;
+
+use super::{QUEUED_MAX, address_variables, environment};
+use crate::addresses::local::LocalAddresses;
+use crate::addresses::serials::Serial;
+use crate::api::config::HookConfig;
+use crate::api::host::Job;
+use crate::context::{Context, Purpose};
+use crate::health::HealthChecks;
+
+/// In the order of [`HookConfig::STATES`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum State {
+    Master,
+    Backup,
+    Fault,
+    Stop,
+}
+
+type Variables = Vec<(String, String)>;
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Call {
+    state: State,
+    variables: Variables,
+    queued: Instant,
+}
+
+/// An address that has the hook.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Entry {
+    /// It outlasts a reload that removes the address, whose holder is still told BACKUP.
+    command: String,
+    /// The state while the node does not serve the address. None until its checks have results.
+    idle: Option<State>,
+    /// The last state that was queued, and the last that was started.
+    latest: Option<State>,
+    started: Option<State>,
+    waiting: VecDeque<Call>,
+    is_running: bool,
+    has_failed: bool,
+}
+
+/// The states of all addresses that have the hook.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct States {
+    entries: BTreeMap<IpAddr, Entry>,
+    /// The addresses with a call that waits, and none that runs.
+    ready: BTreeSet<IpAddr>,
+    running: u32,
+    /// When the calls started that count towards `at-once`.
+    counted: BTreeMap<IpAddr, Instant>,
+    /// The addresses for which the host has reported BACKUP by itself.
+    cleaned_up: BTreeSet<IpAddr>,
+    /// What the idle states were computed from: the revision of links and addresses, the shutdown, and the checks.
+    seen: Option<(u64, bool)>,
+    seen_checks: Vec<Option<bool>>,
+}
+
+impl States {
+    /// Follows the checks, the links and the shutdown.
+    pub(super) fn follow(
+        &mut self,
+        now: Instant,
+        config: &HookConfig,
+        (local, health): (&LocalAddresses, &HealthChecks),
+        is_stopping: bool,
+    ) {
+        let results = || health.checks().statuses().map(|check| check.up);
+        let seen = Some((local.link_revision(), is_stopping));
+        if self.seen == seen && results().eq(self.seen_checks.iter().copied()) {
+            return;
+        }
+        (self.seen, self.seen_checks) = (seen, results().collect());
+        let unlinked = local.without_link();
+        for (&address, command) in config.on_state.iter().filter(|(one, _)| local.configured(**one).is_some())
+        {
+            let entry = self.entries.entry(address).or_default();
+            entry.command.clone_from(command);
+            let required = || health.criteria().required(address, health.checks().statuses());
+            let (state, reason) = if is_stopping {
+                (State::Stop, "the daemon is shutting down".into())
+            } else if entry.idle != Some(State::Backup) && required().any(|check| check.up.is_none()) {
+                continue;
+            } else if let Some(check) = required().find(|check| check.up == Some(false)) {
+                (State::Fault, format!("the check {} is down", check.name))
+            } else if unlinked.contains(&address) {
+                (State::Fault, "an interface has no link".into())
+            } else {
+                (State::Backup, "the node has no fault".into())
+            };
+            entry.idle = Some(state);
+            if entry.latest != Some(State::Master) && entry.latest != Some(state) {
+                self.queue(now, address, state, idle_variables(address, reason));
+            }
+        }
+    }
+
+    pub(super) fn has(&self, address: IpAddr) -> bool {
+        self.entries.contains_key(&address)
+    }
+
+    /// The node has acquired or restored an address.
+    pub(super) fn served(&mut self, now: Instant, place: &Placed, serial: Serial, reason: String) {
+        self.queue(now, place.address, State::Master, environment(address_variables(place, serial, reason)));
+    }
+
+    pub(super) fn released(&mut self, now: Instant, address: IpAddr, reason: String) {
+        if let Some(entry) = self.entries.get(&address).filter(|it| it.latest == Some(State::Master)) {
+            self.queue(now, address, entry.idle.unwrap_or(State::Backup), idle_variables(address, reason));
+        }
+    }
+
+    /// Follows a reload. It repeats only failed calls, and tells a new hook on a holder MASTER alone: a BACKUP would
+    /// demote a service that works.
+    pub(super) fn reloaded(
+        &mut self,
+        cx: &mut Context<'_>,
+        [before, config]: [&HookConfig; 2],
+        held: &[(&Placed, Option<Serial>)],
+    ) {
+        self.seen = None;
+        for (place, serial) in held {
+            let (address, command) = (place.address, config.on_state.get(&place.address));
+            if command.is_none() && !self.has(address) {
+                continue;
+            }
+            let entry = self.entries.entry(address).or_default();
+            if entry.started == Some(State::Master) {
+                cx.run(cleanup(config, address, command));
+            }
+            let Some(command) = command else {
+                *entry = Entry { is_running: entry.is_running, ..Entry::default() };
+                continue;
+            };
+            entry.command.clone_from(command);
+            if let Some(serial) = serial.filter(|_| entry.latest.is_none() || entry.has_failed) {
+                self.served(cx.now, place, serial, "the configuration was reloaded".into());
+            }
+        }
+        self.entries.retain(|address, entry| {
+            let (is_master, is_wanted) =
+                (entry.latest == Some(State::Master), config.on_state.contains_key(address));
+            if !is_master && (entry.has_failed || !before.on_state.contains_key(address)) {
+                entry.latest = None;
+            }
+            is_wanted || is_master || entry.is_busy()
+        });
+    }
+
+    /// The host has reported BACKUP, because this daemon was frozen.
+    pub(super) fn cleaned_up(&mut self, address: IpAddr) {
+        if self
+            .entries
+            .get(&address)
+            .is_some_and(|it| it.latest == Some(State::Master) && it.waiting.is_empty())
+        {
+            self.cleaned_up.insert(address);
+        }
+    }
+
+    /// Repeats MASTER for those of them that the node goes on serving.
+    pub(super) fn resume<'a>(
+        &mut self,
+        now: Instant,
+        served: impl Fn(IpAddr) -> Option<(&'a Placed, Option<Serial>)>,
+    ) {
+        for address in self.cleaned_up.clone() {
+            if let Some((place, Some(serial))) = served(address) {
+                self.served(now, place, serial, "the daemon was frozen".into());
+            }
+        }
+    }
+
+    fn queue(&mut self, now: Instant, address: IpAddr, state: State, variables: Variables) {
+        self.cleaned_up.remove(&address);
+        let Some(entry) = self.entries.get_mut(&address) else { return };
+        if entry.waiting.len() >= QUEUED_MAX {
+            entry.waiting.pop_front();
+        }
+        entry.waiting.push_back(Call { state, variables, queued: now });
+        (entry.latest, entry.has_failed) = (Some(state), false);
+        if !entry.is_running {
+            self.ready.insert(address);
+        }
+    }
+
+    /// Starts the calls for which there is room. Returns whether there were any.
+    pub(super) fn start(&mut self, cx: &mut Context<'_>, config: &HookConfig) -> bool {
+        self.counted.retain(|_, started| cx.now.since(*started) < HookConfig::SLOW);
+        let before = self.running;
+        while self.counted.len() < config.at_once as usize
+            && let Some(address) = self.ready.pop_first()
+        {
+            let Some(entry) = self.entries.get_mut(&address) else { continue };
+            let Some((state, variables)) = entry.take_next(cx.now, address) else { continue };
+            let was_master = entry.started.replace(state) == Some(State::Master);
+            if state == State::Master {
+                cx.run(cleanup(config, address, Some(&entry.command)));
+            }
+            let job = Job::Hook {
+                name: HookConfig::ON_STATE.into(),
+                command: entry.command.clone(),
+                environment: with_state(state, variables),
+                timeout: config.timeout,
+            };
+            cx.start(Purpose::StateHook(address), job);
+            if was_master && state != State::Master {
+                cx.run(cleanup(config, address, None));
+            }
+            entry.is_running = true;
+            self.running += 1;
+            self.counted.insert(address, cx.now);
+        }
+        self.running > before
+    }
+
+    pub(super) fn finished(&mut self, address: IpAddr, has_failed: bool) {
+        let Some(entry) = self.entries.get_mut(&address) else { return };
+        (entry.is_running, entry.has_failed) = (false, has_failed && entry.waiting.is_empty());
+        self.running -= 1;
+        self.counted.remove(&address);
+        if !entry.waiting.is_empty() {
+            self.ready.insert(address);
+        }
+    }
+
+    /// The addresses with a call that runs or waits.
+    pub(super) fn busy(&self) -> impl Iterator<Item = IpAddr> {
+        self.entries.iter().filter(|(_, entry)| entry.is_busy()).map(|(address, _)| *address)
+    }
+
+    pub(super) fn is_busy(&self, address: IpAddr) -> bool {
+        self.entries.get(&address).is_some_and(Entry::is_busy)
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.running == 0 && self.ready.is_empty()
+    }
+}
+
+impl Entry {
+    fn is_busy(&self) -> bool {
+        self.is_running || !self.waiting.is_empty()
+    }
+
+    fn take_next(&mut self, now: Instant, address: IpAddr) -> Option<(State, Variables)> {
+        // A MASTER that ended long ago would promote a service while another node serves.
+        while self.waiting.front()?.state == State::Master
+            && self.waiting.get(1).is_some_and(|next| now.since(next.queued) >= HookConfig::SLOW)
+        {
+            self.waiting.pop_front();
+        }
+        if self.started == Some(State::Fault) && self.waiting.front()?.state == State::Master {
+            return Some((State::Backup, idle_variables(address, "the node is about to serve".into())));
+        }
+        self.waiting.pop_front().map(|call| (call.state, call.variables))
+    }
+}
+
+fn idle_variables(address: IpAddr, reason: String) -> Variables {
+    environment([("ADDRESS", address.to_string()), ("REASON", reason)])
+}
+
+fn with_state(state: State, mut variables: Variables) -> Variables {
+    variables.extend(environment([("STATE", HookConfig::STATES[state as usize].into())]));
+    variables
+}
+
+fn cleanup(config: &HookConfig, address: IpAddr, command: Option<&String>) -> Job {
+    let environment =
+        with_state(State::Backup, idle_variables(address, "the daemon has ended or is frozen".into()));
+    Job::SetCleanup { address, command: command.cloned(), environment, timeout: config.timeout }
+}
