@@ -25,7 +25,7 @@ end() {
 trap end EXIT
 trap 'say "line $LINENO, called from ${BASH_LINENO[*]}, fails: $BASH_COMMAND" >&2' ERR
 
-on() { local host=$1; shift; timeout 120 nsenter -t "${pid[$host]}" -m -n -p -i -u -C -r -w -- "$@"; }
+on() { local host=$1; shift; timeout "${command_limit:-120}" nsenter -t "${pid[$host]}" -m -n -p -i -u -C -r -w -- "$@"; }
 # COMMAND HOST ARGUMENTS… of all hosts at once.
 each() {
     local running=() host command=$1; shift
@@ -75,7 +75,7 @@ passed() {
     within 20 "" client_is_alive >/dev/null || fail "$1: the addresses do not answer"
     if grep twice "$work/client"; then fail "$1: an address was on two hosts"; fi
     gap=$(awk '$1 == "gap" && $3 > most { most = $3 } END { print most + 0 }' "$work/client")
-    ((gap < 5000)) || fail "$1: an address was down for $gap ms"
+    ((gap < ${gap_limit:-5000})) || fail "$1: an address was down for $gap ms"
     : >"$work/client"
     say "$1 (after $SECONDS s; the client's longest gap: $( ((gap)) && echo "$gap" || echo "under 100") ms)"
 }

@@ -9,6 +9,7 @@ mod claims;
 mod client;
 mod demo;
 mod drain;
+mod drain_mark;
 mod examples;
 mod failure;
 mod force_quorum;

@@ -18,8 +18,8 @@ use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
 use super::rehearsal::command::{Rehearse, rehearse};
 use super::{
-    apply, check, demo, drain, examples, help, import_command, incident, init, key, move_address, pause,
-    plan, reload, replay, status, table, watch, why,
+    apply, check, demo, drain, drain_mark, examples, help, import_command, incident, init, key, move_address,
+    pause, plan, reload, replay, status, table, watch, why,
 };
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
@@ -112,12 +112,15 @@ enum Command {
         /// Each host's keepalived.conf, or its /etc/ctdb directory
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
-        /// Write to this file, which must not exist yet [default: standard output]
+        /// Write to this file, which must not exist yet, and other files that it needs beside it [default: standard output]
         #[arg(long, value_name = "FILE")]
         output: Option<PathBuf>,
         /// Overwrite the output file if it exists
         #[arg(long, requires = "output")]
         overwrite: bool,
+        /// Add `key-file`, so that the nodes authenticate each other. `standin apply` creates the key
+        #[arg(long)]
+        with_key: bool,
         /// The hosts' own addresses in the order of the files, if the files do not specify them
         #[arg(long, value_name = "ADDRESS,…", value_delimiter = ',')]
         nodes: Vec<IpAddr>,
@@ -182,7 +185,7 @@ enum Command {
         /// Drain it even if no other node can serve one of its addresses, which is then down
         #[arg(long)]
         force: bool,
-        /// Stay drained across restarts and reboots, until `standin undrain`
+        /// Stay drained across restarts and reboots, until `standin undrain`. Without NODE, this also works while no daemon runs
         #[arg(long, conflicts_with = "seconds")]
         persist: bool,
     },
@@ -283,6 +286,7 @@ fn run(arguments: &Arguments) -> Outcome {
     let json = arguments.json;
     let client = || Client::open(arguments.socket.as_deref());
     let snapshot = || client()?.status();
+    let is_stopped = || arguments.socket.is_none() && drain_mark::awaits_daemon() && client().is_err();
     if let Some(folder) = &arguments.write_manual {
         manual::write(command(), folder).map_err(Failure::refused)?;
     }
@@ -306,8 +310,8 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Watch => watch::watch(arguments.socket.as_deref(), json),
         Command::Why { address } => why::why(*address, arguments.socket.as_deref(), json),
         Command::Check(args) => check::check(args, arguments.socket.as_deref(), json),
-        Command::Import { files, output, overwrite, nodes } => {
-            import_command::import(files, nodes, output.as_deref(), *overwrite, json)
+        Command::Import { files, output, overwrite, with_key, nodes } => {
+            import_command::import(files, nodes, output.as_deref(), (*overwrite, *with_key), json)
         }
         Command::Key { file, next, replace } => {
             let existing = match (next, replace) {
@@ -322,6 +326,10 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Incident(what) => incident::incident(what, arguments.socket.as_deref(), json),
         Command::Replay(args) => replay::replay(args, json),
         Command::Reload { force } => reload::reload(&mut client()?, *force, json),
+        Command::Drain { node: None, persist: true, .. } if is_stopped() => drain_mark::store(true, json),
+        Command::Undrain { node: None } if drain_mark::exists() && is_stopped() => {
+            drain_mark::store(false, json)
+        }
         Command::Drain { node, seconds, force, persist } => {
             drain::drain(&mut client()?, node.as_deref(), (*seconds, *force, *persist), json)
         }

@@ -104,6 +104,10 @@ impl Published {
                 self.files.iter().map(|file| bed.folder(0).join("etc/published").join(file)).collect();
             let nodes: Vec<IpAddr> = (1..=self.hosts).map(|host| [10, 78, 0, host].into()).collect();
             bed.import(&files, &nodes)?;
+            // A director serves only while a keepalived runs.
+            for node in 0..bed.len() {
+                bed.shell(node, "cp /bin/sleep /run/keepalived; /run/keepalived 1h >/dev/null 2>&1 &")?;
+            }
         }
         Ok(bed)
     }

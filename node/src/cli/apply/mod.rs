@@ -105,6 +105,9 @@ pub(crate) struct Apply {
     /// Replace this script on the hosts where it differs, and is neither an earlier version nor a later one
     #[arg(long, value_name = "PATH")]
     replace_script: Vec<String>,
+    /// Copy the files, key and scripts of a new cluster, but start no daemon. Another program may still serve the addresses
+    #[arg(long)]
+    no_start: bool,
     /// Apply even if that leaves an address unserved
     #[arg(long)]
     force: bool,
@@ -213,6 +216,7 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
         files,
         file,
         rotates_key: arguments.rotate_key,
+        starts_daemons: !arguments.no_start,
         fresh_key: label(&fresh_key),
         outdated: copies.outdated(),
     };

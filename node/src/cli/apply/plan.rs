@@ -17,6 +17,7 @@ pub(super) struct Goal {
     pub(super) files: Files,
     pub(super) file: ClusterFile,
     pub(super) rotates_key: bool,
+    pub(super) starts_daemons: bool,
     /// Becomes the key if a new one is needed.
     pub(super) fresh_key: Label,
     /// The hosts that have other bytes, modes or scripts than they should.
@@ -120,6 +121,12 @@ pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
         reloads_all: keys.changes || is_unfinished,
     };
     steps.add(goal, &parts, &keys, current.as_ref(), changes_nodes || is_unfinished);
+    if !goal.starts_daemons && steps.all.iter().any(|step| matches!(step, Step::Start { .. })) {
+        if survey.hosts.values().any(HostState::runs) {
+            return Err("a node joins a running cluster only by its start: leave out `--no-start`".into());
+        }
+        steps.all.retain(|step| matches!(step, Step::Install { reloads: false, .. }));
+    }
     let name = |node: &IpAddr| {
         let stored = || survey.own().unfinished.as_ref()?.leaving.get(node)?.clone();
         survey.own().sees(*node).and_then(|it| it.host_name).map(String::from).or_else(stored)
@@ -160,7 +167,8 @@ fn check_hosts(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<(), String
                  docs/guides/maintenance.md"
             ));
         } else if !host.has_systemctl
-            && (parts.leaving.contains(node) || parts.joining.contains(node) && !host.runs())
+            && (parts.leaving.contains(node)
+                || goal.starts_daemons && parts.joining.contains(node) && !host.runs())
         {
             return Err(format!(
                 "{name} has no systemd, so start or stop it by hand: see docs/guides/maintenance.md"

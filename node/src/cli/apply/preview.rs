@@ -52,7 +52,7 @@ pub(super) fn check(
         let extras = copies.extras.get(&node).cloned().unwrap_or_default();
         let changed = changed_checks(&config, host, &scripts);
         let commands = if runs_commands && host.runs() { changed.clone() } else { Vec::new() };
-        let trial = Some(Trial { extras, commands });
+        let trial = Some(Trial { extras, commands, stays_stopped: !goal.starts_daemons && !host.runs() });
         hosts.session(node).send(&Request::Check {
             files: goal.files.clone(),
             with_moves: !plan.founds,
@@ -102,7 +102,8 @@ pub(super) fn print(goal: &Goal, plan: &Plan, copies: &Copies, hosts: &Hosts) {
     print_differences(goal, hosts);
     print_copies(copies, hosts);
     if plan.founds {
-        table::item(format_args!("This founds a new cluster of {}.", hosts.names(&plan.added)));
+        let verb = if goal.starts_daemons { "founds" } else { "prepares" };
+        table::item(format_args!("This {verb} a new cluster of {}.", hosts.names(&plan.added)));
     } else if !plan.added.is_empty() {
         table::item(format_args!("Joining the cluster: {}.", hosts.names(&plan.added)));
     }

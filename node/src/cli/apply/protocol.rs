@@ -189,6 +189,9 @@ pub(super) struct Trial {
     pub(super) extras: Extras,
     /// The checks that run although they are commands.
     pub(super) commands: Vec<String>,
+    /// No daemon runs on the host, or will be started.
+    #[serde(default)]
+    pub(super) stays_stopped: bool,
 }
 
 /// `apply.json` in the state directory: what the hosts may no longer show of an interrupted run.

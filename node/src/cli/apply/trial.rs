@@ -58,6 +58,9 @@ pub(super) fn check(
     let mut expected = vec![Kind::UnusableKey];
     // The other nodes may serve the addresses already.
     expected.extend((with_moves && status.is_none()).then_some(Kind::OtherHolder));
+    if trial.is_some_and(|trial| trial.stays_stopped) {
+        expected.extend([Kind::OtherHolder, Kind::OtherProgram]);
+    }
     let examine = |main: &Path, also_run: &[String], expected: &[Kind]| {
         preflight::run(main, Scope::Host { socket: Some(socket), run_commands: false, also_run, expected })
     };

@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use super::draft::{Section, duration, name, quoted};
-use super::keepalived::notify::State;
 use super::keepalived::tracking::Track;
 use super::notes::{Kind, Notes, Place};
-use super::probe::{Check, Probe, is_one_of};
+use super::probe::{Check, Effects, Probe, is_one_of};
+use super::scores::Scores;
 use super::units::{Member, Unit};
 
 /// The most checks that a file may have.
@@ -28,18 +28,27 @@ struct Planned {
 }
 
 /// The sections, and what each unit names. A check that all units require counts for the host, unless it may test a
-/// role, such as that of a primary, which would leave the other hosts unhealthy.
+/// role, such as that of a primary, which would leave the other hosts unhealthy. No check gets a name that is `taken`.
 ///
 /// # Errors
 /// There are too many checks.
 pub(super) fn checks(
-    units: &[Unit<'_>],
+    (units, scores): (&[Unit<'_>], &[Scores]),
     nodes: &[IpAddr],
+    mut taken: Vec<String>,
     notes: &mut Notes,
 ) -> Result<(Vec<Section>, Vec<Named>), String> {
     let mut planned: Vec<Planned> = Vec::new();
     for (at, unit) in units.iter().enumerate() {
         for track in unit.hosts.iter().flat_map(tracks) {
+            if scores[at].ignores_weights && track.weight != 0 && track.check.effects == Effects::None {
+                notes.add(
+                    Kind::Needless,
+                    track.place,
+                    "this check is omitted: beside priority 255 its weight changes nothing",
+                );
+                continue;
+            }
             let mut check = on_its_hosts(track, unit, notes);
             if track.weight != 0 {
                 wait_for_adverts(&mut check, track.place, unit, notes);
@@ -56,13 +65,7 @@ pub(super) fn checks(
         }
     }
     let mut named: Vec<Named> = units.iter().map(|_| Named::default()).collect();
-    let (mut sections, mut taken) = (Vec::new(), Vec::new());
-    // FAULT scripts run from the hook `unfit`, which only a check of the whole host triggers.
-    let needs_unfit = units
-        .iter()
-        .flat_map(Unit::instances)
-        .flat_map(|one| &one.notify)
-        .any(|script| script.state == State::Fault);
+    let mut sections = Vec::new();
     for Planned { place, check, units: users } in planned {
         let name = name(&check.name, &mut taken);
         let section = section(&check, &name, place);
@@ -72,13 +75,7 @@ pub(super) fn checks(
         }
         let may_be_role = check.invert || !check.probe.tests_presence();
         let all_require = users.len() == units.len() && users.iter().all(|(_, weight)| *weight == 0);
-        if all_require && (needs_unfit || !may_be_role) {
-            if may_be_role {
-                let what = "this check counts for the whole host, so that its failure runs the script for FAULT. If it \
-                            passes only on one host, such as a primary, the others are always unhealthy: name it in \
-                            `checks` of the addresses instead";
-                notes.add(Kind::Different, place, what);
-            }
+        if all_require && !may_be_role {
             sections.push(section);
             continue;
         }
@@ -93,7 +90,7 @@ pub(super) fn checks(
         } else {
             let what = "if this check should pass on all hosts, add `alarm = \"any-down\"`: otherwise a standby on which \
                         it has never passed may go unreported";
-            notes.add(Kind::Different, place, what);
+            notes.comment("name", place, what);
             None
         };
         for (at, weight) in users {
@@ -120,7 +117,7 @@ fn wait_for_adverts(check: &mut Check, place: Place, unit: &Unit<'_>, notes: &mu
             "`down-after` and `up-after` are raised by {runs}, for the time that keepalived waits before a weight moves \
              an address: lower them to fail over sooner"
         );
-        notes.add(Kind::Different, place, what);
+        notes.comment("down-after", place, what);
     }
 }
 
@@ -140,7 +137,7 @@ fn on_its_hosts(track: &Track, unit: &Unit<'_>, notes: &mut Notes) -> Check {
     }
     let what = "this is not tracked in the same way on all hosts: its check runs `ip address` to find out whether it \
                 applies to the host";
-    notes.add(Kind::Different, track.place, what);
+    notes.comment("command", track.place, what);
     // A positive weight changes nothing while its check is down, any other while it is up.
     let status = u8::from((track.weight > 0) != track.check.invert);
     let line = format!("{} && exit {status}\n{}", is_one_of(&others), track.check.probe.shell_line());

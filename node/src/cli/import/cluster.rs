@@ -6,26 +6,34 @@ use std::net::IpAddr;
 use standin_core::leases::lists::exceeded_limit;
 
 use super::checks::checks;
-use super::commands::{address_hooks, commands};
+use super::commands::{commands, state_hook};
 use super::draft::{Draft, check_nodes, list, name, quoted, table};
 use super::keepalived::host::{Host, Instance};
-use super::keepalived::{mail, real_servers, script_notes};
+use super::keepalived::{mail, real_servers, remainder, script_notes};
 use super::nodes::nodes;
 use super::notes::{Kind, Notes, Place, quoted as shown};
 use super::scores::{placement, scores};
 use super::timing::{announcement_rate, timing};
 use super::units::{self, Shared, shared, units};
+use super::{ExtraFile, Options};
 
-/// Makes one cluster.
+/// Makes one cluster, and the other files that it needs.
 ///
 /// # Errors
 /// If the files do not say which nodes there are, or exceed a limit.
-pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -> Result<Draft, String> {
+pub(super) fn cluster(
+    hosts: &mut [Host],
+    named: &[IpAddr],
+    options: Options,
+    notes: &mut Notes,
+) -> Result<(Draft, Vec<ExtraFile>), String> {
     let (nodes, owners) = nodes(hosts, named)?;
     check_nodes(&nodes)?;
-    real_servers::adopt(hosts, &nodes, notes);
+    let mut needs = script_notes::review(hosts, notes);
+    needs.extend(real_servers::adopt(hosts, &nodes, notes));
     let hosts = &*hosts;
-    script_notes::review(hosts, notes);
+    let (kept, files) =
+        remainder::keep((hosts, &owners), needs, (options, hosts.len() == nodes.len()), notes).unzip();
     if hosts.len() < nodes.len() {
         let what = "the files of the other hosts were not given: their priorities are guessed, and they get the same \
                     interfaces and scripts";
@@ -52,12 +60,13 @@ pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -
                     that starts: give addresses that belong together one `group`";
         notes.add(Kind::Different, unit.hosts[0].first.place, what);
     }
-    let (checks, named) = checks(&units, &nodes, notes)?;
+    let reserved = kept.iter().map(|_| remainder::KEEPALIVED.to_owned()).collect();
+    let (checks, named) = checks((&units, &scores), &nodes, reserved, notes)?;
     let mut taken = Vec::new();
     let groups: Vec<_> =
         units.iter().map(|unit| (unit.size > 1).then(|| name(unit.name, &mut taken))).collect();
 
-    let (mut sections, mut firsts) = (Vec::new(), Vec::new());
+    let mut sections = Vec::new();
     let (mut instances_seen, mut units_seen) = (BTreeSet::new(), BTreeSet::new());
     for one in &shared {
         let allowed = &units[one.unit].nodes;
@@ -74,9 +83,8 @@ pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -
         if keys.filter(|key| !instances_seen.insert(*key)).count() == 0 {
             section = section
                 .optional("routes", entries(one, "routes", |instance| &instance.routes, &nodes, notes))
-                .optional("rules", entries(one, "rules", |instance| &instance.rules, &nodes, notes));
-            section = address_hooks(section, one);
-            firsts.push((one, !named[one.unit].required.is_empty()));
+                .optional("rules", entries(one, "rules", |instance| &instance.rules, &nodes, notes))
+                .optional("on-state", state_hook(one, notes));
         }
         // These apply to the whole group.
         if units_seen.insert(one.unit) {
@@ -93,18 +101,21 @@ pub(super) fn cluster(hosts: &mut [Host], named: &[IpAddr], notes: &mut Notes) -
         sections.extend(one.repeats.iter().map(|repeat| units::section(repeat, None)));
     }
     sections.extend(placement(&scores, notes));
-    sections.extend(checks);
-    let sends_mail = mail::is_sent(hosts, notes);
-    sections.push(commands(hosts, &owners, &firsts, sends_mail, notes));
+    sections.extend(checks.into_iter().chain(kept));
+    let mail = mail::settings(hosts, options, notes);
+    sections.push(commands(hosts, &owners, mail.is_some()));
     report_general_changes(nodes.len(), notes);
     let timing = timing(hosts, notes);
     let announcement_rate = announcement_rate(hosts, notes);
-    Ok(Draft { nodes, timing, announcement_rate, sections })
+    Ok((
+        Draft { nodes, timing, announcement_rate, sections },
+        files.into_iter().flatten().chain(mail).collect(),
+    ))
 }
 
 /// What changes whatever the files say.
 fn report_general_changes(nodes: usize, notes: &mut Notes) {
-    let mut what = "in general, the nodes use port 4379 (TCP and UDP) instead of VRRP.".to_owned();
+    let mut what = "the nodes use port 4379 (TCP and UDP) instead of VRRP.".to_owned();
     if nodes > 2 {
         what += &format!(
             " They need a majority: if {} of the {nodes} hosts are lost, no address is served until enough return, or \
@@ -112,7 +123,7 @@ fn report_general_changes(nodes: usize, notes: &mut Notes) {
             nodes.div_ceil(2)
         );
     }
-    notes.add(Kind::Different, Place::END, what.trim_end_matches('.'));
+    notes.comment("nodes", Place::END, what.trim_end_matches('.'));
 }
 
 /// VRRP notices a dead port on every link that has an instance. A pair needs the default gateway there.

@@ -1,94 +1,60 @@
 //! Notify scripts → hooks. keepalived runs them for each instance, Standin for each address: the first address of
 //! an instance stands for it.
-//!
-//! A host that fails runs both `unfit` and `address-down`, where keepalived enters only FAULT. A marker file therefore
-//! defers BACKUP until the host has recovered.
 
 use std::net::IpAddr;
 
 use super::draft::{Section, quoted};
-use super::keepalived::host::Host;
-use super::keepalived::notify::State;
-use super::notes::{Kind, Notes, Place};
+use super::keepalived::host::{Host, Instance};
+use super::keepalived::notify::{STATES, STOP};
+use super::notes::{Notes, Place};
 use super::probe::is_one_of;
 use super::units::Shared;
-use crate::cluster::RUN;
 
 /// The packaged script for mail and webhooks.
 const MAILER: &str = "/usr/lib/standin/notify";
 
-/// Adds the hooks of an instance to the section of its first address.
-pub(super) fn address_hooks(section: Section, one: &Shared<'_>) -> Section {
-    let [master, backup, fault] =
-        [State::Master, State::Backup, State::Fault].map(|state| scripts(one, state, &[]));
-    let down = backup.map(|backup| match fault {
-        Some(_) => format!("if [ ! -e {} ]; then\n{backup}\nfi", marker()),
-        None => backup,
-    });
-    section
-        .optional("address-up", master.as_deref().map(quoted))
-        .optional("address-down", down.as_deref().map(quoted))
-}
-
-fn marker() -> String {
-    format!("{RUN}/notify-fault")
-}
-
-/// `[commands]`; it is empty if no command is run. `instances` has the first address of each instance, and whether that
-/// address requires checks of its own.
-pub(super) fn commands(
-    hosts: &[Host],
-    owners: &[IpAddr],
-    instances: &[(&Shared<'_>, bool)],
-    sends_mail: bool,
-    notes: &mut Notes,
-) -> Section {
-    // Mail comes first in a hook, so that the hook's exit status is that of the notify script.
-    let mail = |event: &str| Vec::from_iter(sends_mail.then(|| format!("{MAILER} {event}")));
-    let (marker, mut faults, mut backups) = (marker(), mail("unfit"), Vec::new());
-    for (one, has_own_checks) in instances {
-        report(one, *has_own_checks, notes);
-        faults.extend(scripts(one, State::Fault, owners));
-        backups.extend(scripts(one, State::Backup, owners));
+/// The value of `on-state` for the first address of an instance.
+pub(super) fn state_hook(one: &Shared<'_>, notes: &mut Notes) -> Option<String> {
+    let scripts = || one.hosts.iter().flat_map(|(_, instance)| &instance.notify);
+    let what = "a script waits for the previous one, and is killed after `timeout` in [commands]. If it fails, \
+                `standin status` reports that";
+    notes.comment("on-state", scripts().next()?.place, what);
+    let mut lines = Vec::new();
+    if scripts().any(|script| script.takes_priority) {
+        lines.push("case \"$STANDIN_NODE\" in".to_owned());
+        lines.extend(one.hosts[1..].iter().map(|(node, it)| format!("{node}) priority={} ;;", it.priority)));
+        lines.push(format!("*) priority={} ;;\nesac", one.instance().priority));
     }
+    lines.push("case \"$STANDIN_STATE\" in".into());
+    for state in STATES {
+        let of_host = |(node, instance): &(IpAddr, &Instance)| {
+            let scripts = instance.notify.iter().filter(|script| script.state == state);
+            (*node, scripts.map(|script| script.line.clone()).collect())
+        };
+        let Some(text) = merged(&Vec::from_iter(one.hosts.iter().map(of_host))) else { continue };
+        // Many scripts fail for a state that they do not know, which keepalived ignores.
+        let end = if state == STOP { "exit 0 ;;" } else { ";;" };
+        lines.push(format!("{state})"));
+        lines.extend(text.lines().chain([end]).map(|line| format!("  {line}")));
+    }
+    Some(quoted(&(lines.join("\n") + "\nesac")))
+}
+
+/// `[commands]`; it is empty if no command is run.
+pub(super) fn commands(hosts: &[Host], owners: &[IpAddr], sends_mail: bool) -> Section {
     let startup: Vec<_> =
         owners.iter().zip(hosts).map(|(node, host)| (*node, host.startup.clone())).collect();
-    let mut start: Vec<String> = merged(&startup).into_iter().collect();
-    let mut fit = mail("fit");
-    if !backups.is_empty() {
-        let backups = backups.join("\n");
-        faults.insert(0, format!("touch {marker}"));
-        fit.push(format!("if rm {marker} 2>/dev/null; then\n{backups}\nfi"));
-        // keepalived begins as a backup.
-        start.extend([format!("rm -f {marker}"), backups]);
+    let start = merged(&startup);
+    let instances = || hosts.iter().flat_map(|host| &host.instances);
+    let has_scripts = start.is_some() || instances().any(|one| !one.notify.is_empty());
+    let mut section =
+        Section::new("[commands]", instances().next().map_or_else(Place::default, |one| one.place))
+            // keepalived sets no limit, and this is the longest.
+            .optional("timeout", has_scripts.then(|| quoted("1h")));
+    for event in ["address-up", "address-down", "unfit", "fit"] {
+        section = section.optional(event, sends_mail.then(|| quoted(&format!("{MAILER} {event}"))));
     }
-    let has_scripts = !start.is_empty()
-        || instances.iter().flat_map(|(one, _)| &one.hosts).any(|(_, one)| !one.notify.is_empty());
-    let for_host = |lines: Vec<String>| (!lines.is_empty()).then(|| quoted(&lines.join("\n")));
-    let place = instances.first().map_or_else(Place::default, |(one, _)| one.instance().place);
-    Section::new("[commands]", place)
-        // keepalived sets no limit, and this is the longest.
-        .optional("timeout", has_scripts.then(|| quoted("1h")))
-        .optional("address-up", for_host(mail("address-up")))
-        .optional("address-down", for_host(mail("address-down")))
-        .optional("unfit", for_host(faults))
-        .optional("fit", for_host(fit))
-        .optional("start", for_host(start))
-}
-
-/// The shell lines for one state of an instance. They do nothing on those of `owners` that lack the instance.
-fn scripts(one: &Shared<'_>, state: State, owners: &[IpAddr]) -> Option<String> {
-    let priority = one.instance().priority;
-    let of_hosts = one.hosts.iter().map(|(node, instance)| {
-        let scripts = instance.notify.iter().filter(|script| script.state == state);
-        let lines = scripts.map(|script| match script.takes_priority {
-            true => format!("{} {priority}", script.line),
-            false => script.line.clone(),
-        });
-        (*node, lines.collect())
-    });
-    let others = owners.iter().filter(|owner| one.hosts.iter().all(|(node, _)| node != *owner));
-    merged(&of_hosts.chain(others.map(|node| (*node, Vec::new()))).collect::<Vec<_>>())
+    section.optional("start", start.as_deref().map(quoted))
 }
 
 /// One text from the lines of all hosts, in which each line runs only on the hosts that have it.
@@ -105,39 +71,4 @@ fn merged(hosts: &[(IpAddr, Vec<String>)]) -> Option<String> {
         }
     }
     (!lines.is_empty()).then(|| lines.join("\n"))
-}
-
-/// Where hooks differ from notify scripts.
-fn report(one: &Shared<'_>, has_own_checks: bool, notes: &mut Notes) {
-    let scripts = || one.hosts.iter().flat_map(|(_, instance)| &instance.notify);
-    let has_fault = scripts().any(|script| script.state == State::Fault);
-    for script in scripts() {
-        let mut add = |what: &str| notes.add(Kind::Different, script.place, what);
-        add(
-            "a script waits for the previous one, and is killed after an hour (`timeout` in [commands]). If it fails, \
-             `standin status` reports that",
-        );
-        if script.takes_priority {
-            add("the last argument of `notify` is always the `priority` of the first file");
-        }
-        match script.state {
-            State::Fault => {
-                add(
-                    "the script is also run for FAULT when the node is drained, loses its quorum or shuts down. A host \
-                     whose check fails from the start, or that loses the link of an address, is in BACKUP instead",
-                );
-                if has_own_checks {
-                    add(
-                        "a failed check that only some addresses require (`checks`) causes BACKUP, not FAULT",
-                    );
-                }
-            }
-            State::Backup if !has_fault => {
-                add(
-                    "`notify_backup` is also run at every start, and when a fault or a shutdown releases the addresses",
-                );
-            }
-            State::Backup | State::Master => {}
-        }
-    }
 }

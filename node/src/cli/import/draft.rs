@@ -6,9 +6,11 @@ use std::net::IpAddr;
 
 use standin_core::time::Duration;
 
+use super::comments::Comments;
 use super::notes::{Kind, Notes, Place, quoted as shown};
 use crate::cluster;
 use crate::config::words::joined;
+use crate::os::instance;
 
 /// A section, and where it comes from.
 #[derive(Debug)]
@@ -67,12 +69,18 @@ impl Draft {
     ///
     /// # Errors
     /// If it would describe no cluster: too many nodes, addresses or checks.
-    pub(super) fn write(&self, notes: &mut Notes) -> Result<String, String> {
+    pub(super) fn write(&self, with_key: bool, notes: &mut Notes) -> Result<String, String> {
         let top = top(&self.nodes);
         check_nodes(&self.nodes)?;
-        let mut text = top.clone();
-        text.extend(self.timing.iter().map(|timing| format!("timing = {timing}\n")));
-        text.extend(self.announcement_rate.iter().map(|rate| format!("announcement-rate = {rate}\n")));
+        let mut comments = Comments::new(notes, &self.sections.iter().map(|one| one.place).collect());
+        let general = [
+            Some(top.trim_end().to_owned()),
+            with_key.then(|| format!("key-file = {}", quoted(&instance::key_file().to_string_lossy()))),
+            self.timing.as_ref().map(|timing| format!("timing = {timing}")),
+            self.announcement_rate.map(|rate| format!("announcement-rate = {rate}")),
+        ];
+        let mut text: String =
+            general.iter().flatten().map(|line| comments.explained(line, Place::END)).collect();
         for section in &self.sections {
             let fits = |kept: &[&str]| refused(&(top.clone() + &section.written(kept)));
             let all = section.required.iter().chain(&section.optional).map(String::as_str);
@@ -95,10 +103,11 @@ impl Draft {
             }
             kept.extend(section.linked.iter().map(String::as_str));
             if !kept.is_empty() {
-                text.push('\n');
-                text += &section.written(&kept);
+                text.extend(["\n", section.header, "\n"]);
+                text.extend(kept.iter().map(|line| comments.explained(line, section.place)));
             }
         }
+        text += &comments.others();
         refused(&text).map_or(Ok(text), Err)
     }
 }

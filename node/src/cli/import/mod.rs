@@ -2,11 +2,12 @@
 //!
 //! Reading order: this file, `keepalived` (its language), `ctdb`, `cluster` (the hosts' files → one cluster), `nodes`,
 //! `units` (addresses that move together), `scores`, `timing`, `checks`, `probe`, `commands`, `draft` (the new file, which is always
-//! accepted), `notes` (what a person has to know).
+//! accepted), `notes` (what a person has to know), `comments`.
 
 mod checks;
 mod cluster;
 mod commands;
+mod comments;
 mod ctdb;
 pub(super) mod draft;
 mod keepalived;
@@ -37,6 +38,34 @@ pub struct Imported {
     pub notes: Vec<Note>,
 }
 
+/// What the command's flags change.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Options {
+    pub(crate) with_key: bool,
+    /// The extra files will be written. Otherwise the notes say what those must contain.
+    pub(crate) writes_files: bool,
+}
+
+/// A file that the new configuration needs beside itself.
+pub(crate) struct ExtraFile {
+    pub(crate) name: String,
+    pub(crate) text: String,
+    /// What to do if it is not written.
+    pub(crate) otherwise: String,
+    /// False if an existing file of that name has the operator's own settings.
+    pub(crate) is_replaceable: bool,
+}
+
+/// An import, with what only the command needs.
+pub(crate) struct Conversion {
+    pub(crate) imported: Imported,
+    pub(crate) extra_files: Vec<ExtraFile>,
+    /// The files that were read, also the included ones.
+    pub(crate) inputs: Vec<PathBuf>,
+    /// How many hosts ran keepalived; none for CTDB.
+    pub(crate) keepalived_hosts: Option<usize>,
+}
+
 /// Makes one file of those of all hosts: of each its `keepalived.conf`, or its folder of CTDB's.
 ///
 /// `nodes` are the hosts' own addresses in the order of the files, where these do not say them.
@@ -44,13 +73,17 @@ pub struct Imported {
 /// # Errors
 /// A file cannot be read, or they do not make a cluster.
 pub fn import(paths: &[PathBuf], nodes: &[IpAddr]) -> Result<Imported, String> {
+    convert(paths, nodes, Options::default()).map(|conversion| conversion.imported)
+}
+
+pub(crate) fn convert(paths: &[PathBuf], nodes: &[IpAddr], options: Options) -> Result<Conversion, String> {
     if paths.len() > PATHS_MAX {
         return Err(format!("{} files are too many (expected at most {PATHS_MAX})", paths.len()));
     }
     let mut notes = Notes::default();
     let folders = paths.iter().filter(|path| ctdb::is_folder(path)).count();
-    let draft = if folders == paths.len() {
-        ctdb::cluster(paths, &mut notes)?
+    let (draft, extra_files) = if folders == paths.len() {
+        (ctdb::cluster(paths, &mut notes)?, Vec::new())
     } else if folders > 0 {
         return Err(
             "these files belong to two programs (expected either CTDB directories or keepalived.conf files)"
@@ -61,13 +94,18 @@ pub fn import(paths: &[PathBuf], nodes: &[IpAddr]) -> Result<Imported, String> {
         for path in paths {
             hosts.extend(keepalived::host::hosts(&file_of(path)?, &mut notes)?);
         }
-        cluster::cluster(&mut hosts, nodes, &mut notes)?
+        cluster::cluster(&mut hosts, nodes, options, &mut notes)?
     };
-    let text = draft.write(&mut notes)?;
+    let text = draft.write(options.with_key, &mut notes)?;
     let from: Vec<_> =
         paths.iter().map(|path| path.display().to_string().replace(char::is_control, "?")).collect();
     let toml = format!("# From {}, by `standin import`.\n{text}", from.join(", "));
-    Ok(Imported { toml, notes: notes.into_notes() })
+    Ok(Conversion {
+        inputs: notes.files().iter().map(PathBuf::from).chain(paths.iter().cloned()).collect(),
+        imported: Imported { toml, notes: notes.into_notes() },
+        extra_files,
+        keepalived_hosts: (folders == 0).then_some(draft.nodes.len()),
+    })
 }
 
 /// The addresses that a `keepalived.conf` has hosts serve; none if it cannot be read.

@@ -18,7 +18,7 @@ impl Place {
     pub(super) const END: Self = Self { file: usize::MAX, line: 0 };
 }
 
-/// How much a note matters; the first are told first.
+/// How much a note matters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
@@ -28,8 +28,10 @@ pub enum Kind {
     Missing,
     /// The setting was taken over, and works in another way.
     Different,
-    /// There is no counterpart, and nothing to do.
+    /// There is nothing to do. Such a note is also a comment in the new file.
     Needless,
+    /// The new file cannot do what the original did, and either approximation may do harm.
+    Error,
 }
 
 impl Kind {
@@ -39,6 +41,7 @@ impl Kind {
             Self::Missing => "Not imported; what to do instead:",
             Self::Different => "Imported, with different behaviour:",
             Self::Needless => "For information; no action needed:",
+            Self::Error => "Error: this cannot be converted exactly, and needs your decision:",
         }
     }
 }
@@ -78,6 +81,8 @@ pub(super) struct Notes {
     files: Vec<String>,
     found: BTreeMap<(Kind, String), BTreeSet<Place>>,
     more: usize,
+    /// The option of the new file that a comment is about, by the comment's text.
+    options: BTreeMap<String, &'static str>,
 }
 
 impl Notes {
@@ -100,6 +105,24 @@ impl Notes {
         }
     }
 
+    /// Adds a note that needs no action, and explains an option of the new file.
+    pub(super) fn comment(&mut self, option: &'static str, place: Place, text: impl Into<String>) {
+        let text = text.into();
+        self.options.insert(text.clone(), option);
+        self.add(Kind::Needless, place, text);
+    }
+
+    /// The notes that need no action, each with its option if it has one.
+    pub(super) fn comments(&self) -> impl Iterator<Item = (Option<&'static str>, &BTreeSet<Place>, &str)> {
+        let all = self.found.iter().filter(|((kind, _), _)| *kind == Kind::Needless);
+        all.map(|((_, text), places)| (self.options.get(text).copied(), places, text.as_str()))
+    }
+
+    /// The files that were read.
+    pub(super) fn files(&self) -> &[String] {
+        &self.files
+    }
+
     pub(super) fn mistake(&mut self, place: Place, text: impl Into<String>) {
         self.add(Kind::Mistake, place, text);
     }
@@ -113,7 +136,7 @@ impl Notes {
     pub(super) fn into_notes(mut self) -> Vec<Note> {
         let mut found: Vec<_> = std::mem::take(&mut self.found).into_iter().collect();
         found.sort_by(|((kind, _), places), ((other, _), others)| {
-            (kind, places.first()).cmp(&(other, others.first()))
+            (*kind != Kind::Error, kind, places.first()).cmp(&(*other != Kind::Error, other, others.first()))
         });
         let note = |((kind, text), places): ((Kind, String), BTreeSet<Place>)| {
             let places =
@@ -123,8 +146,10 @@ impl Notes {
         let mut notes: Vec<_> = found.into_iter().map(note).collect();
         if self.more > 0 {
             let text = format!("… and {} more", self.more);
-            let kind = notes.last().map_or(Kind::Mistake, |last| last.kind);
-            notes.push(Note { kind, places: Vec::new(), text });
+            // Some of them may need an action.
+            let at = notes.partition_point(|note| note.kind != Kind::Needless);
+            let kind = notes[..at].last().map_or(Kind::Mistake, |last| last.kind);
+            notes.insert(at, Note { kind, places: Vec::new(), text });
         }
         notes
     }

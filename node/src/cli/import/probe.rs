@@ -21,13 +21,36 @@ pub(super) struct Check {
     pub(super) invert: bool,
     /// It is normal for this check to be down on all hosts.
     pub(super) is_flag: bool,
+    pub(super) effects: Effects,
+}
+
+/// What a check does beside giving a result.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Effects {
+    #[default]
+    None,
+    /// It runs a script of the operator's.
+    Possible,
+    /// It starts, stops or signals a process.
+    Known,
 }
 
 impl Check {
     /// A check on which each result takes effect at once.
     pub(super) fn new(name: &str, probe: Probe, every: Duration) -> Self {
         let (name, user, timeout) = (name.to_owned(), None, None);
-        Self { name, probe, user, every, timeout, down_after: 1, up_after: 1, invert: false, is_flag: false }
+        Self {
+            name,
+            probe,
+            user,
+            every,
+            timeout,
+            down_after: 1,
+            up_after: 1,
+            invert: false,
+            is_flag: false,
+            effects: Effects::None,
+        }
     }
 
     /// The check that is up exactly while this one is down.

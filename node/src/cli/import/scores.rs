@@ -9,6 +9,7 @@ use super::draft::{Section, duration};
 use super::keepalived::host::{Instance, OWNER};
 use super::keepalived::tracking::Track;
 use super::notes::{Kind, Notes, Place};
+use super::probe::Effects;
 use super::units::{Member, Unit};
 
 /// The priority of a node that `priority` does not name.
@@ -23,6 +24,8 @@ pub(super) struct Scores {
     /// The hosts with `state MASTER`, if that decides a tie.
     pub(super) prefer: Vec<IpAddr>,
     pub(super) preempts: bool,
+    /// A host has priority 255, and no weight changes the order of the others.
+    pub(super) ignores_weights: bool,
     /// How long each host that can take the unit from another waits first.
     delays: Vec<(Place, Duration)>,
 }
@@ -38,12 +41,6 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
     let common = if owners.len() == 1 || !weighted.is_empty() { DEFAULT } else { priority[0].1 };
     if priority.iter().all(|(_, priority)| *priority == common) {
         priority.clear();
-    }
-    if let Some(owner) = unit.hosts.iter().find(|host| host.first.priority == OWNER)
-        && unit.hosts.iter().any(|host| host.node != owner.node && range(host.first).1 >= PRIORITY_MAX)
-    {
-        let what = "priority 255 is imported as 254, which another host can reach: in a tie the address stays where it is";
-        notes.add(Kind::Different, owner.first.place, what);
     }
 
     // Preemption is a setting of the host that would take over, so only hosts that can outrank another count.
@@ -66,17 +63,17 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
         let all = if preempts { "every host takes" } else { "no host takes" };
         let what = format!(
             "only some hosts have `nopreempt`, but `preempt` applies to all: {all} the addresses from one with a lower \
-             priority"
+             priority. Decide whether that is safe for your MASTER scripts, and set `preempt`"
         );
         challengers
             .iter()
             .filter_map(|host| waiting(host))
-            .for_each(|place| notes.add(Kind::Different, place, &what));
+            .for_each(|place| notes.add(Kind::Error, place, &what));
     }
     for place in challengers.iter().filter(|_| !preempts).filter_map(|host| waiting(host)) {
         let what = "`nopreempt` applies once the cluster has started: until all hosts are healthy, for up to 2 minutes, \
                     a higher priority still takes the addresses";
-        notes.add(Kind::Different, place, what);
+        notes.comment("preempt", place, what);
     }
     let is_fixed = |host: &Member<'_>| {
         let ((least, most), mut others) =
@@ -88,6 +85,17 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
             Ordering::Equal => false,
         })
     };
+    let owner = unit.hosts.iter().find(|host| host.first.priority == OWNER);
+    let ignores_weights = owner.is_some() && !has_unknown_hosts && unit.hosts.iter().all(is_fixed);
+    let can_tie = |host: &Member<'_>| {
+        highest(host.first) - lowering(unit) >= PRIORITY_MAX || host.first.priority == OWNER
+    };
+    if let Some(owner) = owner.filter(|_| !ignores_weights)
+        && unit.hosts.iter().any(|host| host.node != owner.node && can_tie(host))
+    {
+        let what = "priority 255 is imported as 254, which another host can reach: in a tie the address stays where it is";
+        notes.add(Kind::Different, owner.first.place, what);
+    }
     let useless = if !preempts {
         Some("with `nopreempt` a weight never moves an address from its holder, in keepalived and in Standin")
     } else {
@@ -96,23 +104,30 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
              and in keepalived at most through a tie",
         )
     };
-    if let Some(useless) = useless {
+    if let Some(useless) = useless.filter(|_| !ignores_weights) {
         let what = format!("{useless}; to fail over, require the check in `checks`");
-        weighted.iter().for_each(|track| notes.mistake(track.place, &what));
+        weighted
+            .iter()
+            .filter(|track| track.check.effects != Effects::Known)
+            .for_each(|track| notes.mistake(track.place, &what));
     }
 
     let is_ranked = !priority.is_empty() || !weighted.is_empty();
     let delay = |host: &&Member<'_>| {
-        let slowest = host.instances.iter().max_by_key(|one| one.preempt_delay).unwrap_or(&host.first);
-        (slowest.preempt_place, slowest.preempt_delay)
+        // A backup ignores the adverts of a lower priority, and takes over when its timer has run out.
+        let wait = |one: &Instance| one.master_down + one.preempt_delay;
+        let slowest = host.instances.iter().max_by_key(|one| wait(one)).unwrap_or(&host.first);
+        (slowest.preempt_place, wait(slowest))
     };
     let delays: Vec<_> = challengers.iter().filter(|_| preempts && is_ranked).map(delay).collect();
-    for (place, _) in delays.iter().filter(|(_, delay)| *delay > Duration::ZERO && !weighted.is_empty()) {
+    for one in
+        unit.instances().filter(|one| preempts && one.preempt_delay > Duration::ZERO && !weighted.is_empty())
+    {
         let what = "`preempt_delay` applies to a host that has started or recovered; a change of a weighted check \
                     does not wait for it";
-        notes.add(Kind::Different, *place, what);
+        notes.add(Kind::Different, one.preempt_place, what);
     }
-    Scores { priority, prefer, preempts: preempts || !is_ranked, delays }
+    Scores { priority, prefer, preempts: preempts || !is_ranked, ignores_weights, delays }
 }
 
 /// Among hosts with one priority that start together, that with `state MASTER` is the first to take the addresses.
@@ -129,7 +144,8 @@ fn masters_in_a_tie(unit: &Unit<'_>, priorities: &[(IpAddr, i64)]) -> Vec<IpAddr
 /// A host whose file is missing gets the lowest known priority. A single file tells only whether its host is preferred.
 fn priorities(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr]) -> Vec<(IpAddr, i64)> {
     if let [owner] = owners {
-        return vec![(*owner, DEFAULT + i64::from(unit.hosts[0].first.is_master))];
+        let own = unit.hosts[0].first;
+        return vec![(*owner, DEFAULT + i64::from(own.is_master || own.priority == OWNER))];
     }
     let lowest = unit.hosts.iter().map(|host| host.first.priority).min().unwrap_or(DEFAULT);
     let of = |node: &IpAddr| match unit.hosts.iter().find(|host| host.node == *node) {
@@ -137,7 +153,27 @@ fn priorities(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr]) -> Vec<(IpAd
         None if owners.contains(node) => 1,
         None => lowest,
     };
-    nodes.iter().map(|node| (*node, of(node).min(PRIORITY_MAX))).collect()
+    let lowering = lowering(unit);
+    let lowered = |priority: i64| if priority == OWNER { PRIORITY_MAX } else { (priority - lowering).max(1) };
+    nodes.iter().map(|node| (*node, lowered(of(node)))).collect()
+}
+
+/// Priority 255 becomes 254. The others fall by so much that none reaches that, as far as their differences can be kept.
+fn lowering(unit: &Unit<'_>) -> i64 {
+    let (owners, others): (Vec<_>, Vec<&Instance>) =
+        unit.hosts.iter().map(|host| host.first).partition(|one| one.priority == OWNER);
+    if owners.is_empty() {
+        return 0;
+    }
+    let excess =
+        |of: fn(&Instance) -> i64| others.iter().map(|one| of(one) + 1 - PRIORITY_MAX).fold(0, i64::max);
+    let room = others.iter().map(|one| range(one).0 - 1).min().unwrap_or(0);
+    excess(highest).min(room).max(excess(|one| one.priority))
+}
+
+/// The priority with all positive weights, before it is limited.
+fn highest(instance: &Instance) -> i64 {
+    instance.priority + weights(instance).map(|track| track.weight.max(0)).sum::<i64>()
 }
 
 fn weights(instance: &Instance) -> impl Iterator<Item = &Track> {
@@ -185,7 +221,7 @@ pub(super) fn placement(all: &[Scores], notes: &mut Notes) -> Option<Section> {
     let longest = DELAY_MAX.min(*longest);
     for (place, _) in delays().filter(|(_, delay)| *delay != longest) {
         let what = format!(
-            "`preempt_delay` becomes `return-home-after`, which applies to all hosts and addresses: it is {}",
+            "three adverts and `preempt_delay` become `return-home-after`, which applies to all hosts and addresses: it is {}",
             duration(longest)
         );
         notes.add(Kind::Different, *place, what);

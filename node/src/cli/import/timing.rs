@@ -32,7 +32,8 @@ pub(super) fn timing(hosts: &[Host], notes: &mut Notes) -> Option<String> {
             let what = format!(
                 "with this `advert_int`, keepalived waits about {seconds} s for a silent host. {ours}"
             );
-            notes.add(Kind::Different, place, what);
+            let is_kept = wait == longest && wait <= Duration::from_secs(5);
+            notes.add(if is_kept { Kind::Needless } else { Kind::Different }, place, what);
         }
     }
     if longest > Duration::from_millis(500) && longest <= Duration::from_secs(5) {
@@ -40,7 +41,7 @@ pub(super) fn timing(hosts: &[Host], notes: &mut Notes) -> Option<String> {
             "`timing = {timing}` keeps keepalived's wait for a silent host. Remove that line to fail over in half a \
              second, unless your hosts pause for over 0.25 s, as virtual machines do for a snapshot"
         );
-        notes.add(Kind::Different, Place::END, what);
+        notes.comment("timing", Place::END, what);
     }
     Some(timing)
 }
@@ -57,7 +58,7 @@ pub(super) fn announcement_rate(hosts: &[Host], notes: &mut Notes) -> Option<u64
         let what = format!(
             "`announcement-rate = {rate}` limits the packets of all interfaces and both families together"
         );
-        notes.add(Kind::Different, *place, what);
+        notes.comment("announcement-rate", *place, what);
     }
     Some(rate)
 }

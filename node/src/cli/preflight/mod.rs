@@ -111,6 +111,8 @@ pub(crate) enum Kind {
     UnusableKey,
     /// Another machine answers for an address.
     OtherHolder,
+    /// Another program on this host manages the addresses.
+    OtherProgram,
 }
 
 /// Examines the configuration at `path`. Blocks for some seconds.
@@ -203,7 +205,9 @@ fn on_this_host(
         findings.units = units.units;
         findings.wrong.extend(file.claim_errors().iter().map(located));
         findings.warnings.extend(file.claim_warnings(&host).iter().map(located));
-        let served = look_for_programs(file, &host, &mut findings);
+        let mut ignored = Findings::default();
+        let of_programs = if expected.contains(&Kind::OtherProgram) { &mut ignored } else { &mut findings };
+        let served = look_for_programs(file, &host, of_programs);
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
         findings.warnings.extend(file.network_warnings());
@@ -355,8 +359,8 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
             [] => "currently serves no address here".to_owned(),
             here => format!("serves {}", joined(here, ", ")),
         };
-        if name == "ctdbd" && addresses.is_empty() {
-            // It only keeps Samba's databases.
+        if ["ctdbd", "keepalived"].contains(&name) && addresses.is_empty() {
+            // It only keeps Samba's databases, or does what is not VRRP.
         } else if !has_common {
             findings.warnings.push(format!("{name} runs here too, and {serves}"));
         } else if name == "ctdbd" {
@@ -367,7 +371,7 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
         } else {
             findings.wrong.push(format!(
                 "{name} runs here and {serves}: stop it before the daemon starts on this host; \
-                 docs/guides/migrate.md explains how to migrate without downtime"
+                 docs/guides/migrate.md explains how to switch over"
             ));
         }
         all.extend(here);

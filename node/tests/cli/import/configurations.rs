@@ -54,7 +54,7 @@ fn two_hosts_that_both_serve_keep_their_shares() {
     let lines = [
         r#"priority = { "10.0.0.1" = 150, "10.0.0.2" = 100 }"#,
         r#"priority = { "10.0.0.1" = 100, "10.0.0.2" = 150 }"#,
-        "return-home-after = \"0s\"",
+        "return-home-after = \"3s\"",
     ];
     becomes(&["both-serve/1.conf", "both-serve/2.conf"], &TWO, &lines, &[]);
 }
@@ -63,16 +63,11 @@ fn two_hosts_that_both_serve_keep_their_shares() {
 fn two_firewalls_keep_their_group_and_delay() {
     let lines = [
         "group = \"GATEWAY\"",
-        "return-home-after = \"60s\"",
+        "return-home-after = \"63s\"",
         "file = \"/sys/class/net/eth0/carrier\"",
-        "address-up = \"/etc/conntrackd/primary-backup.sh primary\"",
+        "  /etc/conntrackd/primary-backup.sh primary",
     ];
-    becomes(
-        &["firewalls/fw1.conf", "firewalls/fw2.conf"],
-        &TWO,
-        &lines,
-        &["also run for FAULT when the node is drained"],
-    );
+    becomes(&["firewalls/fw1.conf", "firewalls/fw2.conf"], &TWO, &lines, &["DisableExternalCache"]);
 }
 
 #[test]
@@ -84,13 +79,13 @@ fn three_hosts_of_a_control_plane_become_a_cluster() {
         r#"priority = { "10.0.0.1" = 101, "10.0.0.2" = 100, "10.0.0.3" = 99 }"#,
         "down-after = 11",
     ];
-    let notes = ["create a cluster key with `standin key`", "if 2 of the 3 hosts are lost"];
+    let notes = ["`--with-key`", "if 2 of the 3 hosts are lost"];
     becomes(&files.each_ref().map(String::as_str), &[], &lines, &notes);
 }
 
 #[test]
 fn a_load_balancer_stays_with_keepalived() {
-    let notes = ["keepalived.conf:3,18: IPVS load balancing stays", "the other hosts were not given"];
+    let notes = ["keepalived.conf:18: keep keepalived running", "the other hosts were not given"];
     becomes(&["director/keepalived.conf"], &[], &["address = \"192.0.2.15/24\""], &notes);
 }
 
@@ -112,9 +107,10 @@ fn one_file_may_speak_of_two_hosts() {
         r#"priority = { "10.0.0.1" = 120, "10.0.0.2" = 110 }"#,
         "preempt = false",
         "user = \"postgres\"",
-        "address-up = \"/usr/local/bin/pg_role INSTANCE PGSQL MASTER 120\"",
+        "10.0.0.2) priority=110 ;;",
+        "  /usr/local/bin/pg_role INSTANCE PGSQL MASTER $priority",
     ];
-    becomes(&["database/db.conf"], &[], &lines, &["`notify_stop`"]);
+    becomes(&["database/db.conf"], &[], &lines, &[]);
 }
 
 #[test]
@@ -141,7 +137,7 @@ fn mails_and_events_have_something_in_their_place() {
         "every = \"10s\"",
         "address-up = \"/usr/lib/standin/notify address-up\"",
     ];
-    let notes = ["MAIL_TO (here `noc@example.com`)", "no SNMP", "a FIFO", "Standin runs this in a shell"];
+    let notes = ["MAIL_TO=noc@example.com", "no SNMP", "a FIFO", "Standin runs this in a shell"];
     becomes(&["monitored/keepalived.conf"], &TWO, &lines, &notes);
 }
 

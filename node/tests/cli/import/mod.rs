@@ -1,5 +1,6 @@
 //! `standin import` with published configurations, single statements and arbitrary text.
 
 mod any_text;
+mod command;
 mod configurations;
 mod statements;

@@ -22,6 +22,7 @@ fn imported(top: &str, own: [&str; 2]) -> (String, String) {
         file
     });
     let Imported { toml, notes } = import(&files, &[]).unwrap();
+    let toml = toml.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect();
     (toml, report(&notes).replace(&format!("{}/", directory.path().display()), ""))
 }
 
@@ -66,7 +67,9 @@ fn weights_that_move_nothing_are_kept_and_reported() {
     let (toml, said) =
         imported(top, ["nopreempt\ntrack_script { s weight -60 }", "track_script { s weight -60 }"]);
     assert!(
-        !toml.contains("preempt") && said.contains("1.conf:2: only some hosts have `nopreempt`"),
+        !toml.contains("preempt")
+            && said.starts_with("Error:")
+            && said.contains("1.conf:2: only some hosts have `nopreempt`"),
         "{said}"
     );
     // The other host could never take the address anyway.
@@ -144,11 +147,11 @@ fn no_notify_script_vanishes() {
     becomes(
         cloud,
         "notify_stop /bin/stop",
-        &[],
-        &["2.conf:1,3: the instance `CLOUD`", "2.conf:5: `notify_stop`"],
+        &["STOP)\n  /bin/stop\n  exit 0 ;;"],
+        &["2.conf:1,3: the instance `CLOUD`"],
     );
     let (toml, _) = imported("", ["notify_master \"/bin/up 1\"", "notify_master \"/bin/up 2\""]);
-    assert!(toml.contains("grep -qF -e \" 10.0.0.1/\"; then\n/bin/up 2\nfi"), "{toml}");
+    assert!(toml.contains("grep -qF -e \" 10.0.0.1/\"; then\n  /bin/up 2\n  fi"), "{toml}");
 }
 
 #[test]
@@ -171,8 +174,7 @@ fn a_file_of_pacemaker_is_refused_even_with_nodes() {
 fn a_check_that_may_test_a_role_belongs_to_the_address() {
     let top = "vrrp_script s { script \"curl -f http://localhost:8008/primary\" }";
     becomes(top, "track_script { s }", &["checks = [\"s\"]"], &[]);
-    let (toml, said) = imported(top, ["track_script { s }\nnotify_fault /bin/fault"; 2]);
-    assert!(!toml.contains("checks =") && said.contains("counts for the whole host"), "{toml}{said}");
+    becomes(top, "track_script { s }\nnotify_fault /bin/fault", &["checks = [\"s\"]"], &[]);
     let (toml, _) = imported("vrrp_script s { script \"pidof nginx\" }", ["track_script { s }"; 2]);
     assert!(!toml.contains("checks ="), "{toml}");
 }
@@ -220,6 +222,7 @@ fn scripts_are_read_and_never_run() {
         ("python3 DIR/s", "run(['systemctl', 'stop', 'keepalived'])", "`DIR/s` controls"),
         ("sh DIR/s", "ps ax | grep [k]eepalived", "`DIR/s` mentions"),
         ("sh DIR/s", ". DIR/s\nsleep 1", "line 2 of `DIR/s` sleeps"),
+        ("sh DIR/s", "kill $PPID", "signals its parent"),
         ("sh DIR/s", ". $LIB", "its name is computed"),
         ("DIR/s", "", "is not executable"),
         ("sh DIR/fifo", "", "`DIR/fifo` cannot be read: it is not a regular file"),
@@ -229,7 +232,7 @@ fn scripts_are_read_and_never_run() {
         let said = said(command, script);
         assert!(said.contains(&placed(note)), "{command}, {script}:\n{said}");
     }
-    let harmless = "# stop keepalived\ncd /etc/keepalived\necho 'stop keepalived' | tee DIR/keepalived.log";
+    let harmless = "alert 'keepalived has switched'\ncurl -d 'keepalived is down'\n# stop keepalived\ncd /etc/keepalived\necho 'stop keepalived' | tee DIR/keepalived.log";
     assert_eq!(said("sh DIR/s", harmless), said("true", ""));
     assert!(!path("ran").exists());
     becomes("", "notify_fault \"pkill keepalived\"", &["timeout = \"1h\""], &["`standin drain`"]);
@@ -269,7 +272,7 @@ fn checks_that_cannot_help_are_reported() {
         "vrrp_script s { script \"killall -0 keepalived\" }",
         "track_script { s }",
         &[],
-        &["remove this check"],
+        &["keep keepalived running, because this command mentions"],
     );
     // The priorities differ by 50.
     becomes(
@@ -319,6 +322,6 @@ fn a_real_server_that_stops_its_own_keepalived_is_a_check() {
     becomes(&https, "", &["https://127.0.0.1:81/a", "[200, 201]", "verify = false"], &["presumably"]);
     for top in [top("192.0.2.99", stop, tcp), top("10.0.0.HOST", "logger down", tcp)] {
         let (toml, said) = imported(&top, [""; 2]);
-        assert!(!toml.contains("[[check]]") && said.contains("`notify_down` stays"), "{toml}{said}");
+        assert!(!toml.contains("tcp =") && said.contains("keep keepalived"), "{toml}{said}");
     }
 }

@@ -1,5 +1,5 @@
 //! Drawn configurations and check results, under real keepalived and under `standind` with the imported file: the same
-//! hosts must hold the same addresses.
+//! hosts must hold the same addresses. `notify_calls` compares the sequences of notify calls.
 //!
 //! Each instance or sync group has its own addresses, so one testbed tries many configurations at once. The draws avoid
 //! what is a race in keepalived: equal priorities, a choice among several successors with `nopreempt`, and changes on two
@@ -108,7 +108,7 @@ fn compare(seed: u64, hosts: usize, addresses: usize, steps: usize) {
 }
 
 /// The hosts that have each address.
-fn holders(bed: &Testbed) -> Vec<Vec<usize>> {
+pub(super) fn holders(bed: &Testbed) -> Vec<Vec<usize>> {
     let held: Vec<_> = (0..bed.len()).map(|host| bed.reachable_on(host).unwrap()).collect();
     let of = |address| (0..bed.len()).filter(|host| held[*host].contains(address)).collect();
     bed.addresses().iter().map(of).collect()

@@ -17,7 +17,14 @@ fn goal(nodes: &[u8], has_key: bool) -> Goal {
     let nodes: Vec<_> = nodes.iter().map(|number| format!("'{}'", node(*number))).collect();
     let key = if has_key { "key-file = '/etc/standin/key'\n" } else { "" };
     let files = Files { main: format!("nodes = [{}]\n{key}", nodes.join(", ")), ..Files::default() };
-    Goal { file: parse(&files), files, rotates_key: false, fresh_key: [2; 4], outdated: BTreeSet::new() }
+    Goal {
+        file: parse(&files),
+        files,
+        rotates_key: false,
+        starts_daemons: true,
+        fresh_key: [2; 4],
+        outdated: BTreeSet::new(),
+    }
 }
 
 fn parse(files: &Files) -> ClusterFile {

@@ -142,7 +142,7 @@ fn kernel_words<'a>(line: &'a Statement, notes: &mut Notes) -> Vec<&'a str> {
                 words.next();
                 let what =
                     "`protocol` is omitted: Standin marks its routes and rules with a protocol of its own";
-                notes.add(Kind::Different, line.place, what);
+                notes.add(Kind::Needless, line.place, what);
             }
             word => kept.push(word),
         }

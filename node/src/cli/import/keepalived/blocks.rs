@@ -81,7 +81,7 @@ impl Parser<'_> {
                     self.mistake(place, what);
                     self.ignored += 1;
                 }
-                Token::Line(place, words) => {
+                Token::Line(place, words, _) => {
                     self.last = place;
                     statements.extend(self.line(section, name, place, words));
                 }
@@ -149,7 +149,7 @@ impl Parser<'_> {
                     Some(line) => line.block = self.unchecked(levels - 1),
                     None => self.skip(),
                 }
-            } else if let Some(Token::Line(place, words)) = self.tokens.next() {
+            } else if let Some(Token::Line(place, words, _)) = self.tokens.next() {
                 lines.push(Statement { place, words, block: Vec::new() });
             } else {
                 return lines;

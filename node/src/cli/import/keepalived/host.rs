@@ -13,7 +13,7 @@ use super::notify::{Notify, notify};
 use super::scripts::{self, Defaults};
 use super::tracking::{Entry, Track, Trackers, Unweighted, own_interface, tracks};
 use super::values::{number, seconds};
-use super::{source, source_routes};
+use super::{remainder, source, source_routes};
 
 /// The priority of a host that owns the addresses: it ignores weights and always preempts.
 pub(in super::super) const OWNER: i64 = 255;
@@ -28,6 +28,8 @@ pub(in super::super) struct Host {
     pub(in super::super) announcement_intervals: Vec<(Place, Duration)>,
     pub(super) blocks: Vec<Statement>,
     pub(super) defaults: Defaults,
+    /// Its file for a keepalived that stays.
+    pub(super) without_vrrp: String,
 }
 
 impl Host {
@@ -88,7 +90,11 @@ struct Group<'a> {
 /// What cannot be read, or is beyond a limit.
 pub(in super::super) fn hosts(path: &Path, notes: &mut Notes) -> Result<Vec<Host>, String> {
     let read = source::read(path, notes)?;
-    Ok(read.into_iter().map(|tokens| host(blocks(tokens, notes), notes)).collect())
+    let one = |tokens: Vec<_>| Host {
+        without_vrrp: remainder::without_vrrp(&tokens),
+        ..host(blocks(tokens, notes), notes)
+    };
+    Ok(read.into_iter().map(one).collect())
 }
 
 fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
@@ -110,7 +116,7 @@ fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
                 if let Some(line) = block.last("enable_script_security") {
                     let what =
                         "`enable_script_security`: Standin also runs scripts that other users can modify";
-                    notes.add(Kind::Different, line.place, what);
+                    notes.add(Kind::Needless, line.place, what);
                 }
             }
             "vrrp_sync_group" => {
@@ -145,7 +151,7 @@ fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
                 }
                 instances.push((instance, entries));
             }
-            "virtual_server" => {}
+            other if other == "virtual_server" || remainder::STATIC.contains(&other) => {}
             _ => trackers.define(block, &defaults, notes),
         }
     }

@@ -1,6 +1,7 @@
 //! Every keyword of keepalived 2.2.7, but those of its load balancer: what it opens, or what to do without it.
 
 use super::super::notes::Kind;
+use super::remainder::STATIC;
 
 /// Which braces a line stands in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +57,8 @@ const TRACK_BFD: Meaning = Without(
     "`track_bfd`: Standin detects failed nodes without BFD; if the session watches a router, add a [[check]] for that",
     Some(Section::List),
 );
-const DELETED: Meaning = instead("`notify_deleted`: when a reload removes an address, `address-down` is run");
+const DELETED: Meaning =
+    instead("`notify_deleted`: when a reload removes an address, its holder's scripts get BACKUP");
 const STRICT: Meaning = Without(
     Kind::Different,
     "in strict mode keepalived drops packets to the virtual addresses, unless `accept` is set; Standin accepts them",
@@ -71,10 +73,10 @@ const SNMP: Meaning = instead(
 const FIFO: Meaning = instead(
     "no events are written to a FIFO: `standin watch --json` prints them, and [commands] are run for them",
 );
-pub(super) const BALANCER: &str = "IPVS load balancing stays with keepalived: keep these blocks in keepalived.conf, remove the \
-    vrrp_instance blocks, and see docs/guides/ipvs.md. A node that is also a real server needs a local route instead of the \
-    address on `lo`, which Standin would remove";
-const STATIC: &str = "static addresses, routes and rules do not move between hosts: put them into the host's own network configuration";
+const BALANCER: &str = "settings of the load balancer, which stays with keepalived";
+const SYNC_DAEMON: Meaning = instead(
+    "keepalived no longer synchronises IPVS connections: start both daemons on each director with `ipvsadm --start-daemon`",
+);
 pub(super) const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and gratuitous ARP or \
     neighbour advertisements announce a change. Standin has no virtual MAC address, because any frame that a former holder \
     sent from it would make the switch direct the traffic back there";
@@ -87,11 +89,8 @@ const TOP: &[Row] = &[
     (&["vrrp_sync_group"], Block(Section::Group)),
     (&["vrrp_instance"], Block(Section::Instance)),
     (&["virtual_server"], Block(Section::Unchecked)),
-    (&["virtual_server_group", "SSL"], Without(Kind::Missing, BALANCER, Some(Section::Skipped))),
-    (
-        &["static_ipaddress", "static_routes", "static_rules"],
-        Without(Kind::Missing, STATIC, Some(Section::Skipped)),
-    ),
+    (&["virtual_server_group", "SSL"], Without(Kind::Needless, BALANCER, Some(Section::Skipped))),
+    (&STATIC, Block(Section::Unchecked)),
     (&["bfd_instance"], Without(Kind::Needless, BFD, Some(Section::Skipped))),
     (
         &["garp_group"],
@@ -144,6 +143,7 @@ const GLOBALS: &[Row] = &[
         &["vrrp_startup_delay"],
         instead("`vrrp_startup_delay`: set ExecStartPre=/bin/sleep SECONDS in `systemctl edit standin`"),
     ),
+    (&["lvs_sync_daemon"], SYNC_DAEMON),
     (&["vrrp_strict"], STRICT),
     (&["enable_script_security"], Flag),
     (
@@ -231,7 +231,6 @@ const GLOBALS: &[Row] = &[
     ),
     (
         &[
-            "lvs_sync_daemon",
             "lvs_timeouts",
             "lvs_flush",
             "lvs_flush_on_stop",
@@ -243,7 +242,7 @@ const GLOBALS: &[Row] = &[
             "nftables_ipvs_priority",
             "nftables_ipvs_start_fwmark",
         ],
-        instead(BALANCER),
+        needless(BALANCER),
     ),
     (
         &[
@@ -304,7 +303,7 @@ const SCRIPT: &[Row] = &[
     (
         &["init_fail"],
         Without(
-            Kind::Different,
+            Kind::Needless,
             "`init_fail`: when the daemon starts, a check's first run decides, whatever `rise` is",
             None,
         ),
@@ -364,8 +363,8 @@ const INSTANCE: &[Row] = &[
     (
         &["authentication"],
         Without(
-            Kind::Missing,
-            "the VRRP password is not imported: create a cluster key with `standin key`, and set `key-file`",
+            Kind::Needless,
+            "the VRRP password is not imported: the nodes are authenticated only with `key-file`, which `--with-key` adds",
             Some(Section::Skipped),
         ),
     ),
@@ -386,7 +385,7 @@ const INSTANCE: &[Row] = &[
     ),
     (&["notify_priority_changes"], FIFO),
     (&["smtp_alert"], Flag),
-    (&["lvs_sync_daemon_interface"], instead(BALANCER)),
+    (&["lvs_sync_daemon_interface"], SYNC_DAEMON),
     (
         &[
             "garp_master_delay",

@@ -2,34 +2,45 @@
 
 use std::collections::BTreeSet;
 
-use super::super::notes::{Kind, Notes, quoted};
+use super::super::notes::{Kind, Notes};
+use super::super::probe::word;
+use super::super::{ExtraFile, Options};
 use super::blocks::Statement;
 use super::host::Host;
 use crate::config::words::joined;
 
 const KEYWORDS: [&str; 4] = ["notification_email", "smtp_server", "smtp_alert", "smtp_alert_vrrp"];
 
-/// Whether any host sends mail when an instance or a sync group changes its state.
-pub(in super::super) fn is_sent(hosts: &[Host], notes: &mut Notes) -> bool {
+/// `notify.conf`, if any host sends mail when an instance or a sync group changes its state.
+pub(in super::super) fn settings(hosts: &[Host], options: Options, notes: &mut Notes) -> Option<ExtraFile> {
     let recipients: BTreeSet<_> = hosts.iter().flat_map(recipients_of).collect();
+    let line = format!("MAIL_TO={}", word(&joined(&recipients, ", ").replace(char::is_control, "?")));
     let (kind, what) = if recipients.is_empty() {
         let what = "keepalived sends no mail about addresses unless it has `smtp_alert`, `smtp_server` and a recipient";
         (Kind::Needless, what.to_owned())
     } else {
-        let what = format!(
-            "hooks send mail about all addresses with the packaged script `notify`, through the host's `sendmail` \
-             instead of `smtp_server`. They fail until /etc/standin/notify.conf sets MAIL_TO (here {}) on every host: \
-             see docs/guides/monitoring.md",
-            joined(recipients.iter().map(|one| quoted(one)), ", ")
-        );
-        (Kind::Different, what)
+        let file = match options.writes_files {
+            true => "the new notify.conf in /etc/standin, from where `standin apply` copies it".to_owned(),
+            false => format!("the line `{line}` in /etc/standin/notify.conf"),
+        };
+        (
+            Kind::Different,
+            format!(
+                "for mail, every host needs a `sendmail` that works, instead of `smtp_server`, and {file}"
+            ),
+        )
     };
     let lines =
         hosts.iter().flat_map(|host| &host.blocks).filter(|block| block.keyword() != "virtual_server");
     for line in lines.flat_map(|block| &block.block).filter(|line| KEYWORDS.contains(&line.keyword())) {
         notes.add(kind, line.place, &what);
     }
-    !recipients.is_empty()
+    (!recipients.is_empty()).then(|| ExtraFile {
+        name: "notify.conf".into(),
+        text: format!("{line}\n"),
+        otherwise: format!("make sure that it has the line `{line}`"),
+        is_replaceable: false,
+    })
 }
 
 /// Who gets a host's mail about addresses.

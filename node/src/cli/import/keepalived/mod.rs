@@ -3,7 +3,7 @@
 //! Reading order: `source` (files → lines, with definitions and conditions), `repeats`, `keywords` (what there is, and what
 //! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `addresses`, `trackers` (what can be
 //! tracked), `tracking` (what an instance tracks), `notify`, `scripts`, `values`. Once the nodes are known: `real_servers`,
-//! `mail`, `script_notes` and `script_reader`.
+//! `mail`, `script_notes`, `script_reader`, and `remainder` (what keepalived goes on doing).
 
 pub(super) mod addresses;
 mod blocks;
@@ -12,6 +12,7 @@ mod keywords;
 pub(super) mod mail;
 pub(super) mod notify;
 pub(super) mod real_servers;
+pub(super) mod remainder;
 mod repeats;
 pub(super) mod script_notes;
 mod script_reader;

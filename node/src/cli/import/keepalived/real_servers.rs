@@ -1,22 +1,24 @@
-//! `virtual_server` blocks. Load balancing is not imported, but a `real_server` that is the host itself, and stops
+//! `virtual_server` blocks. Load balancing stays with keepalived, but a `real_server` that is the host itself, and stops
 //! keepalived when it fails, is a health check.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use standin_core::time::Duration;
 
-use super::super::notes::{Kind, Notes, quoted};
+use super::super::notes::{Kind, Notes};
 use super::super::probe::{Check, Probe};
 use super::blocks::Statement;
 use super::host::Host;
-use super::keywords::BALANCER;
+use super::remainder::Need;
 use super::scripts::{self, Defaults};
 use super::tracking::Track;
 use super::values::seconds;
 use super::{script_notes, script_reader};
 
-/// Makes all instances of a host require its checks of itself. `nodes` begin with those of the files.
-pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut Notes) {
+/// Makes all instances of a host require its checks of itself. `nodes` begin with those of the files. Returns
+/// what needs keepalived.
+pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut Notes) -> Vec<Need> {
+    let mut needs = Vec::new();
     for at in 0..hosts.len() {
         let mut tracks = Vec::new();
         for service in services(&hosts[at]) {
@@ -33,13 +35,32 @@ pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut 
                     || ip == nodes[at]
                     || is_sole && !is_foreign && hosts.len() > 1 && hosts.iter().filter(names_it).count() == 1
             };
-            let found = of_service(service, is_sole, is_own, &hosts[at].defaults, notes);
+            let found = of_service(service, is_sole, is_own, &hosts[at].defaults, &mut needs, notes);
             if found.is_empty() || !is_sole || does_more(service) {
-                notes.add(Kind::Missing, service.place, BALANCER);
+                needs.push(balancer(service));
+                report_own_servers(service, nodes, notes);
             }
             tracks.extend(found);
         }
         hosts[at].instances.iter_mut().for_each(|instance| instance.tracks.extend(tracks.iter().cloned()));
+    }
+    needs
+}
+
+fn balancer(line: &Statement) -> Need {
+    let what = "it balances the load of `virtual_server` (see docs/guides/ipvs.md)".into();
+    Need { place: line.place, what, remedy: "use another load balancer" }
+}
+
+/// With direct routing or tunnels, a real server usually has the address on an interface of its own.
+fn report_own_servers(service: &Statement, nodes: &[IpAddr], notes: &mut Notes) {
+    let is_direct =
+        service.last("lb_kind").or(service.last("lvs_method")).is_some_and(|line| line.first() != "NAT");
+    let is_node = |server: &&Statement| server.first().parse().is_ok_and(|ip| nodes.contains(&ip));
+    for server in service.all("real_server").filter(|_| is_direct).filter(is_node) {
+        let what = "a node that is also a real server needs a local route instead of the address on `lo`, which Standin \
+                    would remove: see docs/guides/ipvs.md";
+        notes.add(Kind::Missing, server.place, what);
     }
 }
 
@@ -60,12 +81,13 @@ fn of_service(
     is_sole: bool,
     is_own: impl Fn(IpAddr) -> bool,
     defaults: &Defaults,
+    needs: &mut Vec<Need>,
     notes: &mut Notes,
 ) -> Vec<Track> {
     let mut tracks = Vec::new();
     for server in service.all("real_server") {
         for line in server.all("MISC_CHECK").flat_map(|checker| checker.all("misc_path")) {
-            script_notes::report(line, &script_reader::read(line.first()), None, notes);
+            needs.extend(script_notes::need(line, &script_reader::read(line.first())));
         }
         for line in server.all("notify_down").chain(service.all("quorum_down")) {
             let (keyword, found) = (line.keyword(), script_reader::read(line.first()));
@@ -80,11 +102,7 @@ fn of_service(
                     .filter(|one| one.keyword().ends_with("_CHECK") || one.keyword().ends_with("_GET"))
                 {
                     let checks = checks([checker, server, service], own, defaults, notes).unwrap_or_default();
-                    if checks.is_empty() {
-                        let what =
-                            format!("{} is omitted: write a [[check]] for it", quoted(checker.keyword()));
-                        notes.add(Kind::Missing, checker.place, what);
-                    }
+                    needs.extend(checks.is_empty().then(|| balancer(checker)));
                     tracks.extend(checks.into_iter().map(|check| Track {
                         place: checker.place,
                         check,
@@ -93,10 +111,8 @@ fn of_service(
                 }
             }
             if tracks.len() == before {
-                let what =
-                    format!("`{keyword}` stays with keepalived's load balancer, and cannot move the address");
-                notes.add(Kind::Missing, line.place, what);
-                script_notes::report(line, &found, None, notes);
+                needs.push(balancer(line));
+                needs.extend(script_notes::need(line, &found));
                 continue;
             }
             let why = match (found.controls, found.unread.first_key_value()) {
@@ -105,8 +121,8 @@ fn of_service(
                 (None, None) => "its script presumably stops keepalived".to_owned(),
             };
             let what = format!(
-                "`{keyword}`: {why}, so this `real_server` becomes a health check of the host. The script is no longer \
-                 run, and the host is eligible again as soon as the check passes"
+                "`{keyword}`: {why}, so this `real_server` becomes a health check of the host. Without keepalived the \
+                 script is no longer run, so a failed primary returns by itself as soon as the check passes"
             );
             notes.add(Kind::Different, line.place, what);
         }

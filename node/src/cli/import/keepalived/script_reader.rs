@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use nix::fcntl::OFlag;
 use standin_core::time::Duration;
 
+use super::super::probe::Effects;
 use super::scripts::{find_program, is_executable};
 use super::values::seconds;
 
@@ -29,7 +30,9 @@ const WRAPPERS: &str = "sudo doas su runuser env exec eval command nohup setsid 
                         stdbuf busybox systemd-run";
 /// Without their versions.
 const INTERPRETERS: &str = "source sh bash dash ash ksh zsh python perl ruby php node lua expect";
-const PRINTERS: &str = "echo printf print logger log mail mailx";
+/// Programs whose arguments are only text.
+const PRINTERS: &str = "echo printf print logger log mail mailx sendmail mutt wall curl wget mysql psql";
+const QUERIES: &str = "ps pgrep pidof pidofproc grep egrep awk systemctl service status";
 const VERBS: &str = "kill killall pkill killproc stop start restart reload disable mask down";
 /// The distribution's programs call much that is optional or computed, which is not worth a note.
 const SYSTEM: [&str; 7] = ["/bin", "/sbin", "/usr/bin", "/usr/sbin", "/lib/lsb", "/etc/init.d", "/etc/rc.d"];
@@ -43,6 +46,10 @@ pub(super) struct Findings {
     pub(super) mentions: Option<String>,
     /// Each file that could not be read, with the cause.
     pub(super) unread: BTreeMap<String, String>,
+    /// The first place that signals `$PPID`.
+    pub(super) signals_parent: Option<String>,
+    pub(super) effects: Effects,
+    pub(super) names_conntrackd: bool,
     /// The longest `sleep`.
     pub(super) sleep: Option<(Duration, String)>,
 }
@@ -51,6 +58,9 @@ pub(super) struct Findings {
 pub(super) fn read(command: &str) -> Findings {
     let mut reader = Reader::default();
     reader.line(command, At { is_shell: true, ..At::default() });
+    if reader.has_own_script || !reader.found.unread.is_empty() {
+        reader.found.effects = reader.found.effects.max(Effects::Possible);
+    }
     reader.found
 }
 
@@ -60,6 +70,7 @@ struct Reader {
     variables: BTreeMap<String, String>,
     files: BTreeSet<PathBuf>,
     bytes: u64,
+    has_own_script: bool,
     /// The script that the configuration names, while it is being read.
     outermost: PathBuf,
 }
@@ -75,6 +86,8 @@ struct At<'a> {
     is_system: bool,
     /// The line has one of [`VERBS`].
     has_verb: bool,
+    /// It has one of [`QUERIES`].
+    has_query: bool,
 }
 
 impl Reader {
@@ -86,6 +99,7 @@ impl Reader {
         }
         let (commands, substitutions) = split(text);
         let mut words = commands.iter().flatten().flat_map(|word| word.split(|c: char| !c.is_alphanumeric()));
+        at.has_query |= words.clone().any(|word| is_in(QUERIES, word));
         at.has_verb |= words.any(|word| is_in(VERBS, word));
         substitutions.iter().for_each(|inner| self.line(inner, at));
         commands.iter().for_each(|words| self.command(words, at));
@@ -107,11 +121,20 @@ impl Reader {
             return;
         }
         let has_verb = at.has_verb || words.iter().any(|word| is_in(VERBS, base_name(word)));
-        if words.iter().any(|word| names_keepalived(word, has_verb)) {
+        // Signal 0 only asks whether the process exists.
+        let only_asks = program.contains("kill")
+            && (words.contains(&"-0") || words.windows(2).any(|two| two == ["-s", "0"]));
+        if has_verb && !only_asks && !at.is_system {
+            self.found.effects = Effects::Known;
+            if words.contains(&"$PPID") {
+                self.found.signals_parent = Some(self.place(at));
+            }
+        }
+        self.found.names_conntrackd |= words.iter().any(|word| word.contains("conntrackd"));
+        // Elsewhere the bare name is part of a message.
+        let is_meant = |word: &str| has_verb || at.has_query || word.contains(['/', '.', '$']);
+        if words.iter().any(|word| names_keepalived(word, has_verb) && is_meant(word)) {
             let place = self.place(at);
-            // Signal 0 only asks whether the process exists.
-            let only_asks = program.contains("kill")
-                && (words.contains(&"-0") || words.windows(2).any(|two| two == ["-s", "0"]));
             let found =
                 if has_verb && !only_asks { &mut self.found.controls } else { &mut self.found.mentions };
             found.get_or_insert(place);
@@ -191,6 +214,7 @@ impl Reader {
             return Err(io::Error::other("at most 1 MiB and 100 files are read for a command"));
         }
         self.bytes += metadata.len();
+        self.has_own_script |= !is_system;
         file.read_to_end(&mut bytes)?;
         if at.file.is_none() {
             path.clone_into(&mut self.outermost);
@@ -204,7 +228,7 @@ impl Reader {
         for (part, line) in text.lines().chain([""]).zip(1..) {
             whole += part.trim_end_matches('\\');
             if !part.ends_with('\\') || part.trim_start().starts_with('#') {
-                let at = At { file: Some(path), line, depth: at.depth, is_shell, is_system, has_verb: false };
+                let at = At { file: Some(path), line, depth: at.depth, is_shell, is_system, ..At::default() };
                 self.line(&std::mem::take(&mut whole), at);
             }
         }

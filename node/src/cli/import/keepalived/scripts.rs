@@ -38,7 +38,7 @@ impl Defaults {
                 "no user is specified: keepalived runs the script as `{DEFAULT_USER}` if that user exists, and otherwise \
                  {otherwise}; on this machine it {here}"
             );
-            notes.add(Kind::Different, place, what);
+            notes.add(if self.is_secure && !found { Kind::Different } else { Kind::Needless }, place, what);
             return found.then(|| DEFAULT_USER.to_owned());
         };
         let name = user.split(':').next().unwrap_or_default();

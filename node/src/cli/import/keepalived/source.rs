@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use standin_core::text::decode;
 
-use super::super::notes::{Notes, Place, quoted};
+use super::super::notes::{Kind, Notes, Place, quoted};
 use super::repeats;
 use crate::runtime::jobs::files::read_now;
 
@@ -24,8 +24,8 @@ const HOSTS_MAX: usize = 250;
 /// What a configuration is made of. A brace ends a line, wherever it stands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Token {
-    /// A keyword and what it is given, without their quotes.
-    Line(Place, Vec<String>),
+    /// A keyword and what it is given, without their quotes; and the same as it was written.
+    Line(Place, Vec<String>, String),
     Open(Place),
     Close(Place),
 }
@@ -167,6 +167,11 @@ impl Source<'_> {
             );
             self.notes.mistake(place, what);
         }
+        if pattern.starts_with('/') {
+            let what = "this path is read on this machine. If the hosts' files differ there, import a copy of each host's \
+                        directory, with a relative path in this line";
+            self.notes.add(Kind::Different, place, what);
+        }
         self.depth += 1;
         files.iter().try_for_each(|file| self.file(file))?;
         self.depth -= 1;
@@ -215,7 +220,7 @@ impl Source<'_> {
         let mut words = Vec::new();
         let mut word: Option<String> = None;
         let mut quote = None;
-        let mut letters = text.chars().peekable();
+        let (mut letters, mut rest) = (text.chars(), text);
         while let Some(letter) = letters.next() {
             match (quote, letter) {
                 (Some(open), _) if open == letter => quote = None,
@@ -225,7 +230,7 @@ impl Source<'_> {
                     quote = Some(letter);
                     word.get_or_insert_default();
                 }
-                (None, '$') if letters.peek() == Some(&'{') => {
+                (None, '$') if letters.as_str().starts_with('{') => {
                     let name: String = letters.by_ref().take_while(|letter| *letter != '}').skip(1).collect();
                     let what = format!(
                         "{} is not defined: keepalived mistakes its braces for a block, and skips lines",
@@ -236,7 +241,8 @@ impl Source<'_> {
                 }
                 (None, '{' | '}') => {
                     words.extend(word.take());
-                    self.end_line(&mut words, place);
+                    self.end_line(&mut words, &rest[..rest.len() - letters.as_str().len() - 1], place);
+                    rest = letters.as_str();
                     self.tokens.push(if letter == '{' { Token::Open(place) } else { Token::Close(place) });
                 }
                 (None, _) if letter.is_whitespace() => words.extend(word.take()),
@@ -249,12 +255,12 @@ impl Source<'_> {
             self.notes.mistake(place, what);
             words.clear();
         }
-        self.end_line(&mut words, place);
+        self.end_line(&mut words, rest, place);
     }
 
-    fn end_line(&mut self, words: &mut Vec<String>, place: Place) {
+    fn end_line(&mut self, words: &mut Vec<String>, written: &str, place: Place) {
         if !words.is_empty() {
-            self.tokens.push(Token::Line(place, std::mem::take(words)));
+            self.tokens.push(Token::Line(place, std::mem::take(words), written.trim().to_owned()));
         }
     }
 }

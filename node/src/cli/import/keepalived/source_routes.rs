@@ -40,7 +40,7 @@ pub(super) fn convert(route: String, place: Place, notes: &mut Notes) -> Vec<Str
     }
     let what =
         format!("this route is written as its two halves, because the host has one to {} already", words[at]);
-    notes.add(Kind::Different, place, what);
+    notes.comment("routes", place, what);
     halves.iter().map(|half| [&words[..at], &[half.as_str()], &words[at + 1..]].concat().join(" ")).collect()
 }
 

@@ -133,7 +133,7 @@ fn time(line: &Statement, seconds_max: u64, notes: &mut Notes) -> Duration {
         );
     } else if !time.as_micros().is_multiple_of(1_000_000) {
         let what = format!("`{keyword}` {value} is used as it is; keepalived 2.2.7 takes only whole seconds");
-        notes.add(Kind::Different, line.place, what);
+        notes.add(Kind::Needless, line.place, what);
     }
     limited
 }
@@ -176,7 +176,7 @@ fn process(block: &Statement, notes: &mut Notes) -> Option<Check> {
     } else {
         "Standin looks for this process with `pgrep` every second; keepalived notices its start and exit at once"
     };
-    notes.add(Kind::Different, line.place, what);
+    notes.add(Kind::Needless, line.place, what);
     // The first run sees the change, and each further one stands for a second of delay.
     let mut runs = |keyword: &str| {
         let line = block.block.iter().rfind(|line| [keyword, "delay"].contains(&line.keyword()));
