@@ -15,7 +15,7 @@ use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
 /// With so many lines, the report fits on a screen.
-const LINES_MAX: usize = 13;
+const LINES_MAX: usize = 12;
 /// Addresses share a line if the same happens to them within this time.
 const TOGETHER: Duration = Duration::from_millis(10);
 
