@@ -21,21 +21,28 @@ const LANE: i64 = 24;
 const MARGINS: (i64, i64) = (58, 26);
 const SECOND: i64 = 1_000_000;
 
+/// Plain colours, since librsvg has no CSS variables. It skips the dark theme.
 const STYLE: &str = "\
-svg { --paper: #fff; --ink: #1f2328; --soft: #59636e; --line: #d1d9e0; --fault: #eef1f4; --serves: #1f6feb; --bad: #cf222e; --down: #9a6700 }
-@media (prefers-color-scheme: dark) {
-svg { --paper: #0d1117; --ink: #f0f6fc; --soft: #9198a1; --line: #3d444d; --fault: #1f252d; --serves: #4493f8; --bad: #ff6b63; --down: #e3b341 }
-}
-text { font: 13px system-ui, -apple-system, 'Segoe UI', Helvetica, Arial, sans-serif; fill: var(--soft, #59636e) }
-.title { font-size: 15px; font-weight: 600; fill: var(--ink, #1f2328) }
-.paper { fill: var(--paper, #fff); stroke: var(--line, #d1d9e0) }
-.line { fill: var(--line, #d1d9e0) }
-.fault { fill: var(--fault, #eef1f4) }
-.serves { fill: var(--serves, #1f6feb) }
-.bad { fill: var(--bad, #cf222e); font-weight: 600 }
-.down { fill: var(--down, #9a6700); font-weight: 600 }
+text { font-size: 13px; font-family: system-ui, 'Segoe UI', Helvetica, Arial, sans-serif; fill: #59636e }
+.title { font-size: 15px; font-weight: 600; fill: #1f2328 }
+.paper { fill: #fff; stroke: #d1d9e0 }
+.line { fill: #d1d9e0 }
+.fault { fill: #eef1f4 }
+.serves { fill: #1f6feb }
+.bad { fill: #cf222e; font-weight: 600 }
+.down { fill: #9a6700; font-weight: 600 }
 .middle { text-anchor: middle }
 .end { text-anchor: end }
+@media (prefers-color-scheme: dark) {
+text { fill: #9198a1 }
+.title { fill: #f0f6fc }
+.paper { fill: #0d1117; stroke: #3d444d }
+.line { fill: #3d444d }
+.fault { fill: #1f252d }
+.serves { fill: #4493f8 }
+.bad { fill: #ff6b63 }
+.down { fill: #e3b341 }
+}
 ";
 
 /// A time in microseconds since a panel's fault: its beginning and its end.
