@@ -5,6 +5,9 @@ use super::release::Break;
 /// The releases that were broken before there was a gate. No other can have an exception.
 const BEFORE_THE_GATE: &[&str] = &["23d65c6", "46ad6a15"];
 
+/// The part of the changelog that covers those releases.
+pub(super) const UPGRADE_STEPS: &str = "docs/reference/older-releases.md";
+
 /// The breaks without an exception, and what is wrong with the `exceptions`: lines of `RELEASE ITEM`.
 pub(super) fn findings(breaks: &[Break], exceptions: &str, changelog: &str) -> Vec<String> {
     let (mut findings, mut accepted) = (Vec::new(), Vec::new());
@@ -24,7 +27,7 @@ pub(super) fn findings(breaks: &[Break], exceptions: &str, changelog: &str) -> V
                 continue;
             }
             format!(
-                "no entry of CHANGELOG.md names `{}`: add one with the upgrade step",
+                "no entry of {UPGRADE_STEPS} names `{}`: add one with the upgrade step",
                 names.join("` and `")
             )
         };

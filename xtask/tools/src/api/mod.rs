@@ -74,7 +74,7 @@ fn check(root: &Path, api: &Api, releases: &[Release]) -> Result<i32, Failure> {
     }
     let breaks: Vec<_> = releases.iter().flat_map(|release| release.breaks(api)).collect();
     let (exceptions, changelog) =
-        (read(&root.join(LISTS).join(EXCEPTIONS))?, read(&root.join("CHANGELOG.md"))?);
+        (read(&root.join(LISTS).join(EXCEPTIONS))?, read(&root.join(exceptions::UPGRADE_STEPS))?);
     let findings = exceptions::findings(&breaks, &exceptions, &changelog);
     for finding in &findings {
         println!("api: {finding}");

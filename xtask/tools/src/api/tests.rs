@@ -154,7 +154,7 @@ fn an_exception_is_a_real_break_of_an_old_release_and_in_the_changelog() {
         (
             exception,
             "- `E` and A.\n- `A`.",
-            ":2: `46ad6a15 core::E::A`: no entry of CHANGELOG.md names `E` and `A`",
+            ":2: `46ad6a15 core::E::A`: no entry of docs/reference/older-releases.md names `E` and `A`",
         ),
         (
             &format!("{exception}23d65c6 core::E::A"),
