@@ -125,10 +125,11 @@ pub(super) const CLUSTER: &[Spec] = &[
         }),
     Spec::new("announcement-rate")
         .takes("a number from 1 to 10000")
-        .unset("no limit for first announcements", "20")
+        .unset("no limit for first announcements", "8")
         .says(&[
             "The most ARP or neighbour discovery packets a second with which a host announces its addresses.",
             "Set it below the limit of your routers and switches. A move of N addresses then takes N / rate seconds longer.",
+            "A switch with ARP inspection may shut a port that sends over 15 a second; 8 leaves room for gateway probes.",
         ])
         .read(|value, parsed| value.number(1..=10_000).map(|rate| parsed.file.announcement_rate = Some(rate as u32))),
     Spec::new("metrics")

@@ -12,6 +12,7 @@ pub(super) const PLACEMENT: &[Spec] = &[
         .says(&[
             "Whether addresses fail back to their preferred nodes, and are rebalanced, when a node recovers.",
             "Each move causes brief downtime. With false, addresses stay where they are until their node fails.",
+            "An address with `priority` or `weights` fails back regardless of this option: see `preempt`.",
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.file.return_home = yes)),
     Spec::new("return-home-after")
