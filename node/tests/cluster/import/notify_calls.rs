@@ -73,9 +73,9 @@ fn slow_all_shapes_get_the_same_calls() {
 }
 
 #[test]
-fn the_guide_lists_the_same_differences() {
+fn the_manual_lists_the_same_differences() {
     let guide =
-        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guides/migrate.md")).unwrap();
+        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/import.md")).unwrap();
     let rows = guide
         .lines()
         .skip_while(|line| !line.starts_with("| event |"))

@@ -44,6 +44,6 @@ fn clients_are_served_when_a_proxy_stops_or_hangs_or_loses_power() {
 }
 
 fn expect_answer_through(reader: &Reader, proxy: &str) {
-    let request = "# On 10.0.0.4\ncurl -fsS --noproxy '*' --max-time 1 http://192.0.2.10/";
+    let request = "# On 10.0.0.4\ncurl -fsS --noproxy '*' --max-time 1 http://10.0.0.10/";
     reader.run(request, Some(&format!("through {proxy}")));
 }

@@ -16,7 +16,7 @@ if [ "$1" = init ]; then
     cp -r /etc/kubernetes /run/shared/
     # As during the real `kubeadm init`, the address must be served before any API server is ready.
     /run/shared/kubelet
-    until ip address | grep -qF ' 192.0.2.10/'; do sleep 0.1; done
+    until ip address | grep -qF ' 10.0.0.10/'; do sleep 0.1; done
 else
     cp /run/shared/kubernetes/pki/ca.* /run/shared/kubernetes/pki/sa.* $pki
     kubeadm init phase certs apiserver "$2" "$3" "$4" "$5" --kubernetes-version "$version"
@@ -65,7 +65,7 @@ fn slow_kubernetes() {
 
     for host in [1, 2] {
         let own = format!("--apiserver-advertise-address 10.0.0.{}", host + 1);
-        reader.on(host, &format!("kubeadm join --control-plane-endpoint 192.0.2.10:6443 {own}"));
+        reader.on(host, &format!("kubeadm join --control-plane-endpoint 10.0.0.10:6443 {own}"));
         reader.on(host, "until curl -fsk --noproxy '*' https://127.0.0.1:6443/readyz; do sleep 0.5; done");
     }
     reader.follow_text(others);

@@ -32,7 +32,7 @@ cursor = None
 for number in itertools.takewhile(lambda _: not os.path.exists("/run/stop"), itertools.count()):
     try:
         if not cursor:
-            connection = psycopg2.connect("host=192.0.2.10 user=postgres target_session_attrs=read-write connect_timeout=2")
+            connection = psycopg2.connect("host=10.0.0.10 user=postgres target_session_attrs=read-write connect_timeout=2")
             connection.autocommit = True
             cursor = connection.cursor()
         cursor.execute("insert into written values (%s)", [number])
@@ -56,7 +56,7 @@ fn slow_patroni() {
     reader.follow_text(setup);
     reader.wait_until_healthy();
 
-    let sql = |statement: &str| format!("psql -h 192.0.2.10 -U postgres -Atc '{statement}'");
+    let sql = |statement: &str| format!("psql -h 10.0.0.10 -U postgres -Atc '{statement}'");
     reader.on(3, &sql("create table written (number int)"));
     fs::write(reader.bed.root(3).unwrap().join("run/writer.py"), WRITER).unwrap();
     reader.spawn(3, "writer", "/usr/bin/python3 /run/writer.py");
@@ -71,7 +71,7 @@ fn slow_patroni() {
         reader.follow_text(verification);
         wait_for_replicas(&reader, new - 1);
         let promoted = "grep 'ready to accept connections' /run/patroni.log | tail -n 1 | cut -d ' ' -f 1";
-        let added = "grep -v Deleted /run/addresses.log | grep -F ' 192.0.2.10/' | tail -n 1 | cut -c 2-27";
+        let added = "grep -v Deleted /run/addresses.log | grep -F ' 10.0.0.10/' | tail -n 1 | cut -c 2-27";
         let time = |script: &str| reader.on(new - 1, script).trim().parse::<f64>().unwrap();
         let delay = time(&format!("date -u +%s.%N -d $({added})")) - time(promoted);
         println!("pg{old} to pg{new}: the address was added {delay:.3} s after the promotion");
@@ -93,8 +93,7 @@ fn slow_patroni() {
     for replica in [0, 1] {
         reader.on(replica, "kill $(cat /run/patroni.pid)");
     }
-    reader
-        .run("# On 10.0.0.4\npsql -h 192.0.2.11 -U postgres -Atc 'select pg_is_in_recovery()'", Some("f\n"));
+    reader.run("# On 10.0.0.4\npsql -h 10.0.0.11 -U postgres -Atc 'select pg_is_in_recovery()'", Some("f\n"));
     assert_eq!(reader.execute(2, "standin status").status, 1, "a cluster without replicas is degraded");
 }
 
