@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | `toml` | `# /etc/standin/standin.toml` | the whole file, on all hosts |
 //! | `toml` | `# In /etc/standin/standin.toml` | these options and sections replace those of the same name |
-//! | `conf` | `# NAME` | a file in the working directory |
+//! | `conf` | `# NAME` | a file in the working directory; with an absolute path, on all hosts |
 //! | `sh` | `# On every host`, `# On any host`, `# On 10.0.0.1 and 10.0.0.2` | commands that must succeed there |
 //! | `text`, directly after `sh` | | lines that those commands must print; `…` is any text |
 //! | `terminal`, directly after `sh` | | the same on a terminal, whatever the numbers and the nodes' roles are |
@@ -14,12 +14,15 @@
 //! Commands with expected output are repeated until they print it, and their exit status is ignored.
 
 mod apply;
+mod blackbox;
 mod clouds;
+mod dns;
 mod haproxy;
 mod init;
 mod kubernetes;
 mod notifications;
 mod patroni;
+mod routers;
 
 use std::cell::RefCell;
 use std::fs;
@@ -50,11 +53,16 @@ const SUBSTITUTES: [(&str, &str); 4] = [
     (
         "systemctl",
         r#"for unit; do :; done
+name=$unit unit=${unit%.service}
+runs() { kill -0 "$(cat "/run/$unit.pid" 2>/dev/null)" 2>/dev/null; }
 start() {
     case $unit in
         standin) set -- standind --config ;;
         nginx) cp -n /bin/sleep /run/nginx; set -- /run/nginx infinity ;;
         haproxy) set -- haproxy -db -f /etc/haproxy/haproxy.cfg ;;
+        unbound) set -- unbound -d -p ;;
+        dnsmasq) set -- dnsmasq --keep-in-foreground --pid-file --conf-dir=/etc/dnsmasq.d ;;
+        conntrackd) set -- conntrackd ;;
         *) exit 5 ;;
     esac
     setsid "$@" </dev/null >>/var/log/ctdb/standind.log 2>&1 &
@@ -63,13 +71,18 @@ start() {
 }
 stop() {
     kill "$(cat "/run/$unit.pid")" || exit
-    while kill -0 "$(cat "/run/$unit.pid")" 2>/dev/null; do sleep 0.05; done
+    while runs; do sleep 0.05; done
 }
 case "$*" in
     "start $unit" | "enable --now $unit") start ;;
     "stop $unit" | "disable --now $unit") stop ;;
-    "restart haproxy") [ ! -e /run/haproxy.pid ] || stop; start ;;
     "restart standin") stop; start; until standin status >/dev/null; do sleep 0.1; done ;;
+    "restart $unit") ! runs || stop; start ;;
+    # The daemon's calls for `units`.
+    "start -- $name") runs || start ;;
+    "stop "*"-- $name") ! runs || stop ;;
+    "reset-failed -- $name") ;;
+    "show "*"-- $name") if runs; then echo ActiveState=active; else echo ActiveState=inactive; fi ;;
     *) echo "the test has no substitute for: systemctl $*" >&2; exit 1 ;;
 esac
 "#,
@@ -91,6 +104,7 @@ fn getting_started_and_troubleshooting() {
     let Some(mut reader) = Reader::new("guide-start", 3) else { return };
     reader.follow("getting-started.md");
     reader.wait_until_healthy();
+    reader.assert_no_warnings();
     reader.follow_text(&section("guides/monitoring.md", "Nagios and Icinga"));
     let page = page("guides/troubleshooting.md");
     let (first, rest) = page.split_once("## Two of three hosts are gone").unwrap();
@@ -105,7 +119,9 @@ fn getting_started_and_troubleshooting() {
 #[test]
 fn two_nodes() {
     let Some(mut reader) = Reader::new("guide-pair", 3) else { return };
-    reader.follow("guides/two-nodes.md");
+    reader.follow_text(&before("guides/two-nodes.md", "Add a witness"));
+    reader.assert_no_warnings();
+    reader.follow_text(&section("guides/two-nodes.md", "Add a witness"));
 }
 
 #[test]
@@ -223,12 +239,14 @@ struct Reader {
 impl Reader {
     fn new(name: &str, count: usize) -> Option<Self> {
         let bed = hosts(name, count)?;
-        for host in 0..count {
-            shell(&bed, host, &format!("set -- 10.0.0.{}; {PREPARE}", host + 1));
-        }
         let reader = Self { bed, file: String::new() };
+        (0..count).for_each(|host| reader.prepare(host));
         SUBSTITUTES.iter().for_each(|(name, script)| reader.substitute(name, script));
         Some(reader)
+    }
+
+    fn prepare(&self, host: usize) {
+        shell(&self.bed, host, &format!("set -- 10.0.0.{}; {PREPARE}", host + 1));
     }
 
     /// Puts a script in the place of a program, on all hosts.
@@ -283,7 +301,20 @@ impl Reader {
 
     fn create(&self, block: &str) {
         let name = block.lines().next().and_then(|first| first.strip_prefix("# ")).expect("a file name");
-        fs::write(self.bed.root(0).unwrap().join("run/home").join(name), block).unwrap();
+        if name.starts_with('/') {
+            (0..self.bed.len()).for_each(|host| self.install(host, block));
+        } else {
+            fs::write(self.bed.root(0).unwrap().join("run/home").join(name), block).unwrap();
+        }
+    }
+
+    /// Writes a block to the file in a host's private `/etc` that its first line names.
+    fn install(&self, host: usize, block: &str) {
+        let name =
+            block.lines().next().and_then(|first| first.strip_prefix("# /etc/")).expect("a file in /etc");
+        let path = self.bed.root(host).unwrap().join("run/etc").join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, block).unwrap();
     }
 
     fn run_on_terminal(&self, block: &str, expected: &str) {
@@ -371,6 +402,10 @@ impl Reader {
 
     fn wait_until_healthy(&self) {
         self.run("# On every host\nuntil standin status; do sleep 0.1; done", None);
+    }
+
+    fn assert_no_warnings(&self) {
+        self.run("# On every host\nstandin check --strict", None);
     }
 }
 

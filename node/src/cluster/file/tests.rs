@@ -145,6 +145,7 @@ fn more_addresses_than_nodes_can_tell_each_other_of_are_refused() {
 #[test]
 fn readme_and_getting_started_show_the_smallest_cluster_with_a_key() {
     let with_key = SMALL.replacen('\n', "\nkey-file = \"/etc/standin/key\"\n", 1);
+    let with_key = with_key.replace("192.0.2.10", "10.0.0.10");
     for page in [include_str!("../../../../README.md"), include_str!("../../../../docs/getting-started.md")] {
         let first = page.split("```toml\n").nth(1).and_then(|text| text.split("```").next()).unwrap();
         // A comment would shift the line numbers, which are part of the result.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{FILE, Reader};
+use super::{FILE, Reader, blocks, page, prints};
 use crate::frozen::{Entries, List, json, verify};
 
 const INIT: &str = "standin init --nodes 10.0.0.1,10.0.0.2 --address 192.0.2.10/24";
@@ -12,6 +12,23 @@ const OLD_TEMPLATE: &str = "# The options of standin 0.3.0.\n\n#nodes = []\nacce
     timing = \"normal\"\nreset-clients = true\n[placement]\nreturn-home = false\nreturn-home-after = \"40s\"\n\
     [commands]\ntimeout = \"10s\"\n[claims]\ntimeout = \"30s\"\nverify-every = \"30s\"\nat-once = 8\n\
     [recorder]\nenabled = true\nring-size = \"8MiB\"\ndisk-size = \"64MiB\"\n";
+
+#[test]
+fn the_readme_sets_up_a_cluster_without_a_warning() {
+    let Some(reader) = Reader::new("init-readme", 3) else { return };
+    reader.substitute("sudo", "exec \"$@\"");
+    reader.start_sshd([1, 2]);
+    let readme = page("../README.md");
+    let blocks = blocks(&readme);
+    let block = |words: &str| blocks.iter().find(|(_, text)| text.contains(words)).expect(words).1;
+
+    let commands = block("standin init").replace("standin apply", "standin apply --yes");
+    let output = reader.on(0, &format!("exec 2>&1\n{commands}"));
+    assert!(!output.to_lowercase().contains("warning"), "{output}");
+    let file = reader.on(2, &format!("cat {FILE}"));
+    assert!(prints(&file, block("[[address]]")), "{file}");
+    reader.run_on_terminal("# On any host\nstandin status", block("HEALTHY"));
+}
 
 #[test]
 fn the_printed_commands_make_two_hosts_serve() {
