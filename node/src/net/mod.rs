@@ -8,6 +8,7 @@
 //! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
 //! `address_filter` (which ARP packets and advertisements wake the daemon),
 //! `beacon_socket` (beacons sent and received), `next_hops` and `gateways` (whether they answer), `vrfs`,
+//! `router_probe` (whether a router reaches the floating addresses),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies), `guard_instructions` and `orphaned_guards`,
 //! `unix_sockets` (who is behind one), `fence` (which of the two a host uses).
@@ -62,6 +63,7 @@ pub(crate) mod port_probe;
 pub(crate) mod priority;
 mod raw_sockets;
 mod request_thread;
+pub(crate) mod router_probe;
 pub mod routes;
 mod tcp_kill;
 mod tcp_sockets;

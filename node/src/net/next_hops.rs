@@ -143,7 +143,8 @@ fn number(attributes: &[u8], kind: u16) -> Option<u32> {
     Some(u32::from_ne_bytes(*find(attributes, kind)?.first_chunk()?))
 }
 
-fn next_hops(mut index: u32, attributes: &[RouteAttribute]) -> Vec<(u32, IpAddr)> {
+/// The gateways among a route's attributes, each with its interface; that is `index` if the route names none.
+pub(super) fn next_hops(mut index: u32, attributes: &[RouteAttribute]) -> Vec<(u32, IpAddr)> {
     let mut gateway = None;
     for attribute in attributes {
         if let RouteAttribute::MultiPath(hops) = attribute {

@@ -1,5 +1,9 @@
-//! `standin check`: prints what the preflight finds.
+//! `standin check`: prints what the preflight finds, or with `--router` tests the way to the clients.
 
+mod router;
+mod router_text;
+
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
@@ -24,11 +28,21 @@ pub(crate) struct Check {
     /// Exit with 78 after a warning, except those about a pair's beacons, a disabled service and nodes that are not started yet
     #[arg(long)]
     strict: bool,
+    /// Instead, test by pings whether the router reaches the addresses that this host holds; needs root
+    #[arg(long, conflicts_with_all = ["file", "no_host", "run_checks", "strict"])]
+    router: bool,
+    /// With --router, test only this address
+    // The parser excuses a missing `--router` beside an argument that conflicts with it.
+    #[arg(long, requires = "router", conflicts_with_all = ["file", "no_host", "run_checks", "strict"])]
+    address: Option<IpAddr>,
 }
 
-/// Checks the file, then the host.
+/// Checks the file, then the host; or only the router.
 pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> Outcome {
-    let &Check { ref file, no_host, run_checks, strict } = arguments;
+    let &Check { ref file, no_host, run_checks, strict, router, address } = arguments;
+    if router {
+        return router::check(address, socket, as_json);
+    }
     let path = file.as_deref().unwrap_or(instance::config_file());
     let scope = if no_host {
         Scope::File
