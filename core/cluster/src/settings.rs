@@ -1,6 +1,6 @@
 //! The active configuration, and what was fixed when the daemon started.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -32,6 +32,9 @@ pub(crate) struct Settings {
     /// [`Startup::announces_in_parts`].
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) announces_in_parts: bool,
+    /// [`Startup::version`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) version: String,
     /// The index of each address in `config`, and the nodes of those that are limited.
     #[cfg_attr(feature = "serde", serde(default))]
     indices: BTreeMap<IpAddr, usize>,
@@ -50,6 +53,7 @@ impl Settings {
             can_keep_sockets: startup.kept_connections.is_some(),
             lists_routes: startup.lists_routes,
             announces_in_parts: startup.announces_in_parts,
+            version: startup.version.clone(),
             indices: indices(&startup.config),
             limits: startup.config.node_limits(),
         }
@@ -64,6 +68,16 @@ impl Settings {
     /// An address, unless the node is a witness.
     pub(crate) fn address_of(&self, node: IpAddr, address: IpAddr) -> Option<&AddressConfig> {
         self.config.addresses_of(node).get(*self.indices.get(&address)?)
+    }
+
+    /// Those of these addresses that are configured, and the other addresses of their groups.
+    pub(crate) fn with_groups(&self, addresses: &[IpAddr]) -> BTreeSet<IpAddr> {
+        let all = &self.config.addresses;
+        let named =
+            || addresses.iter().filter_map(|address| all.get(*self.indices.get(&address.to_canonical())?));
+        let groups: BTreeSet<&String> = named().filter_map(|one| one.group.as_ref()).collect();
+        let members = all.iter().filter(|one| one.group.as_ref().is_some_and(|group| groups.contains(group)));
+        named().chain(members).map(|one| one.address).collect()
     }
 
     /// Whether an address is a floating one, or that of a node.

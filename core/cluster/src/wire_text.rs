@@ -64,6 +64,8 @@ fn message(frame: &[u8], is_copy: bool) -> Option<String> {
             Command::DrainPersistently => "drain persistently".into(),
             Command::Undrain { .. } => "undrain".into(),
             Command::MoveHere { address } => format!("move {address} to you"),
+            Command::Pin { .. } => "pin addresses".into(),
+            Command::Unpin { .. } => "unpin addresses".into(),
         },
         Message::CommandResult { error: None, .. } => "command accepted".into(),
         Message::CommandResult { error: Some(why), .. } => format!("command refused: {why}"),

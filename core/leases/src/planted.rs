@@ -212,4 +212,8 @@ plants! {
     FailedStartIsForgotten "failed-start-is-forgotten",
     /// A unit that has failed on its holder is never started again.
     ServiceIsNeverRetried "service-is-never-retried",
+    /// An `unpin` ends only the pin of the address that it names, so the others of its group keep that in place.
+    UnpinForgetsTheGroup "unpin-forgets-the-group",
+    /// A `pin` is acknowledged, and has no effect.
+    PinIsIgnored "pin-is-ignored",
 }

@@ -114,6 +114,7 @@ fn start(
     startup.served_until = served_until::take();
     startup.failed_starts = Some(failed_starts::read());
     startup.cluster_started = started_mark::read();
+    startup.version = crate::VERSION.into();
     startup.lists_routes = true;
     startup.announces_in_parts = true;
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {

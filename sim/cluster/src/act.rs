@@ -52,6 +52,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         }
         Verb::Port(behind, _) => behind[..1].to_vec(),
         Verb::Restart(who)
+        | Verb::Pin { who, .. }
         | Verb::Beacons(who, _)
         | Verb::StartDrained(who, _)
         | Verb::Edit(who, _)
@@ -110,6 +111,13 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
             host::orders_mut(world, host).moves += 1;
             let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);
             about(world, on, &|node| Request::Move { address, node });
+        }
+        Verb::Pin { addresses, is_pinned, on, .. } => {
+            let addresses = || if addresses.is_empty() { layout.vips() } else { addresses.clone() };
+            about(world, on.unwrap_or(host), &|node| match is_pinned {
+                true => Request::Pin { addresses: addresses(), node },
+                false => Request::Unpin { addresses: addresses(), node },
+            });
         }
         Verb::Stop(_) => {
             host::orders_mut(world, host).stopped = world.host(host).lives;

@@ -138,6 +138,7 @@ impl Kit for ClusterKit {
         (Plant::StopReleasesAtOnce.name(), 2_000),
         (Plant::SilentNodeGetsAVote.name(), 2_000),
         (Plant::FirstMoveOfAGroupWins.name(), 2_000),
+        (Plant::PinIsIgnored.name(), 2_000),
         (Plant::ClocksAreNotCompared.name(), 2_000),
         (Plant::OutdatedListIsRevived.name(), 2_000),
         (Plant::StuckListsWait.name(), 2_000),
@@ -210,6 +211,7 @@ impl Kit for ClusterKit {
         Plant::StallCountsAsSilence.name(),
         Plant::FailedStartIsForgotten.name(),
         Plant::ServiceIsNeverRetried.name(),
+        Plant::UnpinForgetsTheGroup.name(),
     ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),

@@ -138,6 +138,8 @@ fn request(request: &Request) -> String {
     match request {
         Request::Drain { node, .. }
         | Request::DrainPersistently { node, .. }
+        | Request::Pin { node, .. }
+        | Request::Unpin { node, .. }
         | Request::Undrain { node, .. } => {
             format!("{} node {node}", variant(request))
         }

@@ -44,6 +44,8 @@ pub(super) const VERBS: &[&str] = &[
     "pause-moves",
     "resume-moves",
     "move",
+    "pin",
+    "unpin",
     "add-connection",
     "remove-connection",
     "list-connections",
@@ -157,6 +159,13 @@ pub(crate) enum Verb {
     Move {
         address: IpAddr,
         to: HostId,
+        on: Option<HostId>,
+    },
+    /// Pins addresses on the hosts that serve them, or ends their pins there. An empty list stands for all addresses.
+    Pin {
+        addresses: Vec<IpAddr>,
+        who: Target,
+        is_pinned: bool,
         on: Option<HostId>,
     },
     /// Registers a connection (true), or forgets it.
@@ -295,6 +304,10 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "resume-moves" => Verb::ResumeMoves(words.host()?),
         "undrain" => Verb::Undrain { whom: whom(words)?, state: state(words)?, on: on(words)? },
         "move" => Verb::Move { address: ip_address(words)?, to: words.host()?, on: on(words)? },
+        "pin" | "unpin" => {
+            let addresses = if words.take_if("all") { Vec::new() } else { address_list(words)? };
+            Verb::Pin { addresses, who: words.who()?, is_pinned: first.text == "pin", on: on(words)? }
+        }
         "add-connection" | "remove-connection" => {
             let (host, server) = (words.host()?, socket(words)?);
             Verb::Connection(host, Connection::new(server, socket(words)?), first.text == "add-connection")
@@ -407,6 +420,11 @@ fn state(words: &mut Words<'_, '_>) -> Result<Maintenance, Problem> {
 /// `on n0`, or the end of the line.
 pub(crate) fn on(words: &mut Words<'_, '_>) -> Result<Option<HostId>, Problem> {
     optional(words, |words| words.literal("on").and_then(|()| words.host()))
+}
+
+fn address_list(words: &mut Words<'_, '_>) -> Result<Vec<IpAddr>, Problem> {
+    let (list, hosts) = (words.take("public addresses with commas between them, or `all`")?, words.hosts());
+    list.split(',').map(|one| ip_address(&mut Words::new(&[one], hosts))).collect()
 }
 
 pub(crate) fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {

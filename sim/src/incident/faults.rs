@@ -385,6 +385,11 @@ fn request_step(request: &Request, host: HostId, node: Option<HostId>) -> Option
         }
         Request::Undrain { .. } => format!("undrain {} on {host}", node?),
         Request::Move { address, .. } => format!("move {address} {} on {host}", node?),
+        Request::Pin { addresses, .. } | Request::Unpin { addresses, .. } if !addresses.is_empty() => {
+            let (verb, node) = (if matches!(request, Request::Pin { .. }) { "pin" } else { "unpin" }, node?);
+            let addresses = Vec::from_iter(addresses.iter().map(ToString::to_string)).join(",");
+            format!("{verb} {addresses} {node} on {host}")
+        }
         Request::Pause { seconds } => format!("pause-moves {host}{}", limit(seconds)),
         Request::Resume => format!("resume-moves {host}"),
         Request::ForceQuorum { dry_run: false, no_probe } => {

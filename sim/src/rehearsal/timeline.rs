@@ -94,6 +94,8 @@ pub(crate) fn step_in_words(names: &[String], has_one_cable: bool, step: &str) -
         ["disk-full", host] => ("disk full".into(), host),
         ["disk-free", host] => ("disk has space again".into(), host),
         ["move", address, host, ..] => (format!("operator asks to move {address} to"), host),
+        ["pin", addresses, host, ..] => (format!("operator pins {addresses} on"), host),
+        ["unpin", addresses, host, ..] => (format!("operator unpins {addresses} on"), host),
         ["pause-moves", host, ..] => ("operator pauses moves".into(), host),
         ["resume-moves", host] => ("operator resumes moves".into(), host),
         ["force-quorum", host, ..] => ("operator forces the quorum".into(), host),

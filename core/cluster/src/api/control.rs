@@ -98,6 +98,20 @@ pub enum Request {
         #[cfg_attr(feature = "serde", serde(default))]
         force: bool,
     },
+    /// Keep those of these addresses that a node serves there, with their groups, as after a [`Request::Move`]. It moves nothing.
+    Pin {
+        /// The addresses.
+        addresses: Vec<IpAddr>,
+        /// The node.
+        node: u32,
+    },
+    /// End a node's pins of these addresses and their groups, including those of moves to it that are under way.
+    Unpin {
+        /// The addresses.
+        addresses: Vec<IpAddr>,
+        /// The node.
+        node: u32,
+    },
 }
 
 impl Request {

@@ -7,6 +7,7 @@ pub(crate) mod control;
 pub(crate) mod held_back;
 pub(crate) mod host;
 pub(crate) mod host_name;
+pub(crate) mod key_status;
 pub(crate) mod node_flags;
 mod node_limits;
 pub(crate) mod notice;

@@ -67,6 +67,9 @@ pub struct Startup {
     /// The host can do [`Job::AnnouncePart`](crate::Job::AnnouncePart). Otherwise each repetition is a whole announcement.
     #[cfg_attr(feature = "serde", serde(default))]
     pub announces_in_parts: bool,
+    /// The daemon's version, which all nodes show in their status.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub version: String,
     /// The content of the file that [`Job::WriteSerial`](crate::Job::WriteSerial) writes.
     pub stored_serial: Result<Vec<u8>, FileError>,
     /// A bug planted in the leases, to test the simulator's checkers.
@@ -102,6 +105,8 @@ impl Startup {
             cluster_started: None,
             lists_routes: false,
             announces_in_parts: false,
+            // Not the crate's version: a release would then change every simulated trace.
+            version: "unknown".into(),
             stored_serial: Err(FileError::Missing),
             plants,
             keeps_permits: false,

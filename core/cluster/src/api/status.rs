@@ -13,6 +13,7 @@ use super::claim_types::ClaimStatus;
 use super::config::Fence;
 pub use super::held_back::HeldBack;
 use super::host_name::HostName;
+pub use super::key_status::{KeyStatus, PeerKey};
 use super::service_types::{Remark, ServiceOutage, ServiceStatus};
 use super::timing_status::TimingStatus;
 
@@ -142,9 +143,15 @@ pub struct NodeStatus {
     /// What it reports of its units and checks, apart from their states.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub remarks: Vec<Remark>,
+    /// The version of its daemon, or [`EARLIER_VERSION`](Self::EARLIER_VERSION); none if it has not reported yet.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub version: Option<String>,
 }
 
 impl NodeStatus {
+    /// The [`version`](Self::version) of a daemon that is too old to report one. It cannot end a pin either.
+    pub const EARLIER_VERSION: &'static str = "0.6.0 or earlier";
+
     /// A node that is down, for no stated reason.
     #[must_use]
     pub const fn new(number: u32, address: IpAddr) -> Self {
@@ -166,6 +173,7 @@ impl NodeStatus {
             shut_down_unix_micros: None,
             cannot_restart: None,
             remarks: Vec::new(),
+            version: None,
         }
     }
 
@@ -443,34 +451,6 @@ impl OtherHolder {
     pub const fn new(address: IpAddr, mac: String) -> Self {
         Self { address, mac }
     }
-}
-
-/// What a node knows of the cluster key.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
-pub struct KeyStatus {
-    /// The path of this node's key file, if it has a key.
-    pub file: Option<String>,
-    /// Whether nodes without a key are accepted too.
-    pub accept_without_key: bool,
-    /// The key of each other node that has been heard.
-    pub peers: BTreeMap<IpAddr, PeerKey>,
-}
-
-/// Which key another node uses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
-pub enum PeerKey {
-    /// The one that this node uses.
-    This,
-    /// One that this node only accepts.
-    Older,
-    /// One that this node does not know.
-    Other,
-    /// None.
-    None,
 }
 
 impl Status {

@@ -88,8 +88,11 @@ impl Commands {
                 Duration::ZERO
             };
         let is_ready = transport.streams().is_ready(to);
+        let is_about_pins = matches!(command, Command::Pin { .. } | Command::Unpin { .. });
+        let is_too_old = peer.details.as_ref().is_some_and(|(details, _)| details.version.is_empty());
         let problem = match transport.streams().release(to) {
             _ if !peer.up => "is lost",
+            _ if is_about_pins && is_too_old => "runs 0.6.0 or earlier, which cannot end a pin: upgrade it",
             Release::Previous => "runs the previous release: run the command there",
             _ if self.forwarded.len() >= WAITING_MAX => "has too many requests waiting",
             _ if !is_ready && transport.blocked_streams().iter().any(|stream| stream.to == to) => NO_STREAM,

@@ -63,7 +63,9 @@ impl MaintenanceState {
                 self.drains.begin(cx.now, Maintenance::Drained, None, (origin, from));
             }
             Command::Undrain { state } => self.drains.end(state, origin),
-            Command::MoveHere { .. } => return Changed::NOTHING,
+            Command::MoveHere { .. } | Command::Pin { .. } | Command::Unpin { .. } => {
+                return Changed::NOTHING;
+            }
         }
         match command {
             Command::DrainPersistently => self.store_drain(cx, requester, true, transport),
@@ -71,7 +73,11 @@ impl MaintenanceState {
             | Command::Drain { state: Maintenance::Drained, seconds: Some(_) } => {
                 self.store_drain(cx, requester, false, transport);
             }
-            Command::Drain { .. } | Command::Undrain { .. } | Command::MoveHere { .. } => {
+            Command::Drain { .. }
+            | Command::Undrain { .. }
+            | Command::MoveHere { .. }
+            | Command::Pin { .. }
+            | Command::Unpin { .. } => {
                 transport.reply(cx, requester, Ok(()));
             }
         }

@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
-use standin_leases::Member;
 use standin_leases::lists::Addresses;
+use standin_leases::{Member, Plant};
 
 use super::Node;
 use crate::api::config::Config;
@@ -75,6 +75,8 @@ impl Node {
                 (node, Command::Undrain { state })
             }
             Request::Move { address, node } => (node, Command::MoveHere { address: address.to_canonical() }),
+            Request::Pin { addresses, node } => (node, Command::Pin { addresses }),
+            Request::Unpin { addresses, node } => (node, Command::Unpin { addresses }),
         };
         if Member(node) == self.quorum.me() {
             self.execute(cx, Requester::Client(id), command);
@@ -117,17 +119,42 @@ impl Node {
 
     /// Carries out a command that concerns this node.
     pub(super) fn execute(&mut self, cx: &mut Context<'_>, requester: Requester, command: Command) {
-        if let Command::MoveHere { address } = command {
-            self.move_here(cx, requester, address);
-        } else {
-            self.changes.record(self.maintenance.change_drain(
-                cx,
-                requester,
-                command,
-                &self.peers,
-                &mut self.transport,
-            ));
+        match command {
+            Command::MoveHere { address } => self.move_here(cx, requester, address),
+            Command::Pin { addresses } => self.pin(cx, requester, &addresses),
+            Command::Unpin { addresses } => self.unpin(cx, requester, &addresses),
+            Command::Drain { .. } | Command::DrainPersistently | Command::Undrain { .. } => {
+                self.changes.record(self.maintenance.change_drain(
+                    cx,
+                    requester,
+                    command,
+                    &self.peers,
+                    &mut self.transport,
+                ));
+            }
         }
+    }
+
+    /// Pins only what is assigned to this node: the pin of another address would move that here.
+    fn pin(&mut self, cx: &mut Context<'_>, requester: Requester, addresses: &[IpAddr]) {
+        for address in self.settings.with_groups(addresses) {
+            if self.quorum.leases().serves(address) && !self.settings.plants.has(Plant::PinIsIgnored) {
+                self.own.pin(address);
+            }
+        }
+        self.transport.reply(cx, requester, Ok(()));
+    }
+
+    fn unpin(&mut self, cx: &mut Context<'_>, requester: Requester, addresses: &[IpAddr]) {
+        let mut all = self.settings.with_groups(addresses);
+        if self.settings.plants.has(Plant::UnpinForgetsTheGroup) {
+            all.retain(|address| addresses.contains(address));
+        }
+        let (is_meant, reason) = (|address| all.contains(&address), "`standin unpin` has cancelled the move");
+        self.commands.cancel_postponed_moves(cx, is_meant, reason, &mut self.transport);
+        self.cancel_moves(cx, is_meant, reason);
+        all.iter().for_each(|address| self.own.unpin(*address));
+        self.transport.reply(cx, requester, Ok(()));
     }
 
     fn move_here(&mut self, cx: &mut Context<'_>, requester: Requester, address: IpAddr) {

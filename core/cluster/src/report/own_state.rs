@@ -51,6 +51,7 @@ impl Overview<'_> {
             services: self.addresses.services().statuses().into(),
             retries: self.addresses.services().retries(),
             remarks: self.health.checks().remarks().chain(self.addresses.services().remarks()).collect(),
+            version: self.settings.version.clone(),
             last_stall: self.pace.last_stall(),
             timing_misfit: self.pace.misfit(),
             failed_hook: self.host.failed_hook.clone(),

@@ -101,6 +101,9 @@ pub(crate) struct Details {
     pub(crate) remarks: Vec<Remark>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) last_stall: Option<Stall>,
+    /// Its daemon's version. Releases up to 0.6.0 send none, and ignore the commands `Pin` and `Unpin`.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) version: String,
 }
 
 /// A stall that has ended the reporting node's lease, in microseconds. It `ended` by the clock in that node's heartbeats.
@@ -195,6 +198,8 @@ pub(crate) enum Command {
     Undrain { state: Maintenance },
     MoveHere { address: IpAddr },
     DrainPersistently,
+    Pin { addresses: Vec<IpAddr> },
+    Unpin { addresses: Vec<IpAddr> },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -308,7 +313,7 @@ layouts! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
-        + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall }
+        + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version }
     Stall { ended, length, tolerated }
     Retry { name, is_check, due, keeps_turn }
     Remark { name, is_check, kind, detail }
@@ -355,6 +360,8 @@ variants! {
     2 => Undrain { state };
     3 => MoveHere { address };
     10 => DrainPersistently {};
+    11 => Pin { addresses };
+    12 => Unpin { addresses };
 }
 
 variants! {

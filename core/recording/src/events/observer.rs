@@ -169,6 +169,8 @@ fn of_input(at: u64, input: &Input<'_, Daemon>, cluster: &Cluster) -> Option<Eve
                 Request::Drain { node, .. }
                 | Request::DrainPersistently { node, .. }
                 | Request::Undrain { node, .. }
+                | Request::Pin { node, .. }
+                | Request::Unpin { node, .. }
                 | Request::Move { node, .. } => {
                     cluster.status(Instant(at)).node(*node).map(|node| node.address)
                 }

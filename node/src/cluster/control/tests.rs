@@ -57,6 +57,8 @@ fn commands() -> impl Strategy<Value = Command> {
             .prop_map(|((node, seconds, force), state)| Request::Drain { node, state, seconds, force }),
         (any::<u32>(), state()).prop_map(|(node, state)| Request::Undrain { node, state }),
         any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Move { address, node }),
+        any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Pin { addresses: vec![address], node }),
+        any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Unpin { addresses: vec![address], node }),
         (end(), end()).prop_map(|(server, client)| Request::AddConnection(Connection::new(server, client))),
         any::<IpAddr>().prop_map(|address| Request::Connections { address }),
     ];

@@ -10,6 +10,7 @@ mod claims;
 mod clients;
 mod clones;
 mod dense_changes;
+mod drill;
 mod families;
 mod first;
 mod force;
@@ -73,7 +74,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 76] = [
+const SEQUENCES: [Sequence; 77] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -198,6 +199,7 @@ const SEQUENCES: [Sequence; 76] = [
     sequence(lasting::NAME, |_| 0, lasting::lasting_faults),
     sequence(dense_changes::NAME, |_| 0, dense_changes::dense_change),
     sequence(harmless_addresses::NAME, |_| 0, harmless_addresses::harmless_addresses),
+    sequence(drill::NAME, |_| 0, drill::drill),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -246,6 +248,7 @@ pub(super) fn draw_sequences(
     lasting::draw(&mut script, rng.clone().bits(), &allowed);
     dense_changes::draw(&mut script, rng.clone().bits(), &allowed);
     harmless_addresses::draw(&mut script, rng.clone().bits(), &allowed);
+    drill::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

@@ -65,6 +65,11 @@ impl fmt::Display for Verb {
             Self::PauseMoves(host, Some(seconds)) => write!(f, "pause-moves {host} for {seconds}s"),
             Self::ResumeMoves(host) => write!(f, "resume-moves {host}"),
             Self::Undrain { whom, state, on: at } => write!(f, "undrain {whom}{}{}", named(state), on(at)),
+            Self::Pin { addresses, who, is_pinned, on: at } => {
+                let list = Vec::from_iter(addresses.iter().map(ToString::to_string)).join(",");
+                let list = if addresses.is_empty() { "all" } else { &list };
+                write!(f, "{} {list} {who}{}", if *is_pinned { "pin" } else { "unpin" }, on(at))
+            }
             Self::Move { address, to, on: at } => write!(f, "move {address} {to}{}", on(at)),
             Self::Connection(host, Connection { server, client, .. }, add) => {
                 write!(f, "{}-connection {host} {server} {client}", if *add { "add" } else { "remove" })

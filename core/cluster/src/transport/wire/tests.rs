@@ -107,7 +107,10 @@ fn messages_have_their_released_bytes() {
 #[test]
 fn messages_round_trip_and_may_grow() {
     let expiring = Message::Command { id: 5, command: Command::DrainPersistently, expires: Some(5) };
-    for message in samples().into_iter().chain([expiring]) {
+    let addresses = || Vec::from([IpAddr::from([192, 0, 2, 10])]);
+    let pins = [Command::Pin { addresses: addresses() }, Command::Unpin { addresses: addresses() }]
+        .map(|command| Message::Command { id: 6, command, expires: Some(5) });
+    for message in samples().into_iter().chain([expiring]).chain(pins) {
         let bytes = frame(&message);
         assert_eq!(Frames::frame_length(&bytes[..Frames::HEAD]), Ok(bytes.len()));
         assert_eq!(Message::decode(&[&bytes[..], &[9, 9]].concat()), Ok(Some(message)));
@@ -119,8 +122,8 @@ fn messages_round_trip_and_may_grow() {
 fn details_of_an_earlier_release_end_before_the_timing() {
     let message = Message::Details { details: Details::default().into() };
     let mut bytes = frame(&message);
-    // `last_stall`, `remarks`, `retries`, `withdrawn`, `cannot_restart`, `readded`, `unplaced` and `lacks_guard`.
-    for length in [1, 4, 4, 4, 1, 4, 4, 1] {
+    // `version`, `last_stall`, `remarks`, `retries`, `withdrawn`, `cannot_restart`, `readded`, `unplaced` and `lacks_guard`.
+    for length in [4, 1, 4, 4, 4, 1, 4, 4, 1] {
         bytes.truncate(bytes.len() - usize::from(length));
         // The lengths of the frame and of the record.
         bytes[4] -= length;

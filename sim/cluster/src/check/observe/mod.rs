@@ -11,6 +11,7 @@ pub(super) mod membership;
 pub(super) mod observer;
 pub(super) mod paths;
 pub(super) mod pauses;
+pub(super) mod pins;
 pub(super) mod protection;
 pub(super) mod reach;
 pub(super) mod requests;

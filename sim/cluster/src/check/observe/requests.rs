@@ -1,4 +1,4 @@
-//! What operators have asked for, and what they were answered: drains and moves.
+//! What operators have asked for, and what they were answered: drains, moves and pins.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -10,6 +10,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use super::pins::{Kind, Pins};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
 use crate::options::group_of;
@@ -48,8 +49,10 @@ const UNDRAINS: usize = 1;
 enum Subject {
     /// A drain or an undrain, with the index of its state.
     State { kind: usize, of: HostId, state: usize, seconds: Option<u32>, persists: bool },
-    /// An index into the moves.
-    Move(usize),
+    /// Indices into the moves and the pins.
+    Move(usize, usize),
+    /// An index into the pins.
+    Pin(usize),
 }
 
 /// A request without an answer.
@@ -77,6 +80,7 @@ pub(crate) struct Requests {
     pub(crate) moves: Vec<Move>,
     /// The addresses that those concerned. A move takes a whole group along, and outlasts that group.
     moved: BTreeSet<IpAddr>,
+    pub(crate) pins: Pins,
 }
 
 impl Requests {
@@ -86,6 +90,7 @@ impl Requests {
             open: Vec::new(),
             moves: Vec::new(),
             moved: BTreeSet::new(),
+            pins: Pins::default(),
         }
     }
 
@@ -146,9 +151,21 @@ impl Requests {
         let (kind, node, state, seconds) = match *request {
             Request::Move { address, node } => {
                 self.moves.push(Move { address, to: named(node)?, on, asked: world.now(), answer: None });
-                let machines = world.members().filter_map(|host| world.host(host).cluster());
-                self.moved.extend(machines.flat_map(|it| group_of(it.config(), address)).chain([address]));
-                return Some(Subject::Move(self.moves.len() - 1));
+                let group = with_groups(world, &[address]);
+                self.moved.extend(&group);
+                let pin = self.pins.asked(Kind::Move, named(node)?, group, world.now());
+                return Some(Subject::Move(self.moves.len() - 1, pin));
+            }
+            Request::Pin { ref addresses, node } => {
+                let (host, all) = (named(node)?, with_groups(world, addresses));
+                self.moved.extend(&all);
+                return Some(Subject::Pin(self.pins.asked(Kind::Pin, host, all, world.now())));
+            }
+            Request::Unpin { ref addresses, node } => {
+                let host = named(node)?;
+                let file = world.host(host).cluster()?.config();
+                let all = addresses.iter().flat_map(|address| group_of(file, *address)).collect();
+                return Some(Subject::Pin(self.pins.asked(Kind::Unpin, host, all, world.now())));
             }
             Request::Drain { node, state, seconds, .. } => (DRAINS, node, state as usize, seconds),
             Request::DrainPersistently { node, .. } => (DRAINS, node, Maintenance::Drained as usize, None),
@@ -172,7 +189,11 @@ impl Requests {
 
     fn answered(&mut self, now: Moment, open: Open, done: bool) {
         let (kind, of, state, seconds, persists) = match open.subject {
-            Subject::Move(index) => return self.moves[index].answer = Some((now, done)),
+            Subject::Move(index, pin) => {
+                self.moves[index].answer = Some((now, done));
+                return self.pins.answered(pin, now, done);
+            }
+            Subject::Pin(pin) => return self.pins.answered(pin, now, done),
             Subject::State { kind, of, state, seconds, persists } => (kind, of, state, seconds, persists),
         };
         let it = &mut self.hosts[of.index()];
@@ -224,8 +245,15 @@ impl Requests {
         !self.may_be_drained(host, from) || self.is_drained(host, from, Moment(Moment::NEVER.0 - 1))
     }
 
-    /// Whether an operator has ever asked to move one of these addresses.
+    /// Whether an operator has ever asked to move or pin one of these addresses.
     pub(crate) fn was_moved(&self, addresses: &[IpAddr]) -> bool {
         addresses.iter().any(|address| self.moved.contains(address))
     }
+}
+
+/// These addresses, and the others of their groups in any host's file.
+fn with_groups(world: &World<impl Simulated>, addresses: &[IpAddr]) -> BTreeSet<IpAddr> {
+    let files = world.members().filter_map(|host| Some(world.host(host).cluster()?.config()));
+    let groups = files.flat_map(|file| addresses.iter().flat_map(|address| group_of(file, *address)));
+    groups.chain(addresses.iter().copied()).collect()
 }

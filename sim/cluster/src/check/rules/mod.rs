@@ -26,6 +26,7 @@ mod maintenance;
 mod one_holder;
 mod overload;
 mod permits;
+mod pins;
 mod placement;
 mod protocol;
 mod reachable;

@@ -12,6 +12,7 @@ use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
 use super::address_checks::{Demands, check_alarms, check_holder};
+use super::pins::PinnedAddresses;
 use crate::check::observe::host_set::HostSet;
 use crate::check::observe::observer::{Holders, Observer};
 use crate::check::observe::requests::Move;
@@ -35,6 +36,7 @@ pub(super) struct Placement {
     judged: usize,
     due: Moment,
     looked: u64,
+    pins: PinnedAddresses,
 }
 
 /// The node whose daemon serves an address.
@@ -131,7 +133,7 @@ impl Placement {
             let group = group_of(file, one.address);
             let mut rivals = file.addresses.iter().filter(|other| group.contains(&other.address));
             let is_unanimous = rivals.all(|other| other.prefer.is_empty() || other.prefer == one.prefer);
-            if is_unanimous && !seen.requests.was_moved(&group) {
+            if is_unanimous && !seen.requests.pins.may_be_pinned(&group, from) {
                 let what =
                     format!("{} is on {host}, although it prefers {best}, which is eligible", one.address);
                 return Err(Violation::liveness("preferred-node-serves", what));
@@ -164,6 +166,7 @@ impl Placement {
             || !seen.is_eligible(to, from)
             || !Demands::of(seen, file, address).are_met(to, from)
             || seen.requests.moves.iter().enumerate().any(competes)
+            || seen.requests.pins.may_be_unpinned(&group, before(asked, MOVE).unwrap_or(Moment::START))
             || !done && may_wait_for_claim(world, file, &group)
         {
             return Ok(());
@@ -195,10 +198,12 @@ impl Rule for Placement {
             }
             self.judged += 1;
         }
+        self.pins.follow(seen, world);
         let is_moving = self.judged < seen.requests.moves.len() || now.since(seen.changed) < MOVE;
         let Some(from) = seen.horizon(now).filter(|_| now >= self.due && !is_moving) else { return Ok(()) };
         self.due = now + EVERY;
         self.check_addresses(seen, world, from)?;
+        self.pins.check(seen, world)?;
         Self::check_preferences(seen, world, from)
     }
 
