@@ -103,3 +103,15 @@ pub(super) const RESUME: &str = "Examples:
 pub(super) const MOVE: &str = "Examples:
   # Serve an address from web2
   standin move 192.0.2.10 web2";
+
+pub(super) const UNPIN: &str = "Examples:
+  # Let an address fail back again after `standin move`
+  standin unpin 192.0.2.10
+  # End all pins
+  standin unpin";
+
+pub(super) const DRILL: &str = "Examples:
+  # Show what a drill would do
+  standin drill --dry-run
+  # Try each host with a client on another machine
+  standin drill 192.0.2.10 --test 'ssh office curl -fsS http://192.0.2.10'";

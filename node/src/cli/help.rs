@@ -10,8 +10,8 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Get started", &["demo", "init", "import"]),
     ("See what is going on", &["status", "addresses", "why", "watch"]),
     ("Change the configuration", &["apply", "check", "plan", "reload", "key"]),
-    ("Maintain and repair", &["drain", "undrain", "move", "pause", "resume", "force-quorum"]),
-    ("Simulate and investigate", &["rehearse", "incident", "replay"]),
+    ("Maintain and repair", &["drain", "undrain", "move", "unpin", "pause", "resume", "force-quorum"]),
+    ("Test and investigate", &["drill", "rehearse", "incident", "replay"]),
 ];
 const COLUMNS: usize = 80;
 /// The width of the longest name, and a gap.

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_core::cluster::{Request, Status};
+use standin_core::cluster::{AddressStatus, Request, Status};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};
@@ -18,13 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as_json: bool) -> Outcome {
     let before = client.status()?;
     let node = nodes::find(&before, named)?;
-    let address = address.to_canonical();
-    let Some(from) = before.address(address).map(|one| one.node) else {
-        let all = joined(before.addresses.iter().map(|one| one.address), ", ");
-        return Err(Failure::usage(format!(
-            "{address} is not an address of this cluster; expected one of: {all}"
-        )));
-    };
+    let &AddressStatus { address, node: from, .. } = find(&before, address)?;
     let (to, name) = (node.number, node.name());
     let mut after = None;
     // With leases a move also pins the address, even to the node that has it.
@@ -59,6 +53,15 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         nodes::print_risks(after.as_ref().unwrap_or(&before));
     }
     Ok(WELL)
+}
+
+/// The address that a command line specifies.
+pub(super) fn find(status: &Status, address: IpAddr) -> Outcome<&AddressStatus> {
+    let address = address.to_canonical();
+    status.address(address).ok_or_else(|| {
+        let all = joined(status.addresses.iter().map(|one| one.address), ", ");
+        Failure::usage(format!("{address} is not an address of this cluster; expected one of: {all}"))
+    })
 }
 
 /// Why an address that has arrived on node `to` is not available there, and where it is now.

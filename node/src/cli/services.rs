@@ -26,9 +26,9 @@ pub(super) const START_MAX: Duration = Duration::from_secs(3_600);
 /// How long it waits while nothing starts or stops. After this time it also says what it waits for.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 /// A failure counts once it has been seen for this long: the report of a new start may be on its way.
-const FAILURE_CONFIRMED: Duration = Duration::from_millis(300);
+pub(super) const FAILURE_CONFIRMED: Duration = Duration::from_millis(300);
 /// How long a service must be available before its start counts. By then its node has reported that too.
-const PROOF: Duration = Duration::from_micros(START_PROVEN_AFTER.0 + 300_000);
+pub(super) const PROOF: Duration = Duration::from_micros(START_PROVEN_AFTER.0 + 300_000);
 
 /// Their states, if the address has any.
 pub(super) fn note(status: &Status, address: &AddressStatus) -> Option<String> {

@@ -18,8 +18,8 @@ use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
 use super::rehearsal::command::{Rehearse, rehearse};
 use super::{
-    apply, check, demo, drain, drain_mark, examples, help, import_command, incident, init, key, move_address,
-    pause, plan, reload, replay, status, table, watch, why,
+    apply, check, demo, drain, drain_mark, drill, examples, help, import_command, incident, init, key,
+    move_address, pause, plan, reload, replay, status, table, unpin, watch, why,
 };
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
@@ -208,7 +208,7 @@ enum Command {
     /// End a pause
     #[command(after_help = examples::RESUME)]
     Resume,
-    /// Move one address to a node, and wait until it is there
+    /// Move one address to a node, pin it there, and wait until it has arrived
     #[command(after_help = examples::MOVE)]
     Move {
         /// The address, with or without its prefix length
@@ -217,10 +217,19 @@ enum Command {
         /// The node's name, its IP address, or its number (from 0)
         node: String,
     },
+    /// End the pin that `standin move` has left, and say whether a failback follows
+    #[command(after_help = examples::UNPIN)]
+    Unpin(unpin::Unpin),
+    /// Prove that a failover works: move each address to every host in turn, test it there, and move it back
+    ///
+    /// Each move breaks connections, so it asks first. Exits with 1 if a host fails, if the drill stops early, or if nothing
+    /// could be tested.
+    #[command(after_help = examples::DRILL)]
+    Drill(drill::Drill),
 }
 
 /// Reads an address as the configuration file has it. The prefix length is optional, and is ignored.
-fn address(text: &str) -> Result<IpAddr, String> {
+pub(super) fn address(text: &str) -> Result<IpAddr, String> {
     let (address, length) = text.split_once('/').unwrap_or((text, "0"));
     let address: IpAddr =
         address.parse().map_err(|_| "expected an IP address, such as 192.0.2.10 or 192.0.2.10/24")?;
@@ -339,5 +348,7 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::KeepDrain => drain::keep(&snapshot()?),
         Command::Undrain { node } => drain::undrain(&mut client()?, node.as_deref(), json),
         Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),
+        Command::Unpin(args) => unpin::unpin(&mut client()?, args, json),
+        Command::Drill(args) => drill::drill(args, arguments.socket.as_deref(), json),
     }
 }

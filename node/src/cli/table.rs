@@ -67,6 +67,12 @@ pub(super) fn cause(text: &str) {
     }
 }
 
+/// Wrapped text that may begin with spaces. Its further lines are indented by two more.
+pub(super) fn indented(text: &str) {
+    let indent = text.len() - text.trim_start().len() + 2;
+    write_lines(&wrap::lines(&instance::in_commands(text.into()), indent, Break::Word));
+}
+
 /// One JSON object on a line of its own, with the version of its form.
 pub(crate) fn print_json(mut object: serde_json::Value) {
     object["version"] = 1.into();

@@ -90,7 +90,8 @@ esac
     ("journalctl", "cat /var/log/ctdb/standind.log\n"),
     (
         "ssh",
-        r#"host=${1##*@}; case $1 in root@*) shift ;; *) [ "$2" = sudo ] && shift 2 ;; esac
+        r#"if [ "$1" = office ]; then shift; exec "$@"; fi
+host=${1##*@}; case $1 in root@*) shift ;; *) [ "$2" = sudo ] && shift 2 ;; esac
 [ "$*" = "cat /etc/standin/key" ] && cat "/run/shared/$host/key""#,
     ),
     (

@@ -191,3 +191,34 @@ fn the_kernel_fence_keeps_an_address_until_its_unit_has_stopped() {
     assert!(!comes_true(OBSERVATION, || ALL.into_iter().any(has_address)), "an address was restored");
     assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
 }
+
+#[test]
+fn a_drill_finds_a_unit_that_does_not_start_and_tries_it_again() {
+    let Some(bed) = hosts_with_systemctl("units-drill") else { return };
+    let address = "[[address]]\naddress = '198.51.100.1/32'\ninterface = 'eth1'\nunits = ['web.service']\n";
+    let hosts = [0, 1].map(|node| Network::Private.address(node).to_string());
+    write(&bed, &format!("{}{LONG_LEASES}{address}nodes = {hosts:?}\n{}", nodes_line(&ALL), prefer(0)));
+    bed.start_all().unwrap();
+    crate::wait_out_start_up(&bed, &ALL);
+    let drill = |exit_status: i32, phrases: &[&str]| {
+        let output = bed.shell(2, &format!("{STANDIN} drill --yes")).unwrap();
+        println!("{}", output.out);
+        assert_eq!(output.status, exit_status, "{output:?}");
+        assert!(phrases.iter().all(|phrase| has_words(&output.out, phrase)), "{}", output.out);
+        assert_eq!(
+            [0, 1].map(|node| bed.shell(node, "test -e /run/web.service").unwrap().ok()),
+            [true, false]
+        );
+    };
+    shell(&bed, 1, "touch /run/broken");
+    drill(
+        1,
+        &[
+            "stops and starts web.service",
+            "FAILED  unit web.service has failed",
+            "`systemctl status web.service`",
+        ],
+    );
+    shell(&bed, 1, "rm /run/broken");
+    drill(0, &["PASSED", "No client was asked"]);
+}

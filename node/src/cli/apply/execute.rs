@@ -13,8 +13,8 @@ use super::hosts::Hosts;
 use super::plan::{Content, Goal, Plan, Step};
 use super::preview::describe;
 use super::protocol::{Reload, Request};
-use super::session::catch_interruptions;
 use crate::cli::failure::{Failure, Outcome};
+use crate::cli::interruption::catch_interruptions;
 use crate::cli::{nodes, table};
 
 /// How long the cluster may take to change its nodes or its key.

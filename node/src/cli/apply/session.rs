@@ -2,17 +2,16 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
-use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
 use serde::de::DeserializeOwned;
 
 use super::destinations::has_remote_command;
 use super::protocol::{GREETING, KEEPALIVE_INTERVAL, Request};
+use crate::cli::interruption::is_interrupted;
 
 /// The only command that a shell sees. `$0` is the program. sudo's prompt is a line of its own, and its messages come with it.
 /// The login shell may be tcsh, which takes neither a line break nor `!` between quotes.
@@ -29,20 +28,6 @@ stty -echo; printf %s "$0" >&3; IFS= read -r line && printf %s "$line""#;
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// The longest line in bytes: two copies of the largest configuration, and a status.
 const LINE_MAX: u64 = 256 << 20;
-
-static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
-
-/// From now on a signal fails the request that is under way, so that the command can say where it has stopped.
-pub(super) fn catch_interruptions() {
-    extern "C" fn note(_: i32) {
-        IS_INTERRUPTED.store(true, Ordering::Relaxed);
-    }
-    let action = SigAction::new(SigHandler::Handler(note), SaFlags::SA_RESTART, SigSet::empty());
-    for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
-        // SAFETY: the handler only stores to an atomic.
-        let _ = unsafe { sigaction(signal, &action) };
-    }
-}
 
 /// Accepts what ssh cannot take for an option, and a `ProxyCommand` cannot take for shell syntax.
 pub(super) fn parse_destination(text: &str) -> Result<String, &'static str> {
@@ -143,7 +128,7 @@ impl Session {
         loop {
             let received = self.lines.recv_timeout(Duration::from_millis(100));
             match received {
-                _ if IS_INTERRUPTED.load(Ordering::Relaxed) => return Err("interrupted".into()),
+                _ if is_interrupted() => return Err("interrupted".into()),
                 Ok(line) => return Ok(Some(line)),
                 Err(RecvTimeoutError::Disconnected) => return Ok(None),
                 Err(RecvTimeoutError::Timeout) if start.elapsed() < TIMEOUT => {}

@@ -3,10 +3,11 @@
 pub(super) mod beacons;
 mod failbacks;
 pub(super) mod last_moves;
-mod next_steps;
+pub(super) mod next_steps;
 pub(super) mod node_lists;
 mod overview;
 pub(super) mod verdict;
+pub(super) mod versions;
 
 use std::net::IpAddr;
 use std::os::unix::fs::MetadataExt as _;
@@ -129,6 +130,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
         next_steps::all(status).iter().for_each(table::item);
         key::advice(status).iter().for_each(table::item);
         dropped_lines(status).iter().for_each(table::item);
+        versions::difference(status).iter().for_each(table::item);
         table::item(summary(status));
     }
     well_if(status.is_healthy())
@@ -266,6 +268,7 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
         object["name"] = json!(name);
     }
     if status.config_file.is_some() {
+        object["version"] = json!(versions::of(status, node));
         object["problem_kinds"] = node.problems.iter().map(Problem::kind).collect();
     }
     if let Some(at) = node.shut_down_unix_micros {

@@ -8,7 +8,8 @@ use super::beacons;
 use crate::cli::{key, nodes, services};
 use crate::config::words::joined;
 
-const REPAIR_CHECK: &str = "repair the service that the check tests, or correct the check and reload";
+pub(in crate::cli) const REPAIR_CHECK: &str =
+    "repair the service that the check tests, or correct the check and reload";
 
 /// A sentence for each step. Nodes that need the same step share it.
 pub(super) fn all(status: &Status) -> Vec<String> {
@@ -30,7 +31,7 @@ pub(super) fn all(status: &Status) -> Vec<String> {
 }
 
 /// The steps for one node's problems.
-pub(super) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String> {
+pub(in crate::cli) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String> {
     if status.config_file.is_none() {
         return Vec::new();
     }
@@ -41,7 +42,7 @@ pub(super) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String> {
 
 /// The step for a warning whose text has none.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the text of a warning includes its remedy")]
-pub(super) fn for_warning(status: &Status, warning: &Warning) -> Option<String> {
+pub(in crate::cli) fn for_warning(status: &Status, warning: &Warning) -> Option<String> {
     match warning {
         Warning::InterfaceUnreachable { node, interface, .. } => {
             Some(for_interface(interface, status.node(node.number)))

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use standin_core::cluster::{NodeName, NodeStatus, Risk, Status, Warning};
 
 use super::last_moves::{self, ShownMove};
-use super::{beacons, next_steps, node_lists, verdict};
+use super::{beacons, next_steps, node_lists, verdict, versions};
 use crate::cli::terminal::Colour;
 use crate::cli::{key, nodes, services, status, table};
 use crate::cluster::protection;
@@ -71,6 +71,7 @@ fn print_details(now: &Status, moves: &BTreeMap<IpAddr, ShownMove>) {
     table::item(status::majority(now));
     beacons::lines(now).iter().for_each(table::item);
     status::fences(now).iter().for_each(table::item);
+    versions::agreement(now).iter().for_each(table::item);
 }
 
 /// A label, its colour and a sentence.
@@ -205,5 +206,6 @@ fn notes(now: &Status) -> Vec<String> {
     all.extend(status::timing_advice(now));
     all.extend(key::advice(now));
     all.extend(status::dropped_lines(now));
+    all.extend(versions::difference(now));
     all
 }

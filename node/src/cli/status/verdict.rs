@@ -47,7 +47,7 @@ impl Level {
 }
 
 /// Whether a node has problems, and all are an operator's doing.
-pub(super) fn is_in_maintenance(node: &NodeStatus) -> bool {
+pub(in crate::cli) fn is_in_maintenance(node: &NodeStatus) -> bool {
     let is_planned = |problem: &Problem| {
         matches!(problem, Problem::Drained { .. } | Problem::Stopped | Problem::ShuttingDown)
     };

@@ -9,7 +9,7 @@ use standin_testbed::{CommandOutput, Program, Testbed};
 
 use crate::common::bed::standind;
 use crate::graceful_stop::stop_as_leader_and_as_follower;
-use crate::transcript;
+use crate::{LONG_LEASES, STANDIN, nodes_line, one_address, section, shell, transcript, wait_out_start_up};
 
 /// The oldest release that a cluster can be upgraded from node by node.
 const OLDEST: &str = "908dc854";
@@ -56,5 +56,28 @@ fn slow_earlier_releases_do_not_report_a_graceful_stop_of_this_build_as_a_loss()
 fn slow_this_build_does_not_report_a_graceful_stop_of_earlier_releases_as_a_loss() {
     for commit in KNOW_GRACEFUL_STOPS {
         stop_as_leader_and_as_follower("stop-old", &release(commit), &standind());
+    }
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_a_host_of_0_6_0_shows_in_the_status_and_prevents_a_drill() {
+    let Some(mut cluster) = one_address("drill-old", 2) else { return };
+    cluster.bed.set_program(1, release("b17b3e73")).unwrap();
+    let bed = &cluster.bed;
+    cluster.start(&(nodes_line(&[0, 1]) + LONG_LEASES + &section(&bed.addresses()[0]))).unwrap();
+    wait_out_start_up(bed, &[0, 1]);
+    shell(bed, 0, &format!("{STANDIN} move {} 1", bed.addresses()[0]));
+    let status = bed.shell(0, &format!("{STANDIN} status")).unwrap();
+    assert!(status.ok() && status.out.contains("The versions differ: 0.6.0"), "{status:?}");
+    for node in [0, 1] {
+        assert_eq!(crate::status(bed, node)["nodes"][1]["version"], "0.6.0 or earlier");
+        for command in ["drill --yes", "unpin"] {
+            let output = bed.shell(node, &format!("{STANDIN} {command}")).unwrap();
+            assert!(
+                output.status == 1 && output.err.contains("(10.77.0.2) runs 0.6.0 or earlier"),
+                "{output:?}"
+            );
+        }
     }
 }

@@ -51,7 +51,11 @@ impl Backend for Ctdb {
                 self.change_flags(node, &RequestData::EnableNode)?
             }
             Request::Move { address, node } => self.move_address(address, node)?,
-            Request::Pause { .. } | Request::Resume | Request::DrainPersistently { .. } => {
+            Request::Pause { .. }
+            | Request::Resume
+            | Request::DrainPersistently { .. }
+            | Request::Pin { .. }
+            | Request::Unpin { .. } => {
                 Some("that needs a standind of this release, with a standin.toml".to_owned())
             }
             Request::Drain { .. }

@@ -1,0 +1,200 @@
+//! The operator's test: a shell command that asks an address as a client would.
+
+use std::io::{self, PipeReader, Read as _};
+use std::net::IpAddr;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle, sleep};
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::{Pid, setsid};
+use standin_core::cluster::NodeStatus;
+
+use crate::os::launcher::last_line;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The pause between two runs.
+const RETRY_AFTER: Duration = Duration::from_millis(300);
+/// How long the output may take after the command's end. A process that it has left behind may never close the pipe.
+const OUTPUT_WAIT: Duration = Duration::from_millis(200);
+/// So many bytes at the end of the output are kept.
+const OUTPUT_KEPT: usize = 4_096;
+
+pub(super) struct ClientTest {
+    command: String,
+    /// For how long it is repeated.
+    pub(super) timeout: Duration,
+    /// The longest run before the first move.
+    usual_time: Duration,
+}
+
+/// The result of a test.
+pub(super) struct Answer {
+    /// How it has failed.
+    pub(super) problem: Option<String>,
+    /// The last line that it printed.
+    pub(super) output: String,
+}
+
+/// An address, and the node that serves it.
+pub(super) type Subject<'a> = (IpAddr, &'a NodeStatus);
+
+impl ClientTest {
+    pub(super) const fn new(command: String, timeout: Duration) -> Self {
+        Self { command, timeout, usual_time: Duration::ZERO }
+    }
+
+    /// Runs it once, before the first move. `watch` is called meanwhile, and its error ends the test.
+    pub(super) fn run_first<E>(
+        &mut self,
+        subject: Subject<'_>,
+        watch: &mut dyn FnMut() -> Result<(), E>,
+    ) -> Result<Answer, E> {
+        let start = Instant::now();
+        let answer = self.run(subject, self.timeout, watch)?;
+        self.usual_time = self.usual_time.max(start.elapsed());
+        Ok(answer)
+    }
+
+    /// Runs it until it passes, or the timeout is over.
+    pub(super) fn repeat<E>(
+        &self,
+        subject: Subject<'_>,
+        watch: &mut dyn FnMut() -> Result<(), E>,
+    ) -> Result<Answer, E> {
+        // A run that began before the network had followed the move may hang, and must leave time for another.
+        let (end, limit) = (Instant::now() + self.timeout, (self.timeout / 2).max(self.usual_time * 3));
+        let left = || end.saturating_duration_since(Instant::now());
+        let mut answer = self.run(subject, limit.min(left()), watch)?;
+        while answer.problem.is_some() && left() > RETRY_AFTER + self.usual_time {
+            sleep(RETRY_AFTER);
+            let next = self.run(subject, limit.min(left()), watch)?;
+            // The last run may have been ended before it could say anything.
+            if next.problem.is_none() || !left().is_zero() {
+                answer = next;
+            }
+        }
+        Ok(answer)
+    }
+
+    fn run<E>(
+        &self,
+        subject: Subject<'_>,
+        limit: Duration,
+        watch: &mut dyn FnMut() -> Result<(), E>,
+    ) -> Result<Answer, E> {
+        let start = Instant::now();
+        let mut process = match Process::start(&self.command, subject) {
+            Ok(process) => process,
+            Err(error) => {
+                return Ok(Answer {
+                    problem: Some(format!("cannot be started: {error}")),
+                    output: String::new(),
+                });
+            }
+        };
+        let problem = loop {
+            match process.child.try_wait() {
+                Ok(Some(status)) if status.success() => break None,
+                Ok(Some(status)) => {
+                    break Some(
+                        status
+                            .code()
+                            .map_or("is killed by a signal".into(), |code| format!("exits with {code}")),
+                    );
+                }
+                Err(error) => break Some(format!("cannot be waited for: {error}")),
+                Ok(None) if start.elapsed() >= limit => {
+                    break Some(format!("does not end within {:.1} s", limit.as_secs_f32()));
+                }
+                Ok(None) => sleep(POLL_INTERVAL),
+            }
+            watch()?;
+        };
+        Ok(Answer { problem, output: process.last_line() })
+    }
+}
+
+/// One run. If it is dropped before its end, it is killed with its children.
+struct Process {
+    child: Child,
+    output: Arc<Mutex<Vec<u8>>>,
+    reader: JoinHandle<()>,
+}
+
+impl Process {
+    fn start(command: &str, (address, node): Subject<'_>) -> io::Result<Self> {
+        let (pipe, writer) = io::pipe()?;
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", command]).stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
+        shell.env("STANDIN_ADDRESS", address.to_string()).env("STANDIN_NODE", node.address.to_string());
+        shell.env("STANDIN_NODE_NAME", node.host_name.map_or_else(|| node.address.to_string(), String::from));
+        // Without a terminal, Ctrl-C is no failure of the test, and ssh cannot wait for a password.
+        // SAFETY: `setsid` is async-signal-safe.
+        unsafe { shell.pre_exec(|| setsid().map(drop).map_err(io::Error::from)) };
+        let output = Arc::default();
+        let kept = Arc::clone(&output);
+        let reader = thread::Builder::new().spawn(move || keep_end(pipe, &kept))?;
+        Ok(Self { child: shell.spawn()?, output, reader })
+    }
+
+    fn kill(&mut self) {
+        if matches!(self.child.try_wait(), Ok(None)) {
+            let _ = killpg(Pid::from_raw(self.child.id().cast_signed()), Signal::SIGKILL);
+        }
+    }
+
+    fn last_line(mut self) -> String {
+        self.kill();
+        let start = Instant::now();
+        while !self.reader.is_finished() && start.elapsed() < OUTPUT_WAIT {
+            sleep(Duration::from_millis(2));
+        }
+        last_line(&self.output.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+fn keep_end(mut pipe: PipeReader, kept: &Mutex<Vec<u8>>) {
+    let mut buffer = vec![0; 1 << 16];
+    while let Ok(length @ 1..) = pipe.read(&mut buffer) {
+        let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.extend_from_slice(&buffer[..length]);
+        let excess = kept.len().saturating_sub(OUTPUT_KEPT);
+        kept.drain(..excess);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn answer(command: &str, seconds: u64) -> (Option<String>, String) {
+        let node = NodeStatus::new(1, [10, 0, 0, 2].into());
+        let mut test = ClientTest::new(command.into(), Duration::from_secs(seconds));
+        let answer = test.run_first(([192, 0, 2, 10].into(), &node), &mut || Ok::<_, ()>(())).unwrap();
+        (answer.problem, answer.output)
+    }
+
+    #[test]
+    fn the_last_line_of_any_output_is_kept_as_text() {
+        let command =
+            r#"seq 100000; printf '\033[2J%s on %s\n\n' "$STANDIN_ADDRESS" "$STANDIN_NODE_NAME" >&2; exit 3"#;
+        assert_eq!(
+            answer(command, 60),
+            (Some("exits with 3".into()), r"\u{1b}[2J192.0.2.10 on 10.0.0.2".into())
+        );
+    }
+
+    #[test]
+    fn a_test_that_hangs_is_ended() {
+        assert_eq!(answer("sleep 600 | cat", 1).0.unwrap(), "does not end within 1.0 s");
+    }
+}

@@ -1,0 +1,150 @@
+//! The result of a drill: a row for each host, and whether the cluster is as before.
+
+use std::net::IpAddr;
+
+use serde_json::{Value, json};
+use standin_core::cluster::{Status, summarise};
+
+use super::plan::{Plan, Round, Row, Verdict};
+use crate::cli::failure::well_if;
+use crate::cli::terminal::Colour;
+use crate::cli::{nodes, pins, table};
+use crate::config::words::counted;
+
+/// How a drill has ended.
+#[derive(Default)]
+pub(super) struct Ending {
+    pub(super) has_run: bool,
+    /// Why it has not made all its moves.
+    pub(super) stopped: Option<String>,
+    /// Why some of its pins may be left.
+    pub(super) left_pins: Option<String>,
+    /// The last status that it has seen.
+    pub(super) after: Option<Status>,
+}
+
+impl Verdict {
+    pub(super) const fn name(&self) -> &'static str {
+        match self {
+            Self::Planned => "planned",
+            Self::Passed { .. } => "passed",
+            Self::Failed(_) => "failed",
+            Self::NotTested { .. } => "not-tested",
+        }
+    }
+}
+
+/// A node's name, or else its address.
+pub(super) fn label(status: &Status, node: u32) -> String {
+    let Some(known) = status.node(node) else { return node.to_string() };
+    known.host_name.map_or_else(|| known.address.to_string(), String::from)
+}
+
+/// Returns the exit status.
+pub(super) fn print(plan: &Plan, ending: &Ending, has_test: bool, as_json: bool) -> u8 {
+    let rows = || plan.rounds.iter().flat_map(|round| round.rows.iter().map(move |row| (round, row)));
+    let count = |name| rows().filter(|(_, row)| row.verdict.name() == name).count();
+    let (passed, failed, not_tested) = (count("passed"), count("failed"), count("not-tested"));
+    let changed = changed(&plan.before, ending);
+    let is_restored = changed.is_empty() && ending.left_pins.is_none();
+    // An address may fail back as soon as its pin is gone, so `changed` is no failure.
+    let is_pass = passed > 0 && failed == 0 && ending.stopped.is_none() && ending.left_pins.is_none();
+    if as_json {
+        table::print_json(json!({
+            "passed": is_pass,
+            "client_asked": has_test && ending.has_run,
+            "stopped": ending.stopped,
+            "restored": is_restored,
+            "cleanup_command": plan.cleanup_command(),
+            "rows": Value::from_iter(rows().map(|(round, row)| row_json(&plan.before, round, row))),
+        }));
+        return well_if(is_pass);
+    }
+    if ending.has_run {
+        table::say("");
+    }
+    let cells: Vec<_> = rows().map(|(round, row)| cells(&plan.before, round, row)).collect();
+    table::print_with_causes(
+        ["ADDRESS", "NODE", "RESULT", ""],
+        cells.iter().map(|(cells, step)| (cells.clone(), step.as_str())),
+    );
+    table::say("");
+    let counts = format!("{passed} passed, {failed} failed, {not_tested} not tested.");
+    match &ending.stopped {
+        Some(why) => table::labelled("STOPPED", Colour::Yellow, format_args!("{why}. {counts}")),
+        None if failed > 0 => table::labelled("FAILED", Colour::Red, counts),
+        None if passed == 0 => table::labelled("NOT TESTED", Colour::Yellow, "no address could be moved."),
+        None if not_tested > 0 => table::labelled("INCOMPLETE", Colour::Yellow, counts),
+        None if has_test => {
+            table::labelled(
+                "PASSED",
+                Colour::Green,
+                format_args!("the client was served after each of {}.", counted(passed, "move", "moves")),
+            );
+        }
+        None => table::labelled(
+            "PASSED",
+            Colour::Green,
+            "each host has added its address, and has started any service.",
+        ),
+    }
+    if ending.has_run && !has_test {
+        table::item(
+            "No client was asked, so a firewall or a router may still be in the way. Use `--test` for that.",
+        );
+    }
+    if let Some(why) = &ending.left_pins {
+        table::item(format_args!("Pins of the drill may be left: {why}. Run `{}`.", plan.cleanup_command()));
+    }
+    if let Some(first) = changed.first() {
+        let home = plan.before.holder(*first).map(|node| label(&plan.before, node)).unwrap_or_default();
+        table::item(format_args!(
+            "Not as before: {}. See `standin status`; `standin move {first} {home}` moves that back.",
+            summarise(changed.iter().copied()).unwrap_or_default()
+        ));
+    } else if ending.has_run && is_restored {
+        table::item("All addresses and pins are as before.");
+    }
+    well_if(is_pass)
+}
+
+/// The addresses that have another holder than before, or have lost their pin.
+fn changed(before: &Status, ending: &Ending) -> Vec<IpAddr> {
+    let Some(after) = &ending.after else { return Vec::new() };
+    let differ = before.addresses.iter().filter(|one| {
+        after.holder(one.address) != one.node || one.moved_by_hand && !pins::is_pinned(after, one.address)
+    });
+    differ.map(|one| one.address).collect()
+}
+
+/// A row's cells, and its next step.
+fn cells(status: &Status, round: &Round, row: &Row) -> ([String; 4], String) {
+    let (result, detail, step) = match &row.verdict {
+        Verdict::Planned => ("planned", String::new(), String::new()),
+        Verdict::Passed { output } => ("passed", output.clone(), String::new()),
+        Verdict::NotTested { why } => ("not tested", why.clone(), String::new()),
+        Verdict::Failed(fault) => {
+            let colon = if fault.output.is_empty() { "" } else { ": " };
+            (
+                "FAILED",
+                format!("{}{colon}{}", fault.why, fault.output),
+                format!("Next step: {}.", fault.next_step),
+            )
+        }
+    };
+    ([round.tested[0].to_string(), label(status, row.node), result.into(), detail], step)
+}
+
+fn row_json(status: &Status, round: &Round, row: &Row) -> Value {
+    let mut object = json!({ "address": round.tested[0], "addresses": round.addresses, "node": row.node, "result": row.verdict.name() });
+    let (why, output, next_step) = match &row.verdict {
+        Verdict::Planned => (None, None, None),
+        Verdict::Passed { output } => (None, Some(output), None),
+        Verdict::Failed(fault) => (Some(&fault.why), Some(&fault.output), Some(&fault.next_step)),
+        Verdict::NotTested { why } => (Some(why), None, None),
+    };
+    for (field, text) in [("why", why), ("output", output), ("next_step", next_step)] {
+        text.into_iter().filter(|text| !text.is_empty()).for_each(|text| object[field] = json!(text));
+    }
+    nodes::with_names(status, &["node"], object)
+}
