@@ -24,7 +24,9 @@ pub(super) const CHECK: &str = "Examples:
   # Test this host before the first start or a reload
   standin check
   # Validate a file in CI, and fail on warnings too
-  standin check --no-host --strict standin.toml";
+  standin check --no-host --strict standin.toml
+  # On the holder: the status is healthy, but clients get no answer
+  standin check --router";
 
 pub(super) const IMPORT: &str = "Examples:
   # Convert the keepalived.conf of two hosts into one file

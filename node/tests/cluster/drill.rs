@@ -50,11 +50,11 @@ fn site(name: &str, sections: &str) -> Option<Testbed> {
             bed.command(node, "sh").unwrap().args(["-c", mount]).stdin(client).status().unwrap().success()
         );
     }
-    let hook = "[commands]\naddress-up = 'echo $STANDIN_ADDRESS >>/run/shared/arrivals'\n";
+    let hook = "[commands]\naddress-down = 'echo $STANDIN_ADDRESS >>/run/shared/departures'\n";
     write(&bed, &format!("{}{LONG_LEASES}{sections}{hook}", nodes_line(&ALL)));
     bed.start_all().unwrap();
     wait_out_start_up(&bed, &ALL);
-    shell(&bed, 0, ": >/run/shared/arrivals");
+    shell(&bed, 0, ": >/run/shared/departures");
     Some(bed)
 }
 
@@ -86,9 +86,12 @@ fn placement(bed: &Testbed) -> Vec<(u64, bool)> {
     status["addresses"].as_array().unwrap().iter().map(one).collect()
 }
 
-/// The addresses that have arrived on any host since the last call.
-fn arrivals(bed: &Testbed) -> Vec<String> {
-    shell(bed, 0, "cat /run/shared/arrivals; : >/run/shared/arrivals").lines().map(str::to_owned).collect()
+/// The addresses that have left any host since the last call.
+fn departures(bed: &Testbed) -> Vec<String> {
+    shell(bed, 0, "cat /run/shared/departures; : >/run/shared/departures")
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Runs a drill on node 0, and returns its exit status and its JSON.
@@ -137,7 +140,7 @@ fn a_drill_moves_only_its_group_and_leaves_the_cluster_as_it_was() {
     let preview = on_terminal(&bed, &format!("drill {IPV6} --test false --dry-run"), "");
     let moves = "10.78.1.1, fd78::100: 10.77.0.1 -> 10.77.0.2 -> 10.77.0.3 -> 10.77.0.1";
     let cleanup = format!("standin unpin --except {THIRD}");
-    assert_says(&preview.out, &[moves, "runs the hook address-up", "breaks the connections", &cleanup]);
+    assert_says(&preview.out, &[moves, "runs the hook address-down", "breaks the connections", &cleanup]);
     assert_says(&on_terminal(&bed, "drill", "n").out, &["not confirmed"]);
     assert_says(&standin(&bed, 0, "drill </dev/null"), &["confirm with `--yes`"]);
     let failing = standin(&bed, 0, "drill --yes --test 'echo no such page; false'");
@@ -145,7 +148,7 @@ fn a_drill_moves_only_its_group_and_leaves_the_cluster_as_it_was() {
     shell(&bed, 0, &format!("{STANDIN} pause"));
     assert_says(&standin(&bed, 0, "drill --yes"), &["moves are paused"]);
     shell(&bed, 0, &format!("{STANDIN} resume"));
-    assert_eq!((placement(&bed), arrivals(&bed)), (before.clone(), Vec::new()));
+    assert_eq!((placement(&bed), departures(&bed)), (before.clone(), Vec::new()));
 
     let output = on_terminal(&bed, &format!("drill {IPV6} --test 'sh /run/test'"), "y");
     assert_eq!(output.status, 0, "{output:?}");
@@ -153,7 +156,7 @@ fn a_drill_moves_only_its_group_and_leaves_the_cluster_as_it_was() {
         &output.out,
         &["fd78::100  10.77.0.2  passed  served by 10.77.0.2", "PASSED", "are as before"],
     );
-    let mut moved = arrivals(&bed);
+    let mut moved = departures(&bed);
     moved.sort();
     assert_eq!(moved, [[FIRST; 3], [IPV6; 3]].concat());
     assert_eq!(placement(&bed), before);
@@ -161,7 +164,7 @@ fn a_drill_moves_only_its_group_and_leaves_the_cluster_as_it_was() {
     let output = on_terminal(&bed, &format!("drill {THIRD} --yes"), "");
     assert_eq!((output.status, placement(&bed)), (0, before));
     assert_says(&output.out, &["No client was asked"]);
-    assert_eq!(arrivals(&bed), [THIRD; 3]);
+    assert_eq!(departures(&bed), [THIRD; 3]);
     assert_eq!(observer.ever_twice(), []);
 }
 
@@ -184,7 +187,7 @@ fn a_drill_finds_the_standbys_that_only_a_client_can_tell_from_a_healthy_one() {
 
     shell(&bed, 1, &filter("inet", "input", "tcp dport 80 drop"));
     finds(FIRST, "timed out");
-    assert_eq!(arrivals(&bed).len(), 4, "the address returns to its holder before the next host is tried");
+    assert_eq!(departures(&bed).len(), 4, "the address returns to its holder before the next host is tried");
     shell(&bed, 1, "nft delete table inet drill");
 
     serve(&bed, 1, "10.78.0.2:80");
@@ -200,9 +203,10 @@ fn a_drill_finds_the_standbys_that_only_a_client_can_tell_from_a_healthy_one() {
     finds(FIRST, "timed out");
     outside(&bed, "switch", "nft delete table bridge drill");
 
+    // A running daemon would notice these losses.
+    bed.stop(1).unwrap();
     shell(&bed, 1, "echo 1 >/proc/sys/net/ipv6/conf/eth1/disable_ipv6; ip route flush table default");
-    // A reload makes the daemon accept the losses, as if it had started so.
-    shell(&bed, 1, &format!("{STANDIN} reload"));
+    bed.start(1).unwrap();
     super::wait_until_healthy(&bed, &ALL);
     finds(FIRST, "timed out");
     finds(IPV6, "the move has failed");
@@ -288,4 +292,36 @@ fn unpin_says_whether_a_failback_follows_and_the_status_has_versions() {
     let version = standin_node::VERSION;
     assert!(status(&bed, 2)["nodes"].as_array().unwrap().iter().all(|node| node["version"] == version));
     assert_says(&standin(&bed, 2, "status --verbose"), &[&format!("Version: {version} on nodes 0, 1, 2.")]);
+}
+
+#[test]
+fn a_drill_notices_a_slow_hook_and_outlasts_a_restart_of_its_own_daemon() {
+    let hook = "address-up = 'if [ -e /run/bad ]; then touch /run/shared/tried; sleep 3; exit 1; fi'\n";
+    let limit = "nodes = ['10.77.0.2', '10.77.0.3']\n";
+    let Some(bed) = site("drill-hook", &address(FIRST, &format!("{hook}{limit}{}", prefer(1)))) else {
+        return;
+    };
+    shell(&bed, 2, "touch /run/bad");
+    let (exit_status, report) = drill(&bed, "");
+    assert_eq!(
+        (exit_status, results(&report)),
+        (1, vec!["2 failed".into(), "1 passed".into()]),
+        "{report:#}"
+    );
+    assert_says(report["rows"][0]["why"].as_str().unwrap(), &["address-up has failed"]);
+
+    shell(&bed, 0, "rm /run/shared/tried");
+    let (_, report) = std::thread::scope(|scope| {
+        let drill = scope.spawn(|| drill(&bed, ""));
+        wait(
+            LIMIT,
+            || bed.shell(0, "test -e /run/shared/tried").unwrap().ok(),
+            || standin(&bed, 0, "status"),
+        );
+        bed.stop(0).unwrap();
+        bed.start(0).unwrap();
+        drill.join().unwrap()
+    });
+    assert_eq!([&report["passed"], &report["restored"]], [false, true], "{report:#}");
+    assert_eq!(placement(&bed), [(1, false)]);
 }

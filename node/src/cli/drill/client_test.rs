@@ -17,7 +17,7 @@ use crate::os::launcher::last_line;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The pause between two runs.
 const RETRY_AFTER: Duration = Duration::from_millis(300);
-/// How long the output may take after the command's end. A process that it has left behind may never close the pipe.
+/// How long the output may take after the command's end. A daemon that it has started may never close the pipe.
 const OUTPUT_WAIT: Duration = Duration::from_millis(200);
 /// So many bytes at the end of the output are kept.
 const OUTPUT_KEPT: usize = 4_096;
@@ -117,7 +117,7 @@ impl ClientTest {
     }
 }
 
-/// One run. If it is dropped before its end, it is killed with its children.
+/// One run. Its process group is killed when it is dropped.
 struct Process {
     child: Child,
     output: Arc<Mutex<Vec<u8>>>,
@@ -140,13 +140,11 @@ impl Process {
         Ok(Self { child: shell.spawn()?, output, reader })
     }
 
-    fn kill(&mut self) {
-        if matches!(self.child.try_wait(), Ok(None)) {
-            let _ = killpg(Pid::from_raw(self.child.id().cast_signed()), Signal::SIGKILL);
-        }
+    fn kill(&self) {
+        let _ = killpg(Pid::from_raw(self.child.id().cast_signed()), Signal::SIGKILL);
     }
 
-    fn last_line(mut self) -> String {
+    fn last_line(self) -> String {
         self.kill();
         let start = Instant::now();
         while !self.reader.is_finished() && start.elapsed() < OUTPUT_WAIT {
@@ -159,6 +157,7 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         self.kill();
+        let _ = self.child.wait();
     }
 }
 

@@ -1,13 +1,14 @@
 //! `standin drill`: moves each address to every host in turn, and has the operator's test try it there.
 //!
-//! [`plan`] decides from the status what can be tried, [`preview`] shows that, [`run`] makes the moves and undoes them, and
-//! [`report`] prints the result. The daemon gets only the requests to pin, move and unpin.
+//! [`plan`] decides from the status what can be tried, [`preview`] shows that, [`run`] makes the moves and undoes them,
+//! [`visit`] tries one host, and [`report`] prints the result. The daemon gets only the requests to pin, move and unpin.
 
 mod client_test;
 mod plan;
 mod preview;
 mod report;
 mod run;
+mod visit;
 
 use std::io::{self, Write as _};
 use std::net::IpAddr;

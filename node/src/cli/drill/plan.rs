@@ -2,15 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
 
-use standin_core::cluster::{AddressStatus, NodeStatus, RemarkKind, Status, Warning, summarise};
+use standin_core::cluster::{AddressStatus, Config, NodeStatus, RemarkKind, Status, Warning, summarise};
 
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::status::{check_state, next_steps, verdict};
 use crate::cli::{move_address, nodes, pause, pins};
+use crate::cluster;
 use crate::config::words::joined;
 
+/// The status does not show that a hook is running, so the drill waits for its timeout, but no longer than this.
+const HOOK_TIME_MAX: Duration = Duration::from_secs(10);
+
 pub(super) struct Plan {
+    /// This host's file, if it can be read. The status has no hooks or claims.
+    pub(super) config: Option<Config>,
     /// The cluster before the drill.
     pub(super) before: Status,
     pub(super) rounds: Vec<Round>,
@@ -25,6 +33,8 @@ pub(super) struct Round {
     pub(super) tested: Vec<IpAddr>,
     /// The first holder.
     pub(super) home: u32,
+    /// How long its hooks may take to fail; zero if it has none.
+    pub(super) hook_time: Duration,
     /// In the order of the moves, so the first holder is the last.
     pub(super) rows: Vec<Row>,
 }
@@ -82,7 +92,19 @@ impl Plan {
         if let Some(named) = named {
             rounds.iter_mut().for_each(|round| round.tested = vec![named.address]);
         }
-        let plan = Self { before, rounds };
+        let file = before.config_file.as_ref().and_then(|file| cluster::read(Path::new(file)).ok());
+        let config = file.map(|file| file.to_config());
+        if let Some(Config { hooks, .. }) = &config {
+            let has_hook = |one: &IpAddr| {
+                hooks.address_up.is_some()
+                    || hooks.own_up.contains_key(one)
+                    || hooks.on_state.contains_key(one)
+            };
+            for round in rounds.iter_mut().filter(|round| round.addresses.iter().any(has_hook)) {
+                round.hook_time = HOOK_TIME_MAX.min(Duration::from_micros(hooks.timeout.as_micros()));
+            }
+        }
+        let plan = Self { config, before, rounds };
         if plan.has_moves() {
             let holders = plan.before.addresses.iter().filter_map(|one| one.node);
             let pinning: BTreeSet<_> = holders.chain(plan.rounds.iter().flat_map(Round::targets)).collect();
@@ -179,7 +201,7 @@ fn round(status: &Status, group: &[&AddressStatus]) -> Option<Round> {
         rows.push(Row { node: home, verdict: own });
         rows
     };
-    Some(Round { tested: addresses.clone(), addresses, home, rows })
+    Some(Round { tested: addresses.clone(), addresses, home, hook_time: Duration::ZERO, rows })
 }
 
 /// Whether a group can be moved to a node.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::path::Path;
 
 use standin_core::cluster::{Config, Status, Warning};
 
@@ -10,7 +9,6 @@ use super::Output;
 use super::client_test::ClientTest;
 use super::plan::{Plan, Round, Verdict};
 use crate::cli::nodes;
-use crate::cluster;
 use crate::config::words::joined;
 
 /// So much of a command is enough to recognise it.
@@ -19,20 +17,20 @@ const COMMAND_SHOWN: usize = 50;
 pub(super) fn print(plan: &Plan, test: Option<&ClientTest>, output: Output) {
     let status = &plan.before;
     let file = status.config_file.as_deref().unwrap_or_default();
-    let config = cluster::read(Path::new(file)).map(|file| file.to_config());
+    let config = plan.config.as_ref();
     output.say("The drill makes these moves, one at a time:");
     for round in &plan.rounds {
-        print_round(status, round, config.as_ref().ok(), output);
+        print_round(status, round, config, output);
     }
     output.say("");
-    if let Ok(Config { hooks, .. }) = &config {
+    if let Some(Config { hooks, .. }) = config {
         for (name, command) in [("address-down", &hooks.address_down), ("address-up", &hooks.address_up)] {
             command
                 .iter()
                 .for_each(|it| output.say(format_args!("Each move runs the hook {name}: {}", brief(it))));
         }
     }
-    if config.is_err() {
+    if config.is_none() {
         output.say(format_args!("Hooks and claims are not listed, because {file} cannot be used."));
     } else if status
         .warnings
@@ -46,7 +44,8 @@ pub(super) fn print(plan: &Plan, test: Option<&ClientTest>, output: Output) {
     output.say("Each move breaks the connections to its address.");
     output.say(match test {
         Some(test) => format!(
-            "The test must pass within {} of each move. On a broken host, clients may get no service for that long.",
+            "The test must pass within {} on each host. On a broken one, clients may get no service for that long, or until its \
+             service or claim has timed out.",
             humantime::format_duration(test.timeout)
         ),
         None => "No client will be asked, because there is no `--test`.".into(),
@@ -55,9 +54,16 @@ pub(super) fn print(plan: &Plan, test: Option<&ClientTest>, output: Output) {
     // A command must stay on one line, however long.
     let command = format!("  sudo {}", plan.cleanup_command());
     if output.as_json {
-        output.say(command)
+        output.say(command);
     } else {
-        crate::cli::table::say(command)
+        crate::cli::table::say(command);
+    }
+    if let [round] = &plan.rounds[..] {
+        let home = super::report::label(status, round.home);
+        output
+            .say(format_args!("Before that, `standin move {} {home}` returns the address.", round.tested[0]));
+    } else {
+        output.say("Before that, `standin move` returns an address to its first holder.");
     }
     output.say("");
 }

@@ -47,14 +47,14 @@ pub(super) fn print(plan: &Plan, ending: &Ending, has_test: bool, as_json: bool)
     let (passed, failed, not_tested) = (count("passed"), count("failed"), count("not-tested"));
     let changed = changed(&plan.before, ending);
     let is_restored = changed.is_empty() && ending.left_pins.is_none();
-    // An address may fail back as soon as its pin is gone, so `changed` is no failure.
     let is_pass = passed > 0 && failed == 0 && ending.stopped.is_none() && ending.left_pins.is_none();
     if as_json {
         table::print_json(json!({
-            "passed": is_pass,
+            "passed": is_pass && not_tested == 0,
             "client_asked": has_test && ending.has_run,
             "stopped": ending.stopped,
             "restored": is_restored,
+            "pins_left": ending.left_pins,
             "cleanup_command": plan.cleanup_command(),
             "rows": Value::from_iter(rows().map(|(round, row)| row_json(&plan.before, round, row))),
         }));
@@ -96,22 +96,41 @@ pub(super) fn print(plan: &Plan, ending: &Ending, has_test: bool, as_json: bool)
     if let Some(why) = &ending.left_pins {
         table::item(format_args!("Pins of the drill may be left: {why}. Run `{}`.", plan.cleanup_command()));
     }
-    if let Some(first) = changed.first() {
-        let home = plan.before.holder(*first).map(|node| label(&plan.before, node)).unwrap_or_default();
+    if let Some((round, working)) = plan.rounds.iter().find_map(|round| Some((round, stranded(round)?))) {
+        let (address, node) = (round.tested[0], label(&plan.before, working));
         table::item(format_args!(
-            "Not as before: {}. See `standin status`; `standin move {first} {home}` moves that back.",
-            summarise(changed.iter().copied()).unwrap_or_default()
+            "Clients may get no service at {address} now. `standin move {address} {node}` moves it to a host that has passed."
         ));
+    }
+    if let Some(addresses) = summarise(changed.iter().copied()) {
+        table::item(format_args!("Not as before: {addresses}. See `standin status`."));
     } else if ending.has_run && is_restored {
-        table::item("All addresses and pins are as before.");
+        let waiting =
+            plan.before.addresses.iter().filter(|one| one.fails_back_to.is_some()).map(|one| one.address);
+        table::item(match summarise(waiting) {
+            Some(waiting) => {
+                format!("All addresses and pins are as before, but the failback of {waiting} was due anyway.")
+            }
+            None => "All addresses and pins are as before.".into(),
+        });
     }
     well_if(is_pass)
 }
 
-/// The addresses that have another holder than before, or have lost their pin.
+/// If the first holder has failed after the return: a host that has passed.
+fn stranded(round: &Round) -> Option<u32> {
+    let has_failed = matches!(round.rows.last()?.verdict, Verdict::Failed(_));
+    round
+        .rows
+        .iter()
+        .find(|row| has_failed && matches!(row.verdict, Verdict::Passed { .. }))
+        .map(|row| row.node)
+}
+
+/// The addresses that have another holder than before, or have lost their pin. A failback may begin as soon as its pin is gone.
 fn changed(before: &Status, ending: &Ending) -> Vec<IpAddr> {
     let Some(after) = &ending.after else { return Vec::new() };
-    let differ = before.addresses.iter().filter(|one| {
+    let differ = before.addresses.iter().filter(|one| one.fails_back_to.is_none()).filter(|one| {
         after.holder(one.address) != one.node || one.moved_by_hand && !pins::is_pinned(after, one.address)
     });
     differ.map(|one| one.address).collect()

@@ -6,30 +6,33 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use standin_core::cluster::{AddressStatus, NodeStatus, Request, Status, Warning, summarise};
+use standin_core::cluster::{AddressStatus, NodeStatus, Status, summarise};
 
 use super::Output;
 use super::client_test::ClientTest;
-use super::plan::{Fault, LOOK_THERE, Plan, Round, Verdict, require_calm};
+use super::plan::{Fault, Plan, Round, Verdict, require_calm};
 use super::report::Ending;
 use crate::cli::client::Client;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::interruption::{catch, catch_interruptions, is_interrupted};
 use crate::cli::status::verdict;
-use crate::cli::{claims, nodes, pins, services, table};
+use crate::cli::{nodes, pins, table};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the status may take to show a move that the daemon has confirmed.
-const ARRIVAL: Duration = Duration::from_secs(10);
-/// How long an address without a service stays on a host, for the failure of a hook to show.
-const STAY: Duration = Duration::from_secs(1);
+pub(super) const ARRIVAL: Duration = Duration::from_secs(10);
 /// How long a drill that has stopped waits for the service on the first holder.
 const LAST_START: Duration = Duration::from_secs(60);
 
+/// How long it waits for this host's daemon, which may be restarting.
+const RECONNECT: Duration = Duration::from_secs(20);
+
 /// Why a visit ends early.
-enum Halt {
+pub(super) enum Halt {
     /// The host that is being tried has failed.
     Failed(Fault),
+    /// It has also lost an address of its own, so the drill returns the moved one and ends.
+    Collapsed(Fault),
     /// The drill returns the address, and ends.
     Stop(String),
     /// Something else has moved an address. The drill ends without another move.
@@ -38,19 +41,21 @@ enum Halt {
 
 impl From<Failure> for Halt {
     fn from(failure: Failure) -> Self {
-        Self::Stop(failure.what)
+        Self::Stop(failure.what.lines().next().unwrap_or_default().into())
     }
 }
 
-struct Runner<'a> {
-    client: Client,
-    before: &'a Status,
-    output: Output,
+pub(super) struct Runner<'a> {
+    pub(super) client: Client,
+    pub(super) before: &'a Status,
+    pub(super) output: Output,
     /// The pins that the drill may have set, by node.
-    pins: BTreeMap<u32, BTreeSet<IpAddr>>,
+    pub(super) pins: BTreeMap<u32, BTreeSet<IpAddr>>,
     /// The latest status, and when the next may be requested.
-    now: Status,
+    pub(super) now: Status,
     next_poll: Instant,
+    /// Where the current round's last move was to.
+    pub(super) last_target: Option<u32>,
 }
 
 /// Carries out a plan, and records the results in its rows. Fails only if nothing has been changed.
@@ -63,9 +68,17 @@ pub(super) fn run(
     catch_interruptions();
     // A suspended drill would leave clients on a broken host.
     catch(&[Signal::SIGQUIT, Signal::SIGTSTP]);
-    let Plan { before, rounds } = plan;
+    let Plan { before, rounds, .. } = plan;
     let now = before.clone();
-    let mut runner = Runner { client, before, output, pins: BTreeMap::new(), now, next_poll: Instant::now() };
+    let mut runner = Runner {
+        client,
+        before,
+        output,
+        pins: BTreeMap::new(),
+        now,
+        next_poll: Instant::now(),
+        last_target: None,
+    };
     if let Some(test) = &mut test {
         runner.test_first(rounds, test).map_err(|halt| Failure::refused(halt.reason()))?;
     }
@@ -98,7 +111,10 @@ pub(super) fn run(
 impl Halt {
     fn reason(self) -> String {
         match self {
-            Self::Failed(Fault { why, .. }) | Self::Stop(why) | Self::Disturbed(why) => why,
+            Self::Failed(Fault { why, .. })
+            | Self::Collapsed(Fault { why, .. })
+            | Self::Stop(why)
+            | Self::Disturbed(why) => why,
         }
     }
 }
@@ -154,6 +170,7 @@ impl<'a> Runner<'a> {
     fn play(&mut self, round: &mut Round, test: Option<&ClientTest>) -> Result<(), Halt> {
         let targets: Vec<_> = round.targets().collect();
         let mut has_failed = false;
+        self.last_target = None;
         for target in targets {
             if std::mem::take(&mut has_failed) && target != round.home {
                 self.try_host(round, round.home, test, false)?;
@@ -189,172 +206,24 @@ impl<'a> Runner<'a> {
                     Ok(false)
                 };
             }
+            Err(Halt::Collapsed(fault)) => {
+                let reason = format!("node {} has failed", nodes::name(self.before, target));
+                round.record(target, Verdict::Failed(fault));
+                return Err(Halt::Stop(reason));
+            }
             Err(halt) => return Err(halt),
         }
         Ok(true)
     }
 
-    /// Moves a round's addresses to a host, and tests them there. Returns the test's last line.
-    fn visit(
-        &mut self,
-        round: &Round,
-        target: u32,
-        test: Option<&ClientTest>,
-        stays: bool,
-    ) -> Result<String, Halt> {
-        let node = self.node(target)?;
-        let hooks_before = failed_hook(&self.now, target).cloned();
-        let moved = self.request_move(round, node);
-        self.wait(&round.addresses, Some(target))?;
-        moved.map_err(|failure| self.blame(round, node, Fault::new(failure.what, LOOK_THERE)))?;
-        self.await_service(round, node)?;
-        let available = Instant::now();
-        let mut output = String::new();
-        for (test, &address) in
-            test.into_iter().flat_map(|test| round.tested.iter().map(move |one| (test, one)))
-        {
-            let answer = test.repeat((address, node), &mut || self.watch_host(round, node))?;
-            if let Some(problem) = answer.problem {
-                let which = if round.tested.len() > 1 { format!(" of {address}") } else { String::new() };
-                let next_step = match target == round.home {
-                    true => {
-                        "run `standin check --router` there, and see whether the service has started".into()
-                    }
-                    false => format!(
-                        "compare its firewall, its routes and the addresses that its service listens on with those of node \
-                         {}. If they are alike, look at its switch port and at the router's ARP table",
-                        nodes::name(self.before, round.home)
-                    ),
-                };
-                return Err(Halt::Failed(Fault {
-                    why: format!("the test{which} {problem}"),
-                    output: answer.output,
-                    next_step,
-                }));
-            }
-            self.output.say(format_args!("  the test of {address} has passed"));
-            output = answer.output;
-        }
-        let has_service = self.members(round).any(|one| !one.services.is_empty());
-        if stays && has_service {
-            let seconds = services::PROOF.as_secs();
-            self.output.say(format_args!("  waiting {seconds} s to see that the service keeps running"));
-        }
-        while stays && available.elapsed() < if has_service { services::PROOF } else { STAY } {
-            sleep(POLL_INTERVAL);
-            self.watch_host(round, node)?;
-        }
-        // The test's answer counts only if this host has given it.
-        self.wait(&round.addresses, Some(target))?;
-        self.watch_host(round, node)?;
-        match failed_hook(&self.now, target).filter(|now| Some(*now) != hooks_before.as_ref()) {
-            Some(Warning::HookFailed { hook, address: Some(address), problem, .. })
-                if stays && round.addresses.contains(address) =>
-            {
-                let why = format!("the hook {hook} has failed ({problem})");
-                Err(Halt::Failed(Fault {
-                    why,
-                    output,
-                    next_step: "repair it, then run `standin reload` there".into(),
-                }))
-            }
-            _ => Ok(output),
-        }
-    }
-
-    fn request_move(&mut self, round: &Round, node: &NodeStatus) -> Outcome<()> {
-        let (address, back) = (round.tested[0], if node.number == round.home { " back" } else { "" });
-        let group = if round.addresses.len() > 1 { " and its group" } else { "" };
-        self.output.say(format_args!("Moving {address}{group}{back} to node {}", node.name()));
-        // The first holder's pin may be the operator's own.
-        if node.number != round.home {
-            self.pins.entry(node.number).or_default().extend(&round.addresses);
-        }
-        let start = Instant::now();
-        let answer =
-            self.client.request(&Request::Move { address, node: node.number }, "the move has failed");
-        claims::outwait(&mut self.client, answer, start, address, node.number)
-    }
-
-    /// Waits until all addresses of a round are available on a host.
-    fn await_service(&mut self, round: &Round, node: &NodeStatus) -> Result<(), Halt> {
-        let (start, mut has_arrived, mut last_fine) = (Instant::now(), false, Instant::now());
-        loop {
-            let is_there = self.members(round).all(|one| one.node == Some(node.number));
-            if is_there && self.members(round).all(AddressStatus::is_available) {
-                return Ok(());
-            }
-            has_arrived |= is_there;
-            let has_failed =
-                self.members(round).any(|one| one.service_outage.as_ref().is_some_and(|it| it.failed));
-            if is_there && !has_failed {
-                last_fine = Instant::now();
-            }
-            let limit = if has_arrived || service_fault(&self.now, round, node).is_some() {
-                services::FAILURE_CONFIRMED
-            } else {
-                ARRIVAL
-            };
-            if last_fine.elapsed() > limit || start.elapsed() > services::START_MAX {
-                return Err(self.loss(round, node));
-            }
-            self.wait(&round.addresses, Some(node.number))?;
-        }
-    }
-
-    /// The same as [`watch`](Self::watch), while a round's addresses must stay available on a host.
-    fn watch_host(&mut self, round: &Round, node: &NodeStatus) -> Result<(), Halt> {
-        self.watch(&round.addresses, Some(node.number))?;
-        if self.members(round).all(|one| one.node == Some(node.number) && one.is_available()) {
-            return Ok(());
-        }
-        // The cause may be reported a moment after its effect.
-        sleep(services::FAILURE_CONFIRMED);
-        self.wait(&round.addresses, Some(node.number))?;
-        Err(self.loss(round, node))
-    }
-
-    /// Why a round's addresses are not available on the host that they were moved to.
-    fn loss(&self, round: &Round, node: &NodeStatus) -> Halt {
-        let state = self.now.node(node.number).filter(|now| !now.problems.is_empty());
-        let outage = self
-            .members(round)
-            .find_map(|one| one.service_outage.as_ref().filter(|_| one.node == Some(node.number)));
-        let fault = service_fault(&self.now, round, node).unwrap_or_else(|| {
-            let why =
-                state.map(|now| nodes::state(&self.now, now)).or(outage.map(|outage| outage.why.clone()));
-            Fault::new(
-                why.unwrap_or("it has not kept the address".into()),
-                format!("see `standin why {}`", round.tested[0]),
-            )
-        });
-        self.blame(round, node, fault)
-    }
-
-    /// A host is not at fault if an operator has taken the address from it.
-    fn blame(&self, round: &Round, node: &NodeStatus, fault: Fault) -> Halt {
-        let is_drills = |one: &AddressStatus| {
-            one.node.is_none_or(|holder| {
-                holder == round.home || self.pins.get(&holder).is_some_and(|it| it.contains(&one.address))
-            })
-        };
-        if self.now.node(node.number).is_some_and(verdict::is_in_maintenance) {
-            Halt::Disturbed(format!("node {} was taken out of service", node.name()))
-        } else if self.members(round).any(|one| one.moved_by_hand && !is_drills(one)) {
-            Halt::Disturbed(format!("someone else has moved {}", round.tested[0]))
-        } else {
-            Halt::Failed(fault)
-        }
-    }
-
     /// Waits for the next status, and [watches](Self::watch) it.
-    fn wait(&mut self, moving: &[IpAddr], target: Option<u32>) -> Result<(), Halt> {
+    pub(super) fn wait(&mut self, moving: &[IpAddr], target: Option<u32>) -> Result<(), Halt> {
         sleep(self.next_poll.saturating_duration_since(Instant::now()));
         self.watch(moving, target)
     }
 
     /// Fails if the drill is interrupted, or an address has left its holder that is not `moving` to the `target`.
-    fn watch(&mut self, moving: &[IpAddr], target: Option<u32>) -> Result<(), Halt> {
+    pub(super) fn watch(&mut self, moving: &[IpAddr], target: Option<u32>) -> Result<(), Halt> {
         let start = Instant::now();
         if start >= self.next_poll {
             self.now = self.client.status()?;
@@ -367,8 +236,16 @@ impl<'a> Runner<'a> {
                 .partition(|one| one.node == target);
             if let Some(one) = foreign.first().or(own.first()) {
                 let holder = one.node.map(|node| nodes::name(self.before, node)).unwrap_or_default();
-                let why = format!("{} has left node {holder}; see `standin why {0}`", one.address);
-                return Err(if foreign.is_empty() { Halt::Stop(why) } else { Halt::Disturbed(why) });
+                let (why, step) = (
+                    format!("{} has left node {holder}", one.address),
+                    format!("see `standin why {}`", one.address),
+                );
+                let is_planned =
+                    target.and_then(|node| self.now.node(node)).is_some_and(verdict::is_in_maintenance);
+                return Err(match foreign.is_empty() && !is_planned {
+                    true => Halt::Collapsed(Fault::new(why, step)),
+                    false => Halt::Disturbed(format!("{why}; {step}")),
+                });
             }
         }
         match is_interrupted() || table::has_lost_output() {
@@ -381,13 +258,12 @@ impl<'a> Runner<'a> {
     fn return_home(&mut self, round: &Round) {
         let is_back = |now: &Status| round.addresses.iter().all(|one| now.holder(*one) == Some(round.home));
         let Ok(home) = self.node(round.home) else { return };
-        let was_pinned = pins::is_pinned(self.before, round.tested[0]);
-        if self.refresh().is_err()
-            || is_back(&self.now) && pins::is_pinned(&self.now, round.tested[0]) >= was_pinned
-        {
-            return;
+        let Some(target) = self.last_target.filter(|_| self.refresh().is_ok()) else { return };
+        // That ends a move which is still under way.
+        if let Some(node) = self.now.node(target).filter(|node| node.answers() && target != round.home) {
+            let _ = pins::unpin(&mut self.client, node, &round.addresses);
         }
-        match self.request_move(round, home) {
+        match self.prepare_move(round, home)().and_then(|()| self.refresh()) {
             Ok(()) => {
                 let is_starting = |one: &IpAddr, now: &Status| {
                     now.address(*one)
@@ -433,41 +309,31 @@ impl<'a> Runner<'a> {
             .map_or(Ok(()), |left| Err(Failure::refused(format!("the status still shows a pin of {left}"))))
     }
 
-    /// Gets the status on a new connection, since the daemon may have been restarted.
+    /// Gets the status, if need be on a new connection: the daemon may have been restarted.
     fn refresh(&mut self) -> Outcome<()> {
-        self.client = Client::open(Some(&self.client.socket.clone()))?;
-        self.now = self.client.status()?;
-        Ok(())
+        if let Ok(now) = self.client.status().inspect(|now| self.now.clone_from(now))
+            && now.majority == Some(true)
+        {
+            return Ok(());
+        }
+        // A new daemon gets to know its peers one by one.
+        let knows_all =
+            |now: &Status| now.majority == Some(true) && now.nodes.iter().all(|node| node.version.is_some());
+        let (socket, start) = (self.client.socket.clone(), Instant::now());
+        loop {
+            let result = Client::open(Some(&socket)).and_then(|mut client| Ok((client.status()?, client)));
+            let is_informed =
+                result.as_ref().is_ok_and(|(now, _)| knows_all(now) && now.unserved().next().is_none());
+            if is_informed || start.elapsed() >= RECONNECT {
+                (self.now, self.client) =
+                    result.map_err(|_| Failure::refused("no daemon answers on this host"))?;
+                return Ok(());
+            }
+            sleep(POLL_INTERVAL * 4);
+        }
     }
 
-    fn node(&self, number: u32) -> Result<&'a NodeStatus, Halt> {
+    pub(super) fn node(&self, number: u32) -> Result<&'a NodeStatus, Halt> {
         self.before.node(number).ok_or_else(|| Halt::Stop(format!("there is no node {number}")))
     }
-
-    fn members(&self, round: &Round) -> impl Iterator<Item = &AddressStatus> {
-        round.addresses.iter().filter_map(|address| self.now.address(*address))
-    }
-}
-
-/// The unit or holder's check of a round that has failed on a host.
-fn service_fault(now: &Status, round: &Round, node: &NodeStatus) -> Option<Fault> {
-    let mut services =
-        round.addresses.iter().filter_map(|one| now.address(*one)).flat_map(|one| &one.services);
-    let failed = services.find(|it| it.node == node.number && it.problem.is_some())?;
-    let (name, problem) = (&failed.name, failed.problem.as_ref()?);
-    Some(match failed.is_check {
-        true => {
-            Fault::new(format!("check {name} has failed ({problem})"), "repair the service that it tests")
-        }
-        false => Fault::new(
-            format!("unit {name} has failed ({problem})"),
-            format!("see `systemctl status {name}` there"),
-        ),
-    })
-}
-
-fn failed_hook(now: &Status, host: u32) -> Option<&Warning> {
-    now.warnings
-        .iter()
-        .find(|warning| matches!(warning, Warning::HookFailed { node, .. } if node.number == host))
 }

@@ -25,7 +25,8 @@ while data := os.read(source := select.select(ends, [], [])[0][0], 4096):
 impl Reader {
     /// Lets `ssh` reach these hosts.
     pub(super) fn start_sshd(&self, hosts: impl IntoIterator<Item = usize>) {
-        self.substitute("ssh", CLIENT);
+        // The host itself plays the client's machine of "Getting started".
+        self.substitute("ssh", &format!("if [ \"$1\" = office ]; then shift; exec \"$@\"; fi\n{CLIENT}"));
         self.substitute("sshd", &format!("exec python3 -c '{SERVER}' \"$1\""));
         for host in hosts {
             self.spawn(host, "sshd", &format!("sshd 10.0.0.{}", host + 1));
