@@ -92,6 +92,14 @@ groups:
         annotations:
           summary: "A host of {{ $labels.job }} would not come back after a reboot"
           description: "Its configuration or key on disk is broken, or its service is not enabled. `standin status` names the host and the remedy."
+      - alert: StandinStateNotWritable
+        expr: max by (job) (standin_problem{kind="cannot_store"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A host of {{ $labels.job }} cannot write its state directory"
+          description: "A restart there forgets drains and changes of the nodes. `standin status` has the host and the error."
       - alert: StandinHostCannotVote
         expr: max by (job) (standin_problem{kind=~"cannot_vote|nothing_arrives"}) > 0
         for: 1m
@@ -101,13 +109,13 @@ groups:
           summary: "A host of {{ $labels.job }} runs, but cannot vote"
           description: "It receives nothing from the others. `standin status` names it: open the nodes' port there, for UDP and TCP."
       - alert: StandinTcpBlocked
-        expr: max by (job) (standin_problem{kind=~"tcp_blocked"}) > 0
+        expr: max by (job) (standin_problem{kind=~"tcp_blocked|tcp_stalled"}) > 0
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: "TCP is blocked between hosts of {{ $labels.job }}"
-          description: "Commands for other nodes fail, and idle clients are not reset after a failover. `standin status` names the hosts and the port to open."
+          description: "Commands for other nodes fail, and idle clients are not reset after a failover. `standin status` names the hosts, and the port to open or the MTU to check."
       - alert: StandinAddressFlapping
         # The counters cover daemons that do not report flapping: those of CTDB clusters and of earlier releases.
         expr: max by (job) (standin_problem{kind=~"flapping"}) > 0 or max by (job) (sum by (job, instance) (increase(standin_address_moves_total{cause=~"lost|unhealthy|no_link|no_majority"}[10m])) / count by (job, instance) (standin_address_able)) >= 3
@@ -200,8 +208,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A systemd unit of {{ $labels.job }} has failed, or does not stop"
+          summary: "A systemd unit of {{ $labels.job }} has failed"
           description: "`standin status` or `standin why` has the host. See the unit's journal there."
+      - alert: StandinUnitDoesNotStop
+        expr: max by (job) (standin_problem{kind="unit_stopping"}) > 0
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A systemd unit of {{ $labels.job }} does not stop"
+          description: "Its host takes no address back meanwhile. `standin status` has the host and the unit."
       - alert: StandinStartFailed
         expr: max by (job) (standin_problem{kind="failed_start"}) > 0
         for: 1m

@@ -28,6 +28,11 @@ const PRODUCED: &[(&str, &str, &[&str])] = &[
 
 const NOT_PRODUCED: &[(&str, &str)] = &[
     ("Key", "the driver seals datagrams outside the machine, so simulated hosts have no key"),
+    ("Retransmissions", "simulated TCP does not count them, and only the status depends on this"),
+    (
+        "CannotStore",
+        "the driver probes its state directory outside the machine, and only the status depends on this",
+    ),
     ("OtherVrfs", "the simulated kernel has no VRFs"),
     ("InterfacesChosen", "a simulated file always names the interfaces"),
     ("MacChanged", "the simulated client's neighbour entries name hosts, not MAC addresses"),

@@ -127,6 +127,8 @@ pub enum FileError {
     Full,
     /// Anything else.
     Other,
+    /// The file system is mounted read-only.
+    ReadOnly,
 }
 
 impl fmt::Display for FileError {
@@ -135,6 +137,7 @@ impl fmt::Display for FileError {
             Self::Missing => "no such file",
             Self::Denied => "permission denied",
             Self::Full => "disk full",
+            Self::ReadOnly => "read-only file system",
             Self::Other => "input/output error",
         })
     }

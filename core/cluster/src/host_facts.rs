@@ -29,6 +29,8 @@ pub(crate) struct HostFacts {
     pub(crate) failed_hook: Option<FailedHook>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) cannot_restart: Option<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) cannot_store: Option<String>,
 }
 
 impl HostFacts {
@@ -41,6 +43,7 @@ impl HostFacts {
                 | Fact::PacketFence(_)
                 | Fact::GuardMissing(_)
                 | Fact::CannotRestart(_)
+                | Fact::CannotStore(_)
         ));
         match fact {
             Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
@@ -49,12 +52,14 @@ impl HostFacts {
             Fact::Key(key) => self.key = Some(key),
             Fact::GuardMissing(is_missing) => self.lacks_guard = is_missing,
             Fact::CannotRestart(why) => self.cannot_restart = why,
+            Fact::CannotStore(why) => self.cannot_store = why,
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::PacketFence(state) => self.fence_failure = state.err(),
             Fact::Host(_)
             | Fact::InterfaceProblems(_)
             | Fact::ProcessExited(_)
             | Fact::RoutesChanged
+            | Fact::Retransmissions(_)
             | Fact::OtherVrfs(_)
             | Fact::InterfacesChosen(_)
             | Fact::AddressCleanedUp(_)

@@ -192,6 +192,18 @@ impl Shutdown {
     }
 }
 
+/// Warns if the nodes that go on running lose their majority with this one.
+pub(crate) fn warn_if_quorum_ends(cx: &mut Context<'_>, settings: &Settings, peers: &Peers, quorum: &Quorum) {
+    let (leases, voters) = (quorum.leases(), quorum.leases().voters());
+    let staying = || peers.iter().map(|(_, peer)| peer).filter(|peer| peer.up && !peer.state.stopping);
+    let left = staying().filter(|peer| voters.contains(&peer.member)).count();
+    let is_needed =
+        leases.lease_end().is_some() && voters.contains(&quorum.me()) && !quorum.mode().is_quorum_alone();
+    if is_needed && left <= voters.len() / 2 && !settings.config.addresses.is_empty() {
+        cx.notice(Notice::StopEndsQuorum { left: left as u32, voters: voters.len() as u32 });
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

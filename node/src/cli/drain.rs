@@ -5,7 +5,9 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_core::cluster::{Maintenance, NodeStatus, Request, Status, Warning, rounded_up, summarise};
+use standin_core::cluster::{
+    Maintenance, NodeStatus, Problem, Request, Risk, Status, Warning, rounded_up, summarise,
+};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL, well_if};
@@ -74,6 +76,7 @@ pub(crate) fn drain(
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
     let persists = persist || seconds.is_none() && node.drain_persists;
     let exit_status = well_if(kept.is_empty() && unserved.is_empty() && progress <= Progress::Unproven);
+    let stop_warning = stop_warning(&now, node);
     if as_json {
         let mut object = json!({
             "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
@@ -81,6 +84,9 @@ pub(crate) fn drain(
         });
         if now.config_file.is_some() {
             object["unavailable"] = json!(Vec::from_iter(now.unavailable()));
+        }
+        if stop_warning.is_some() {
+            object["stop_ends_quorum"] = true.into();
         }
         if persists {
             object["persists"] = true.into();
@@ -96,7 +102,34 @@ pub(crate) fn drain(
     };
     table::say(format_args!("Node {name} is drained {until}."));
     print_holders(&now, &moved);
+    stop_warning.iter().for_each(table::item);
     Ok(exit_status)
+}
+
+/// A drained node still votes. Says so if the majority needs its vote, or that of the drained nodes together.
+fn stop_warning(status: &Status, node: &NodeStatus) -> Option<String> {
+    let voters = || status.nodes.iter().filter(|one| one.votes);
+    if !node.votes || status.majority != Some(true) || status.pair == Some(true) || voters().count() < 2 {
+        return None;
+    }
+    let stays = |one: &&NodeStatus| one.answers() && !one.problems.contains(&Problem::ShuttingDown);
+    let others = || voters().filter(|one| one.number != node.number).filter(stays);
+    let is_too_few = |count: usize| 2 * count <= voters().count();
+    let is_needed = |risk: &Risk| {
+        matches!(risk, Risk::NoSpareVote { .. })
+            || matches!(risk, Risk::QuorumDependsOn { node: it } if it.number == node.number)
+    };
+    let which = if is_too_few(others().count()) || status.typed_risks().iter().any(is_needed) {
+        format!("node {}", node.name())
+    } else if is_too_few(others().filter(|one| one.drained().is_none()).count()) {
+        "all drained nodes".into()
+    } else {
+        return None;
+    };
+    Some(format!(
+        "Warning: if you stop {which} now, the majority is lost, and no address is served. See \"Switch two of three hosts off\" in \
+         docs/guides/maintenance.md."
+    ))
 }
 
 /// Whether only this node of a `standin.toml` cluster can serve some address, although another server is healthy.
@@ -195,10 +228,13 @@ pub(crate) fn undrain(client: &mut Client, named: Option<&str>, as_json: bool) -
         table::say(format_args!("Node {name} is not drained. It is a witness, and serves no address."));
     } else {
         let served = summarise(serves.iter().copied()).unwrap_or_else(|| "no address at present".into());
-        table::say(format_args!("Node {name} is eligible again; it serves {served}."));
-        if !problems.is_empty() {
-            table::say(format_args!("It is still ineligible: {}.", problems.join("; ")));
-        }
+        table::say(match problems.is_empty() {
+            true => format!("Node {name} is eligible again; it serves {served}."),
+            false => format!(
+                "Node {name} is no longer drained, but it is still ineligible: {}.",
+                problems.join("; ")
+            ),
+        });
         nodes::print_risks(&now);
     }
     Ok(well_if(problems.is_empty()))

@@ -51,6 +51,21 @@ fn is_stopping(service: &ServiceStatus) -> bool {
     service.state == ServiceState::Stopping && service.problem.is_none()
 }
 
+/// The unit that an address waits for before it leaves its holder.
+pub(super) fn awaited_stop(one: &AddressStatus) -> Option<&ServiceStatus> {
+    let is_awaited = |it: &&ServiceStatus| Some(it.node) == one.node && it.state == ServiceState::Stopping;
+    one.services
+        .iter()
+        .find(is_awaited)
+        .filter(|_| one.service_outage.as_ref().is_some_and(|outage| !outage.failed))
+}
+
+/// Whether a unit or holder's check is up on a node.
+pub(super) fn is_up(status: &Status, node: u32, name: &str) -> bool {
+    let mut all = status.addresses.iter().flat_map(|one| &one.services);
+    all.any(|it| it.node == node && it.name == name && it.state == ServiceState::Up)
+}
+
 /// If the release of one of these addresses waits for a unit, waits until they have moved.
 pub(super) fn outwait(client: &mut Client, now: Status, addresses: &[IpAddr]) -> Outcome<Status> {
     let waits = |now: &Status| {
@@ -251,6 +266,15 @@ pub(super) fn notes(status: &Status) -> BTreeSet<String> {
         }
     }
     for one in &status.addresses {
+        if let Some((unit, outage)) = awaited_stop(one).zip(one.service_outage.as_ref()) {
+            notes.insert(format!(
+                "Note: unit {} is still stopping on node {}, and its address waits for that, so far for {} s. Clients may get no \
+                 service meanwhile: a shorter `stop-timeout` limits that time.",
+                unit.name,
+                nodes::name(status, unit.node),
+                outage.seconds
+            ));
+        }
         for check in &one.guessed_checks {
             let is_service = one.failing_checks.iter().any(|it| it.check == *check);
             let guess =

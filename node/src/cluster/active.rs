@@ -159,6 +159,7 @@ impl Active {
         let (last_reload, (file, key, metrics)) = (LastReload::none(path, &loaded.file), Default::default());
         let (net, interfaces) = (kernel.net.clone(), kernel.watch_uplinks());
         let edits = Edits::start(kernel.facts.clone());
+        super::silent_faults::watch(&kernel.facts, super::effective_port(loaded.file.port));
         let mut active = Self {
             file,
             sources: Arc::clone(&loaded.sources),

@@ -44,6 +44,7 @@ pub(crate) mod recorder;
 mod restart;
 mod served_until;
 mod shared_checks;
+mod silent_faults;
 pub mod start;
 mod started_mark;
 mod status_access;

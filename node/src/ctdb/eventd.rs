@@ -196,7 +196,7 @@ impl Component {
             EventEnd::TimedOut => Errno::ETIMEDOUT as i32,
             EventEnd::Cancelled => Errno::ECANCELED as i32,
             EventEnd::NoScripts(FileError::Missing) => Errno::ENOENT as i32,
-            EventEnd::NoScripts(FileError::Denied) => Errno::EACCES as i32,
+            EventEnd::NoScripts(FileError::Denied | FileError::ReadOnly) => Errno::EACCES as i32,
             EventEnd::NoScripts(FileError::Full | FileError::Other) => Errno::EIO as i32,
         }
     }

@@ -42,6 +42,7 @@ mod reload;
 mod resets;
 mod router_check;
 mod samba;
+mod silent_faults;
 mod stalls;
 mod standby_roles;
 mod surface;

@@ -31,7 +31,7 @@ use std::path::Path;
 
 use standin_testbed::{CommandOutput, Error, Testbed, test_has};
 
-use crate::common::bed::wait;
+use crate::common::bed::{has_words, wait};
 use crate::{LIMIT, STANDIN, hosts, shell};
 
 const FILE: &str = "/etc/standin/standin.toml";
@@ -90,8 +90,7 @@ esac
     ("journalctl", "cat /var/log/ctdb/standind.log\n"),
     (
         "ssh",
-        r#"if [ "$1" = office ]; then shift; exec "$@"; fi
-host=${1##*@}; case $1 in root@*) shift ;; *) [ "$2" = sudo ] && shift 2 ;; esac
+        r#"host=${1##*@}; case $1 in root@*) shift ;; *) [ "$2" = sudo ] && shift 2 ;; esac
 [ "$*" = "cat /etc/standin/key" ] && cat "/run/shared/$host/key""#,
     ),
     (
@@ -161,8 +160,43 @@ fn the_firewall_rule_admits_heartbeats_and_commands() {
 fn maintenance_and_health_checks() {
     let Some(mut reader) = Reader::with_cluster("guide-checks", 3) else { return };
     reader.follow_text(&section(WITHOUT_SSH, "Change the configuration"));
-    reader.follow_text(&before("guides/maintenance.md", "Add, remove or replace nodes"));
+    reader.follow_text(&before("guides/maintenance.md", "Switch two of three hosts off"));
     reader.follow("guides/health-checks.md");
+}
+
+#[test]
+fn two_of_three_hosts_are_switched_off() {
+    let Some(mut reader) = Reader::with_cluster("guide-off", 3) else { return };
+    assert!(!reader.on(0, "standin drain 10.0.0.3").contains("Warning"));
+    assert!(has_words(
+        &reader.on(0, "standin drain 10.0.0.2"),
+        "if you stop all drained nodes now, the majority is lost"
+    ));
+    reader.on(0, "standin undrain 10.0.0.2; standin undrain 10.0.0.3");
+
+    let procedure = section("guides/maintenance.md", "Switch two of three hosts off");
+    let (shorten, restore) = procedure.split_once("When they are back").unwrap();
+    reader.follow_text(shorten);
+    // Nothing of the other hosts arrives, for longer than any lease.
+    let isolate = |plugged| {
+        [1, 2].map(|host| reader.bed.cable(host, standin_testbed::Network::Private, plugged).unwrap())
+    };
+    isolate(false);
+    reader.on(
+        0,
+        "for second in 1 2 3; do sleep 1; standin status; ip address show eth0 | grep -F 10.0.0.10/; done",
+    );
+    isolate(true);
+    reader.follow_text(restore);
+    reader.wait_until_healthy();
+
+    reader.on(2, "systemctl stop standin");
+    let output = reader.on(0, "standin drain 10.0.0.2");
+    assert!(has_words(&output, "(10.0.0.2) now, the majority is lost"), "{output}");
+    reader.on(1, "systemctl stop standin");
+    let has_warned =
+        |host| reader.on(host, "journalctl").contains("WARN stop-ends-quorum this stop leaves 1 of 3");
+    assert_eq!([1, 2].map(has_warned), [true, false]);
 }
 
 #[test]
@@ -320,8 +354,8 @@ impl Reader {
 
     fn run_on_terminal(&self, block: &str, expected: &str) {
         let (place, command) = block.split_once('\n').unwrap();
-        let on_terminal =
-            format!("NO_COLOR=1 script -qec 'stty cols 80; {}' /dev/null </dev/null", command.trim());
+        let command = command.trim().replace('\'', r"'\''");
+        let on_terminal = format!("NO_COLOR=1 script -qec 'stty cols 80; {command}' /dev/null </dev/null");
         self.run_with(&format!("{place}\n{on_terminal}"), Some(expected), without_what_varies);
     }
 

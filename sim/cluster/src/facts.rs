@@ -101,7 +101,8 @@ const RISKS: [Named<Risk>; 7] = [
     (|it| matches!(it, Risk::CannotRestart { .. }), "cannot-restart"),
 ];
 
-const WARNINGS: [Named<Warning>; 35] = [
+const WARNINGS: [Named<Warning>; 36] = [
+    (|it| matches!(it, Warning::UnitStopping { .. }), "unit-stopping"),
     (|it| matches!(it, Warning::AwaitsContact), "awaits-contact"),
     (|it| matches!(it, Warning::Unavailable { .. }), "unavailable"),
     (|it| matches!(it, Warning::PermitRefused { .. }), "permit-refused"),

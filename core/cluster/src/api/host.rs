@@ -399,6 +399,10 @@ pub enum Fact {
     CannotRestart(Option<String>),
     /// The host has run the [`Job::SetCleanup`] of this address's `on-state`.
     StateCleanedUp(IpAddr),
+    /// The addresses of other nodes that have acknowledged no TCP data for seconds, each with the number of attempts so far.
+    Retransmissions(BTreeMap<IpAddr, u8>),
+    /// The state directory and its error, if it cannot be written.
+    CannotStore(Option<String>),
 }
 
 /// What the operator asks for.

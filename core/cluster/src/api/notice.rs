@@ -337,6 +337,9 @@ notices! {
     "stalled" Warn Stalled { length: Duration, tolerated: Duration } [length, tolerated] =>
         "this daemon has {}. That has ended its lease, and not the network: look for a paused or overloaded machine",
         super::timing_status::describe_stall(*length, *tolerated);
+    /// The other running nodes are too few for a majority. Start one more, or see "Switch two of three hosts off" in the maintenance guide.
+    "stop-ends-quorum" Warn StopEndsQuorum { left: u32, voters: u32 } [left, voters] =>
+        "this stop leaves {left} of {voters} voting nodes, which is no majority: no address will be served until another node starts";
 }
 
 words! {

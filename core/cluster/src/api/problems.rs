@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::kinds::problems;
+use standin_base::time::Duration;
 
 use super::status::{NodeName, rounded_up, summarise};
 
@@ -408,5 +409,32 @@ problems! {
         /// `standin apply` has begun on this host, and has ended before its last step. The driver adds this to a status.
         "apply_unfinished" ApplyUnfinished => "`standin apply` has not finished on this host, so the hosts may have different \
             files or an old key: run the same command here again";
+        /// TCP connections to a node are open and heartbeats pass, but the data is not acknowledged.
+        "tcp_stalled" TcpStalled {
+            /// The senders.
+            from: Vec<NodeName>,
+            /// The node that gets nothing.
+            to: NodeName,
+        } => "nothing gets through by TCP from {} to node {to}, so commands and client resets fail: check the MTU of the \
+            interfaces, switch ports and tunnels between them, and their firewalls", name_nodes(from);
+        /// The stop of a unit has outlasted `stop-timeout`, and still goes on.
+        "unit_stopping" UnitStopping {
+            /// Its node.
+            node: NodeName,
+            /// The unit.
+            unit: String,
+            /// Its `stop-timeout`.
+            timeout_ms: u32,
+        } => "unit {unit} is still stopping on node {node}, which can serve its addresses again afterwards{}",
+            describe_stop_timeout(*timeout_ms);
+    }
+}
+
+fn describe_stop_timeout(millis: u32) -> String {
+    match Duration::from_millis(millis.into()) {
+        Duration::ZERO => String::new(),
+        time => format!(
+            "; each planned move waits {time} for it, which can be downtime for clients: shorten `stop-timeout`"
+        ),
     }
 }

@@ -57,8 +57,12 @@ problems! {
             failovers: u32,
             /// The reason for the last of them.
             why: String,
-        } => "flapping: {failovers} failovers of {} in {RECENT_MINUTES} min (last: {why}); `standin why` lists \
-            the causes", summarise(addresses.iter().copied()).unwrap_or_default();
+        } => "flapping: {failovers} failovers of {} in {RECENT_MINUTES} min (last: {why}){}; `standin why` lists \
+            the causes", summarise(addresses.iter().copied().take(1)).unwrap_or_default(), match addresses.len() {
+                0 | 1 => String::new(),
+                2 => format!(", and {} is flapping too", addresses[1]),
+                count => format!(", and {} other addresses are flapping too", count - 1),
+            };
         /// This node is so far from another that elections are slow.
         "slow_link" SlowLink {
             /// The round trip.
@@ -94,6 +98,13 @@ problems! {
             unit: String,
         } => "unit {unit} has no processes left on node {node}, although systemd calls it active: restart it there, and \
             see `standin check`";
+        /// A node's state directory cannot be written.
+        "cannot_store" CannotStore {
+            /// That node.
+            node: NodeName,
+            /// The directory and its error.
+            why: String,
+        } => "node {node} cannot write {why}, so a restart there forgets drains and changes of `nodes`: repair that disk";
     }
 }
 
@@ -129,6 +140,10 @@ impl Status {
         }
         risks.extend(self.flapping());
         risks.extend(self.restart_risks());
+        let cannot_store = |node: &NodeStatus| {
+            Some(Risk::CannotStore { node: node.name(), why: node.cannot_store.clone()? })
+        };
+        risks.extend(self.nodes.iter().filter_map(cannot_store));
         risks.extend(self.nodes.iter().flat_map(|node| self.service_risks(node)));
         risks
     }

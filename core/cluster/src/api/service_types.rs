@@ -143,6 +143,18 @@ pub struct ServiceStatus {
     pub problem: Option<String>,
 }
 
+impl ServiceStatus {
+    /// The `problem` of a unit whose stop has outlasted `stop-timeout`. Other releases send and compare this text.
+    pub(crate) const STOP_OVERDUE: &'static str = "it has not stopped within `stop-timeout`";
+
+    /// Whether its problem is no failure, but a stop that still goes on.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn is_slow_to_stop(&self) -> bool {
+        self.problem.as_deref() == Some(Self::STOP_OVERDUE)
+    }
+}
+
 /// Why an address is not available although a node serves it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -140,6 +140,9 @@ pub struct NodeStatus {
     /// Why its daemon would not return to the cluster after a restart or a reboot.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub cannot_restart: Option<String>,
+    /// Its state directory and the error, if that cannot be written.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub cannot_store: Option<String>,
     /// What it reports of its units and checks, apart from their states.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub remarks: Vec<Remark>,
@@ -172,6 +175,7 @@ impl NodeStatus {
             drain_persists: false,
             shut_down_unix_micros: None,
             cannot_restart: None,
+            cannot_store: None,
             remarks: Vec::new(),
             version: None,
         }

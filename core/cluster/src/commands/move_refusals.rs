@@ -8,6 +8,7 @@ use standin_base::time::Instant;
 use standin_leases::addresses::reason::Obstacle;
 use standin_leases::ranks::Rank;
 
+use crate::api::service_types::ServiceStatus;
 use crate::reachability::withholding::unreachable;
 use crate::report::Overview;
 
@@ -66,7 +67,18 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
         Some(format!("{interface} {problem}"))
     };
     if let Some(failure) = overview.failed_service(&view, address) {
-        return Some(format!("{failure}; repair that, then run `standin reload` there"));
+        let mut failed = overview
+            .addresses
+            .services()
+            .of_address(address, &details.services)
+            .filter(|it| it.problem.is_some());
+        let is_stopping = failed.all(ServiceStatus::is_slow_to_stop);
+        let remedy = if is_stopping {
+            "try again when it has stopped"
+        } else {
+            "repair that, then run `standin reload` there"
+        };
+        return Some(format!("{failure}; {remedy}"));
     }
     let otherwise = match () {
         () if details.unplaced.contains(&address) => "it has no interface for it",

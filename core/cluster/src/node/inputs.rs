@@ -206,10 +206,16 @@ impl Node {
             Input::Fact(Fact::ProvisionalClaimed) => self.addresses.partner_answered(cx),
             Input::Fact(Fact::AddressCleanedUp(address)) => self.hooks.cleaned_up(address),
             Input::Fact(Fact::StateCleanedUp(address)) => self.hooks.state_cleaned_up(address),
-            Input::Fact(fact @ (Fact::GuardMissing(_) | Fact::CannotRestart(_) | Fact::OtherVrfs(_))) => {
+            Input::Fact(
+                fact @ (Fact::GuardMissing(_)
+                | Fact::CannotRestart(_)
+                | Fact::CannotStore(_)
+                | Fact::OtherVrfs(_)),
+            ) => {
                 self.note_fact(cx, fact);
             }
             Input::Fact(Fact::InterfacesChosen(all)) => self.interfaces_chosen(cx, all),
+            Input::Fact(Fact::Retransmissions(all)) => self.transport.retransmissions_reported(all),
             Input::Fact(Fact::RoutesChanged) => self.addresses.mark_routes(),
             Input::Fact(fact @ (Fact::Host(_) | Fact::InterfaceProblems(_) | Fact::LogLinesDropped(_))) => {
                 self.note_fact(cx, fact);

@@ -139,6 +139,7 @@ impl Node {
             self.quorum.put_field(&mut bytes);
             self.addresses.sockets().put_field(&self.quorum.leases().lists().holds, &mut bytes);
             self.addresses.releases().put_field(&mut bytes);
+            self.transport.stalled_streams().put_field(&mut bytes);
             self.beacons.put_fields(now, start, &mut bytes);
             datagram::finish_from(&mut bytes, start);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {

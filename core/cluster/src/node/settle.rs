@@ -15,7 +15,7 @@ use crate::changes::Changed;
 use crate::context::Context;
 use crate::hooks::NodeEvent;
 use crate::placement::offers::OfferInputs;
-use crate::shutdown::Shutdown;
+use crate::shutdown::{Shutdown, warn_if_quorum_ends};
 
 /// What is not urgent is checked at most this often. Heartbeats cause an input at least every 100 ms.
 const HOUSEKEEPING_EVERY: Duration = Duration::from_millis(50);
@@ -355,6 +355,7 @@ impl Node {
         if self.shutdown.has_begun() {
             return self.release_all(cx);
         }
+        warn_if_quorum_ends(cx, &self.settings, &self.peers, &self.quorum);
         self.changes.record(self.shutdown.begin_handover(cx, &self.quorum));
     }
 

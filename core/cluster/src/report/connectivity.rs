@@ -47,7 +47,18 @@ impl Overview<'_> {
             .retain(|one| !matches!(one, Warning::UdpBlocked { from, to, .. } if is_cut(&unheard, from, to)));
         status.warnings.extend(cuts(status, &unheard, port));
         status.warnings.extend(blocked_streams(views, &unheard, port));
+        status.warnings.extend(self.stalled_streams(views, &unheard, transport));
         status.warnings.extend(self.running_but_silent(now, status, transport));
+    }
+
+    /// One warning for each node that gets nothing of others by TCP, although connections are open and heartbeats pass.
+    fn stalled_streams(&self, views: &[View<'_>], unheard: &Unheard, transport: &Transport) -> Vec<Warning> {
+        let of_peers = self.peers.iter().map(|(_, peer)| (peer.member, peer.stalled_to.as_slice()));
+        let reported = of_peers.chain([(self.quorum.me(), transport.stalled_streams().all())]);
+        let stalled: Unheard =
+            reported.flat_map(|(from, all)| all.iter().map(move |to| (from.0, to.0))).collect();
+        let is_stalled = |from: &NodeName, to: &NodeName| stalled.contains(&(from.number, to.number));
+        by_receiver(views, unheard, is_stalled).map(|(from, to)| Warning::TcpStalled { from, to }).collect()
     }
 
     /// Among the nodes that are up. Heartbeats report only on voters.
@@ -119,12 +130,19 @@ fn cuts(status: &Status, unheard: &Unheard, port: u16) -> Vec<Warning> {
 fn blocked_streams(views: &[View<'_>], unheard: &Unheard, port: u16) -> Vec<Warning> {
     let reported = views.iter().filter_map(View::details).flat_map(|details| &details.blocked_streams);
     let blocked: BTreeSet<_> = reported.map(|stream| (stream.from, stream.to)).collect();
+    let is_blocked = |from: &NodeName, to: &NodeName| blocked.contains(&(from.address, to.address));
+    by_receiver(views, unheard, is_blocked).map(|(from, to)| Warning::TcpBlocked { from, to, port }).collect()
+}
+
+/// Each node with the others whose stream to it `fails`, if there are any and heartbeats pass.
+fn by_receiver(
+    views: &[View<'_>],
+    unheard: &Unheard,
+    fails: impl Fn(&NodeName, &NodeName) -> bool,
+) -> impl Iterator<Item = (Vec<NodeName>, NodeName)> {
     let names = || views.iter().map(|view| view.name);
-    let warning = |to: NodeName| {
-        let is_blocked =
-            |from: &NodeName| blocked.contains(&(from.address, to.address)) && !is_cut(unheard, from, &to);
-        let from: Vec<_> = names().filter(is_blocked).collect();
-        (!from.is_empty()).then_some(Warning::TcpBlocked { from, to, port })
+    let senders = move |to: NodeName| {
+        (Vec::from_iter(names().filter(|from| fails(from, &to) && !is_cut(unheard, from, &to))), to)
     };
-    names().filter_map(warning).collect()
+    names().map(senders).filter(|(from, _)| !from.is_empty())
 }

@@ -57,6 +57,7 @@ impl Overview<'_> {
             failed_hook: self.host.failed_hook.clone(),
             lacks_guard: self.host.lacks_guard,
             cannot_restart: self.host.cannot_restart.clone(),
+            cannot_store: self.host.cannot_store.clone(),
             withdrawn: self.quorum.lately_withdrawn().iter().copied().collect(),
             blocked_streams: transport.blocked_streams().into(),
             shared_checks: self.health.roles().shared().cloned().collect(),

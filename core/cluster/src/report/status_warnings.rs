@@ -45,6 +45,10 @@ impl Overview<'_> {
                 let (name, problem) = (one.name.clone(), one.problem.clone()?);
                 Some(match one.is_check {
                     true => Warning::CheckDown { check: name, node, failure: Some(problem) },
+                    false if one.is_slow_to_stop() => {
+                        let timeout = self.addresses.services().unit_stop_timeout(&name);
+                        Warning::UnitStopping { node, unit: name, timeout_ms: (timeout.0 / 1_000) as u32 }
+                    }
                     false => Warning::UnitFailed { node, unit: name, problem },
                 })
             }));

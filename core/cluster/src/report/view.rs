@@ -116,6 +116,7 @@ impl<'a> View<'a> {
             fence_fallback: self.details().and_then(|details| details.fence_fallback.clone()),
             drain_persists: self.state.drain_persists,
             cannot_restart: self.details().and_then(|details| details.cannot_restart.clone()),
+            cannot_store: self.details().and_then(|details| details.cannot_store.clone()),
             remarks: self.details().map(|details| details.remarks.clone()).unwrap_or_default(),
             version: self.details().map(|details| match details.version.as_str() {
                 "" => NodeStatus::EARLIER_VERSION.into(),

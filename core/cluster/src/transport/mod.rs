@@ -15,9 +15,11 @@ pub(crate) mod peers;
 pub(crate) mod releases;
 pub(crate) mod replies;
 mod round_trip;
+pub(crate) mod stalled_streams;
 pub(crate) mod streams;
 pub(crate) mod wire;
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -29,6 +31,7 @@ use self::blocked_streams::BlockedStreams;
 use self::listeners::Listeners;
 use self::paths::Paths;
 use self::peers::Peers;
+use self::stalled_streams::StalledStreams;
 use self::streams::{Event, Release, Streams};
 use self::wire::{BlockedStream, Message};
 use crate::changes::Changed;
@@ -46,6 +49,8 @@ pub(crate) struct Transport {
     streams: Streams,
     #[cfg_attr(feature = "serde", serde(default))]
     blocked: BlockedStreams,
+    #[cfg_attr(feature = "serde", serde(default))]
+    stalled: StalledStreams,
     /// What the adapters of other nodes have sent with this input.
     tunneled: Vec<(IpAddr, Vec<u8>)>,
 }
@@ -58,6 +63,7 @@ impl Transport {
             listeners,
             streams: Streams::new(port, incarnation),
             blocked: BlockedStreams::default(),
+            stalled: StalledStreams::default(),
             tunneled: Vec::new(),
         }
     }
@@ -190,7 +196,16 @@ impl Transport {
         settings: &Settings,
         peers: &Peers,
     ) -> Changed {
-        self.blocked.poll(cx, settings.endpoint.ip(), peers, &mut self.streams)
+        let stalled = self.stalled.poll(cx.now, peers, &self.streams);
+        stalled.and(self.blocked.poll(cx, settings.endpoint.ip(), peers, &mut self.streams))
+    }
+
+    pub(crate) fn retransmissions_reported(&mut self, all: BTreeMap<IpAddr, u8>) {
+        self.stalled.reported(all);
+    }
+
+    pub(crate) const fn stalled_streams(&self) -> &StalledStreams {
+        &self.stalled
     }
 
     pub(crate) fn blocked_streams(&self) -> &[BlockedStream] {

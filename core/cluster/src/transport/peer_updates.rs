@@ -51,7 +51,9 @@ impl Peers {
     ) -> Option<(&Peer, Update, Changed)> {
         let peer = self.get_mut(at)?;
         let update = peer.heartbeat(now, number, report, fields)?;
-        let is_news = update.returned
+        let stalled_to = super::stalled_streams::named_in(Trailer::tagged(fields));
+        let is_news = (core::mem::replace(&mut peer.stalled_to, stalled_to) != peer.stalled_to)
+            || update.returned
             || update.lease_changed
             || update.state_before != peer.state
             || update.lists_before.is_some();

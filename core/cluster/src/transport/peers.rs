@@ -112,6 +112,9 @@ pub(crate) struct Peer {
     /// The count in its newest heartbeat.
     #[cfg_attr(feature = "serde", serde(default))]
     releases: Option<Releases>,
+    /// The nodes to which nothing of it gets through by TCP.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) stalled_to: Vec<Member>,
 }
 
 /// The incarnations of a peer that decide whether its loss is reported; 0 for none.

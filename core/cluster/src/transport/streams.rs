@@ -343,6 +343,11 @@ impl Streams {
         releases.find(|release| *release != Release::Unknown).unwrap_or_default()
     }
 
+    /// The far ends of the links on which a peer is written to.
+    pub(super) fn ready_remotes(&self, peer: IpAddr) -> impl Iterator<Item = IpAddr> {
+        self.to(peer).iter().filter(|stream| stream.ready_link().is_some()).map(|stream| stream.remote)
+    }
+
     /// Whether a link to a peer is open, whatever its release.
     pub(crate) fn is_open(&self, peer: IpAddr) -> bool {
         self.to(peer).iter().any(|one| matches!(one.outgoing, Outgoing::Open { .. } | Outgoing::Ready { .. }))

@@ -104,6 +104,8 @@ pub(crate) struct Details {
     /// Its daemon's version. Releases up to 0.6.0 send none, and ignore the commands `Pin` and `Unpin`.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) version: String,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) cannot_store: Option<String>,
 }
 
 /// A stall that has ended the reporting node's lease, in microseconds. It `ended` by the clock in that node's heartbeats.
@@ -313,7 +315,7 @@ layouts! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
-        + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version }
+        + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store }
     Stall { ended, length, tolerated }
     Retry { name, is_check, due, keeps_turn }
     Remark { name, is_check, kind, detail }

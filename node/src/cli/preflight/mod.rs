@@ -8,6 +8,7 @@
 //! | a file in `standin.d` does not end in `.toml` | hidden files, and endings such as `~`, `.bak` and `.disabled` | `plan` |
 
 pub(super) mod health;
+mod ipv6;
 mod network_manager;
 mod other_holders;
 mod peers;
@@ -210,6 +211,7 @@ fn on_this_host(
         let served = look_for_programs(file, &host, of_programs);
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
+        ipv6::look_for_disabled(file, &host, &mut findings);
         findings.warnings.extend(file.network_warnings());
         findings.warnings.extend(network_manager::warnings(file));
         findings.warnings.extend(subnet_warnings(file, &host, running));

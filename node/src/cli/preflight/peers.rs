@@ -17,8 +17,8 @@ use crate::net::port_probe::{self, Reply};
 /// So many paths are probed at a time, with two sockets each.
 const AT_ONCE: usize = 128;
 /// The daemon's warnings about the network between nodes. They cover the way to this host too.
-const BLOCKED: [&str; 6] =
-    ["disconnected", "nothing_arrives", "path_down", "unheard", "udp_blocked", "tcp_blocked"];
+const BLOCKED: [&str; 7] =
+    ["disconnected", "nothing_arrives", "path_down", "unheard", "udp_blocked", "tcp_blocked", "tcp_stalled"];
 
 /// What was found about the other nodes, a line each.
 #[derive(Debug, Default)]

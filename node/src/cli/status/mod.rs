@@ -20,7 +20,7 @@ use standin_core::cluster::{
 
 use super::failure::{Outcome, well_if};
 use super::read_timeout::read_within;
-use super::{force_quorum, key, nodes, pause, table, terminal};
+use super::{force_quorum, key, nodes, pause, services, table, terminal};
 use crate::cluster::last_reload::{self, LastReload, pending_renumbering};
 use crate::cluster::sources;
 use crate::config::words::{counted, joined};
@@ -37,7 +37,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
     let moves = last_moves::find(status, socket);
     let mut advice = node_lists::advice(status);
     advice.extend(pending_renumbering(status).map(|change| format!("Note: {change}.")));
-    advice.extend(super::services::notes(status));
+    advice.extend(services::notes(status));
     advice.extend(failbacks::notes(status));
     if as_json {
         let mut object = json!({
@@ -155,6 +155,12 @@ fn troubles(status: &Status) -> Vec<String> {
                 "{file} has changed on this host and was not reloaded: the last reload was refused ({error}). \
                  Correct that before the next reload or restart, or undo the edit"
             )
+        } else if let Warning::UnitFailed { node, unit, problem } = warning
+            && services::is_up(status, node.number, unit)
+        {
+            format!(
+                "unit {unit} runs again on node {node} after a failure ({problem}); this clears once it has kept running"
+            )
         } else if matches!(warning, Warning::NodeListNotStored { node, .. } if node.number == status.this_node)
         {
             instance::in_message(warning.to_string())
@@ -214,11 +220,21 @@ fn without_service(status: &Status) -> impl Iterator<Item = IpAddr> {
         .map(|one| one.address)
 }
 
+/// What the services of a healthy cluster's unavailable addresses are doing.
+fn activity(status: &Status) -> &'static str {
+    let mut unavailable = status.addresses.iter().filter(|one| !one.is_available());
+    if unavailable.all(|one| services::awaited_stop(one).is_some()) { "stopping" } else { "starting" }
+}
+
 fn nagios_result(status: &Status) -> (u8, &'static str, String) {
     let (unserved, risks) = (joined(status.unserved(), ", "), status.risks());
     let without_service = joined(without_service(status), ", ");
     let (code, word, headline) = if unserved.is_empty() && risks.is_empty() && status.is_healthy() {
-        let starting = if status.unavailable().next().is_some() { "; a service is starting" } else { "" };
+        let starting = if status.unavailable().next().is_some() {
+            format!("; a service is {}", activity(status))
+        } else {
+            String::new()
+        };
         let all = counted(status.addresses.len(), "address is", "addresses are");
         (0, "OK", Some(format!("{all} served{starting}")))
     } else if unserved.is_empty() && !without_service.is_empty() {
@@ -276,6 +292,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     }
     if let Some(why) = &node.cannot_restart {
         object["cannot_restart"] = json!(why);
+    }
+    if let Some(why) = &node.cannot_store {
+        object["cannot_store"] = json!(why);
     }
     if !node.remarks.is_empty() {
         object["remarks"] = json!(node.remarks);
@@ -447,7 +466,7 @@ fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::v
             (!one.scores.is_empty()).then(|| format!("scores: {}", joined(scores, ", "))),
             (one.follows_role && one.node.is_some()).then(|| "follows a role".to_owned()),
             super::claims::note(status, one),
-            super::services::note(status, one),
+            services::note(status, one),
         ];
         [one.address.to_string(), holder, joined(notes.into_iter().flatten(), "; ")]
     };
@@ -474,7 +493,11 @@ fn majority(status: &Status) -> String {
 fn summary(status: &Status) -> String {
     let unavailable = status.unavailable().count();
     if status.is_healthy() && unavailable > 0 {
-        return format!("Addresses whose service is starting: {unavailable} of {}.", status.addresses.len());
+        return format!(
+            "Addresses whose service is {}: {unavailable} of {}.",
+            activity(status),
+            status.addresses.len()
+        );
     }
     if status.is_healthy() {
         let is_safe = status.risks().is_empty();

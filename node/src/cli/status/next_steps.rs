@@ -48,6 +48,14 @@ pub(in crate::cli) fn for_warning(status: &Status, warning: &Warning) -> Option<
             Some(for_interface(interface, status.node(node.number)))
         }
         Warning::CheckDown { .. } => Some(REPAIR_CHECK.into()),
+        Warning::Unavailable { addresses, .. }
+            if addresses
+                .iter()
+                .filter_map(|one| status.address(*one))
+                .all(|one| services::awaited_stop(one).is_some()) =>
+        {
+            None
+        }
         Warning::Unavailable { .. } => Some("repair the service there, or drain that node".into()),
         _ => None,
     }

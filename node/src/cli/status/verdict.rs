@@ -75,6 +75,8 @@ fn is_only_maintenance(status: &Status) -> bool {
 pub(in crate::cli) fn print(status: &Status) {
     let level = Level::of(status);
     let (label, colour) = level.label();
+    let label =
+        if level == Level::Starting && status::activity(status) == "stopping" { "STOPPING" } else { label };
     table::labelled(label, colour, sentence(status, level));
 }
 
@@ -87,9 +89,15 @@ fn sentence(status: &Status, level: Level) -> String {
     let down = summarise(status.unavailable());
     match (level, down) {
         (Level::Healthy, _) => {
-            format!("{served}, and {} up.", counted(status.nodes.len(), "node is", "nodes are"))
+            let up = counted(status.nodes.len(), "node is", "nodes are");
+            match status.protected {
+                Some(true) => format!("{served}, {up} up, and the pair is protected by beacons."),
+                Some(false) | None => format!("{served}, and {up} up."),
+            }
         }
-        (Level::Starting, down) => format!("the service of {} is starting.", down.unwrap_or_default()),
+        (Level::Starting, down) => {
+            format!("the service of {} is {}.", down.unwrap_or_default(), status::activity(status))
+        }
         (Level::Maintenance, _) => format!("{}; {served}.", maintenance(status)),
         (Level::Risk, _) => format!("{served}, but {}.", weakness(status)),
         (Level::Unknown, _) => "this node has no quorum, but others have one; ask them.".to_owned(),

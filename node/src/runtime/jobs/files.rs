@@ -1,5 +1,6 @@
 //! Files: read whole, and written so that a power loss leaves the old or the new one.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::{self, Read};
 use std::os::unix::process::CommandExt as _;
@@ -20,6 +21,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::sync::Mutex;
 
 use crate::os::blocking::on_file;
+use crate::os::mutex::lock;
 
 /// A configuration file larger than this is none.
 const SIZE_MAX: u64 = 16 * 1024 * 1024;
@@ -258,7 +260,7 @@ pub async fn replace<T>(
     // Closing a file can block, too.
     let finish = move |path: &Path| {
         drop((directory, file));
-        done.map_err(|error| {
+        done.inspect(|()| _ = lock(&FAILING).remove(path)).map_err(|error| {
             let _ = std::fs::remove_file(aside);
             told(path, &error)
         })
@@ -266,17 +268,37 @@ pub async fn replace<T>(
     on_file(path, finish).await.unwrap_or(Err(FileError::Other))
 }
 
-/// Logs and classifies an error. Blocks.
+/// The files whose last use has failed. A write may be repeated every second, and is logged once.
+static FAILING: std::sync::Mutex<BTreeMap<PathBuf, Failure>> = std::sync::Mutex::new(BTreeMap::new());
+
+struct Failure {
+    error: FileError,
+    /// Until [`take_failure_below`] has seen it.
+    is_new: bool,
+}
+
+/// Whether the use of a file in this directory has failed since the last call.
+pub(crate) fn take_failure_below(directory: &Path) -> bool {
+    let mut all = lock(&FAILING);
+    let below = all.iter_mut().filter(|(path, _)| path.starts_with(directory));
+    below.fold(false, |any, (_, failure)| any | std::mem::take(&mut failure.is_new))
+}
+
+/// Classifies an error, and logs it unless it is the same as that file's last. Blocks.
 #[expect(clippy::wildcard_enum_match_arm, reason = "errors of the system are many")]
 pub(crate) fn told(path: &Path, error: &io::Error) -> FileError {
     let told = match error.kind() {
         // Else what a link leads to is not mounted.
         io::ErrorKind::NotFound if !path.is_symlink() => FileError::Missing,
-        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => FileError::Denied,
+        io::ErrorKind::PermissionDenied => FileError::Denied,
+        io::ErrorKind::ReadOnlyFilesystem => FileError::ReadOnly,
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => FileError::Full,
         _ => FileError::Other,
     };
-    if told != FileError::Missing {
+    let failure = Failure { error: told, is_new: true };
+    if told != FileError::Missing
+        && lock(&FAILING).insert(path.into(), failure).is_none_or(|last| last.error != told)
+    {
         tracing::warn!(path = %path.display(), %error, "cannot read or write a file");
     }
     told

@@ -10,13 +10,13 @@ use std::rc::Rc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use nix::libc;
 use socket2::{SockRef, TcpKeepalive};
 use standin_core::machine::{Endpoint, Why};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixStream};
 
-use super::fd_limit::{self, Caller, LogLimiter};
+use super::fd_limit::{self, Caller};
+use super::retransmissions::{Dialled, warn_of_swallowed};
 use super::socket_file::SocketFile;
 use super::tls::{Handshake, Stream};
 use super::{Connected, Cut, Sockets, why};
@@ -32,6 +32,7 @@ pub struct Kernel;
 /// A connected socket.
 #[derive(Debug)]
 pub struct Plain {
+    _dialled: Option<Dialled>,
     socket: Socket,
     cut: ResetOnDrop,
     /// When it was last asked how its packets arrive.
@@ -84,8 +85,13 @@ impl Plain {
 }
 
 impl Socket {
-    fn into_stream(self) -> Stream {
-        Stream::Plain(Plain { socket: self, cut: ResetOnDrop::default(), asked: Instant::now() })
+    fn into_stream(self, dialled: Option<Dialled>) -> Stream {
+        Stream::Plain(Plain {
+            _dialled: dialled,
+            socket: self,
+            cut: ResetOnDrop::default(),
+            asked: Instant::now(),
+        })
     }
 }
 
@@ -97,47 +103,8 @@ impl Drop for Plain {
     }
 }
 
-thread_local! {
-    /// Connections on which large packets do not arrive.
-    static SWALLOWED: LogLimiter = const { LogLimiter::every(Duration::from_secs(600)) };
-}
-
 /// How often a stream that is written to is asked.
 const ASKED_EVERY: Duration = Duration::from_secs(1);
-/// Times that a packet is sent again until it counts as one that never arrives.
-const SENT_AGAIN: u8 = 4;
-
-/// Names the peer, now and then, if it gets small packets and no large ones.
-fn warn_of_swallowed(stream: &TcpStream) {
-    if swallows_large_packets(stream)
-        && let Ok(peer) = stream.peer_addr()
-        && SWALLOWED.with(LogLimiter::count).is_some()
-    {
-        tracing::warn!(
-            "{peer}: small packets arrive there, large ones do not; most likely the MTU of a switch or tunnel \
-             on the way is less than that of this host's interface"
-        );
-    }
-}
-
-/// Whether the peer acknowledges what comes behind a packet that it does not get, however often that is
-/// sent.
-fn swallows_large_packets(stream: &TcpStream) -> bool {
-    // SAFETY: plain numbers, for which zero is a value.
-    let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
-    let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
-    // SAFETY: the kernel writes at most `length` bytes, which `info` has.
-    let asked = unsafe {
-        libc::getsockopt(
-            stream.as_raw_fd(),
-            libc::IPPROTO_TCP,
-            libc::TCP_INFO,
-            (&raw mut info).cast(),
-            &raw mut length,
-        )
-    };
-    asked == 0 && info.tcpi_sacked > 0 && info.tcpi_retransmits >= SENT_AGAIN
-}
 
 /// A listening socket.
 #[derive(Debug)]
@@ -171,11 +138,11 @@ impl Sockets for Kernel {
         Ok(match listener {
             Listener::Tcp(listener) => {
                 let (stream, from) = listener.accept().await?;
-                (Socket::Tcp(stream).into_stream(), Endpoint::Tcp(from))
+                (Socket::Tcp(stream).into_stream(None), Endpoint::Tcp(from))
             }
             Listener::Unix(listener) => {
                 let stream = listener.accept().await?;
-                (Socket::Unix(stream).into_stream(), Endpoint::Unix("".into()))
+                (Socket::Unix(stream).into_stream(None), Endpoint::Unix("".into()))
             }
         })
     }
@@ -185,7 +152,9 @@ impl Sockets for Kernel {
         if let Some(from) = from {
             socket.bind(SocketAddr::new(from, 0))?;
         }
-        Ok(Socket::Tcp(socket.connect(to).await?).into_stream())
+        let stream = socket.connect(to).await?;
+        let dialled = Dialled::new(stream.as_raw_fd(), to);
+        Ok(Socket::Tcp(stream).into_stream(Some(dialled)))
     }
 
     async fn secure(stream: Stream, tls: &Handshake) -> io::Result<Stream> {
@@ -303,7 +272,7 @@ impl AsyncWrite for Plain {
             && asked.elapsed() >= ASKED_EVERY
         {
             *asked = Instant::now();
-            warn_of_swallowed(stream);
+            stream.peer_addr().into_iter().for_each(|peer| warn_of_swallowed(stream.as_raw_fd(), peer));
         }
         self.pinned().poll_write(cx, bytes)
     }

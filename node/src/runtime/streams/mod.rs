@@ -35,6 +35,8 @@ pub mod fd_limit;
 mod kernel;
 #[cfg(not(madsim))]
 pub mod noise;
+#[cfg(not(madsim))]
+pub(crate) mod retransmissions;
 #[cfg(madsim)]
 mod simulated;
 #[cfg(not(madsim))]

@@ -321,8 +321,16 @@ impl Services {
     pub(crate) fn describe_failure(&self, address: IpAddr, all: &[ServiceStatus]) -> Option<String> {
         self.of_address(address, all).find_map(|one| {
             let kind = if one.is_check { "check" } else { "unit" };
-            Some(format!("{kind} {} has failed: {}", one.name, one.problem.as_ref()?))
+            match one.is_slow_to_stop() {
+                true => Some(format!("unit {} is still stopping", one.name)),
+                false => Some(format!("{kind} {} has failed: {}", one.name, one.problem.as_ref()?)),
+            }
         })
+    }
+
+    /// For how long a release waits for a unit.
+    pub(crate) fn unit_stop_timeout(&self, unit: &str) -> Duration {
+        self.units.stop_timeout(unit)
     }
 
     /// The addresses that have units or holder's checks.
@@ -354,6 +362,9 @@ impl Services {
                 ServiceState::Up => return None,
                 _ if is_check && failed => format!("check {name} is down"),
                 _ if is_check => format!("check {name} has not passed yet"),
+                _ if status.is_some_and(ServiceStatus::is_slow_to_stop) => {
+                    format!("unit {name} is still stopping")
+                }
                 _ if failed => format!("unit {name} has failed"),
                 ServiceState::Stopping => format!("unit {name} is stopping"),
                 ServiceState::Starting | ServiceState::Failed => format!("unit {name} is starting"),

@@ -26,7 +26,6 @@ const STOP_QUERY_EVERY: Duration = Duration::from_millis(100);
 const RESTART_MAX: Duration = Duration::from_secs(10);
 /// How long a release waits for a systemd that does not answer, as while it is executed again.
 const SILENT_STOP_MAX: Duration = Duration::from_secs(2);
-const OVERDUE: &str = "it has not stopped within `stop-timeout`";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -292,7 +291,7 @@ impl Units {
                 unit.request_stop(cx);
             }
             if matches!(unit.phase, Phase::Stopping(limit) if cx.now >= limit) {
-                unit.stop_failed(cx, name, OVERDUE.into());
+                unit.stop_failed(cx, name, ServiceStatus::STOP_OVERDUE.into());
             }
             let is_down = matches!(unit.phase, Phase::Starting | Phase::Failed { .. });
             due = due.min(unit.backoff.poll(cx.now, is_down));
@@ -452,12 +451,16 @@ impl Units {
     /// An address is released although this unit has not stopped.
     pub(super) fn stop_timed_out(&mut self, cx: &mut Context<'_>, name: &str) {
         if let Some(unit) = self.all.get_mut(name) {
-            unit.stop_failed(cx, name, OVERDUE.into());
+            unit.stop_failed(cx, name, ServiceStatus::STOP_OVERDUE.into());
         }
     }
 
     pub(super) fn runs(&self, name: &str) -> bool {
         self.all.get(name).is_some_and(|unit| matches!(unit.phase, Phase::Running { .. }))
+    }
+
+    pub(super) fn stop_timeout(&self, name: &str) -> Duration {
+        self.all.get(name).map_or(Duration::ZERO, |unit| unit.stop_timeout)
     }
 
     pub(super) fn is_stopping(&self, name: &str) -> bool {
