@@ -1,13 +1,14 @@
 //! Starts, stops and queries systemd units with `systemctl`. Names follow `--`, and never become part of a shell command.
 
 mod findings;
+mod leftovers;
 mod properties;
 mod watch;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use standin_core::cluster::dead_service::{Answers, Service, Unit};
+use standin_core::cluster::dead_service::{Answers, Related, Service, Unit};
 use standin_core::cluster::{CommandEnd, Done};
 
 pub(crate) use self::findings::WatchedUnit;
@@ -111,6 +112,16 @@ async fn show(launcher: &Launcher, units: &[String]) -> Option<Vec<Unit>> {
 pub(super) fn guard(launcher: &Launcher, units: Vec<(String, standin_core::time::Duration)>) {
     let stops = units.into_iter().map(|(unit, limit)| stopping(STOP, &unit, Duration::from_micros(limit.0)));
     launcher.set_cleanup(CLEANUP, stops.collect());
+}
+
+/// What else starts or stops with a service, or the units about which systemd has yet to be asked.
+fn related<'a>(
+    service: &Service<'a>,
+    listed: &[String],
+    answers: &'a Answers,
+) -> Result<Related<'a>, Vec<String>> {
+    let is_alias_of = |name, id: &str| answers.get(name).is_some_and(|one| one.id() == id);
+    Related::of(service, answers, |id| listed.iter().any(|name| name == id || is_alias_of(name, id)))
 }
 
 /// The units and parts about which systemd has yet to be asked.

@@ -7,8 +7,9 @@
 //!
 //! A wrapper is a target, or a service that has no process of its own. A service with both `ExecStop` and a required part is
 //! none: it does its own work in the kernel, as `nfs-server` does. Parts that have finished or were skipped do not count. A stop
-//! waits for all parts that systemd stops with the unit.
+//! waits for all parts that systemd stops with the unit. `related.rs` finds further units, for reports only.
 
+mod related;
 mod unit;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
+pub use self::related::Related;
 pub use self::unit::Unit;
 use crate::api::service_types::{RemarkKind, UnitState};
 
@@ -45,6 +47,8 @@ pub enum BlindSpot<'a> {
     NoMainProcess(&'a str),
     /// Its work is in the kernel, or it wraps nothing.
     NoProcess(&'a str),
+    /// It has `RemainAfterExit`, and is either a script that is meant to end or a server.
+    MayRemain(&'a str),
 }
 
 fn required_parts(unit: &Unit) -> Vec<String> {
@@ -167,7 +171,14 @@ impl<'a> Service<'a> {
         } else if has_no_process(self.unit) && (!is_wrapper(self.unit) || with_processes().next().is_none()) {
             Some(BlindSpot::NoProcess(self.unit.id()))
         } else {
-            None
+            // A `oneshot` that wraps other units is judged by those.
+            let wraps = |one: &Unit| {
+                has_no_process(one)
+                    && !(wanted_parts(one).is_empty() && required_parts(one).is_empty())
+                    && is_wrapper(one)
+            };
+            let remaining = self.counting().find(|one| one.get("RemainAfterExit") == "yes" && !wraps(one));
+            remaining.map(|one| BlindSpot::MayRemain(one.id()))
         }
     }
 }

@@ -53,13 +53,40 @@ impl Unit {
 
     /// Whether its last start has ended in a failure, at once or within seconds.
     pub(super) fn has_failed_start(&self) -> bool {
-        let micros = |name| self.get(name).parse::<u64>().unwrap_or(0);
+        let micros = |name| self.micros(name);
         // Conditions are tested at the beginning of every start.
         let began = micros("ConditionTimestampMonotonic");
         let entered = micros("ActiveEnterTimestampMonotonic");
         let left = micros("ActiveExitTimestampMonotonic");
         let was_brief = left.checked_sub(entered).is_some_and(|lived| lived < START_PROVEN_AFTER.0);
         self.has_failed() && began > 0 && (began > entered || was_brief)
+    }
+
+    fn micros(&self, timestamp: &str) -> u64 {
+        self.get(timestamp).parse().unwrap_or(0)
+    }
+
+    /// Whether it is a server that has ended without a failure. A script that exits soon after its start is none, nor is a
+    /// service that waits for its trigger.
+    pub(super) fn has_quit(&self) -> bool {
+        let entered = self.micros("ActiveEnterTimestampMonotonic");
+        let lived = self.micros("ActiveExitTimestampMonotonic").saturating_sub(entered);
+        // This is the kernel's `CLD_KILLED`.
+        let was_killed = self.get("ExecMainCode") == "2";
+        matches!(self.state(), UnitState::Inactive(_))
+            && self.id().ends_with(".service")
+            && self.get("TriggeredBy").is_empty()
+            && (was_killed || lived >= START_PROVEN_AFTER.0)
+    }
+
+    /// Whether a start leaves something of it running. A target has nothing of its own.
+    pub(super) fn keeps_running(&self) -> bool {
+        let is_absent = matches!(self.state(), UnitState::Unavailable(_));
+        !(self.id().ends_with(".target") || self.runs_once() || self.is_done() || is_absent)
+    }
+
+    fn runs_once(&self) -> bool {
+        self.get("Type") == "oneshot" && self.get("RemainAfterExit") == "no"
     }
 
     pub(super) fn has_failed(&self) -> bool {
@@ -72,10 +99,9 @@ impl Unit {
 
     /// Whether it is inactive because it has done its work, or a condition has skipped it.
     pub(super) fn is_done(&self) -> bool {
-        let runs_once = self.get("Type") == "oneshot" && self.get("RemainAfterExit") == "no";
         let is_skipped = self.get("ConditionResult") == "no"
             && !matches!(self.get("ConditionTimestampMonotonic"), "" | "0");
-        self.get("ActiveState") == "inactive" && !self.has_job() && (runs_once || is_skipped)
+        self.get("ActiveState") == "inactive" && !self.has_job() && (self.runs_once() || is_skipped)
     }
 
     /// Its own state.

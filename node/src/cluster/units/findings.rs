@@ -7,11 +7,12 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde::Serialize;
-use standin_core::cluster::dead_service::{Answers, BlindSpot, Service, Unit};
+use standin_core::cluster::dead_service::{Answers, BlindSpot, Related, Service, Unit};
 use standin_core::cluster::{Config, UnitState};
 
+use super::leftovers::{Listed, socket_services};
 use super::properties::{self, SHOW};
-use super::{QUERY_TIMEOUT, SHOWN_AT_ONCE, is_socket, systemctl, unknown_parts};
+use super::{QUERY_TIMEOUT, SHOWN_AT_ONCE, related, systemctl, unknown_parts};
 use crate::cluster::ClusterFile;
 use crate::os::launcher::Launcher;
 
@@ -33,6 +34,9 @@ pub(crate) struct WatchedUnit {
     watched: Vec<String>,
     /// The units that stop with it, but whose failure moves nothing.
     ignored: Vec<String>,
+    /// The units that it starts, but that neither stop with it nor are watched.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    left_running: Vec<String>,
     /// Why its death may go unnoticed, unless a holder's check would show that.
     cannot_tell: Option<String>,
 }
@@ -42,6 +46,9 @@ impl fmt::Display for WatchedUnit {
         write!(f, "unit {}: watches {}", self.name, self.watched.join(", "))?;
         if !self.ignored.is_empty() {
             write!(f, "; stops but does not watch {}", self.ignored.join(", "))?;
+        }
+        if !self.left_running.is_empty() {
+            write!(f, "; starts but neither stops nor watches {}", self.left_running.join(", "))?;
         }
         match &self.cannot_tell {
             Some(why) => {
@@ -53,15 +60,26 @@ impl fmt::Display for WatchedUnit {
 }
 
 impl WatchedUnit {
-    fn new(name: &str, service: &Service<'_>, blind_spot: Option<&BlindSpot<'_>>) -> Self {
+    fn new<'a>(
+        name: &str,
+        service: &Service<'a>,
+        related: Option<&Related<'a>>,
+        listed: &Listed<'a>,
+        blind_spot: Option<&BlindSpot<'_>>,
+    ) -> Self {
         let id = |one: &&Unit| one.id().to_owned();
-        let triggered = service.unit.units("Triggers").filter(|_| is_socket(name));
+        let unwatched = related.map_or(&service.ignored, |it| &it.unwatched);
+        let ignored: BTreeSet<_> = unwatched.iter().map(id).chain(socket_services(service.unit)).collect();
+        let left_running = related.into_iter().flat_map(|it| listed.left_running(it));
         Self {
             name: name.into(),
             watched: [service.unit].iter().chain(&service.watched).map(id).collect(),
-            ignored: service.ignored.iter().map(id).chain(triggered).collect(),
+            ignored: ignored.into_iter().collect(),
+            left_running: left_running.map(|one| id(&one)).collect(),
             cannot_tell: blind_spot.map(|spot| match spot {
-                BlindSpot::StaysActive(unit) => format!("{unit} stays active without processes"),
+                BlindSpot::StaysActive(unit) | BlindSpot::MayRemain(unit) => {
+                    format!("{unit} stays active without processes")
+                }
                 BlindSpot::NoMainProcess(unit) => format!("{unit} has no main process"),
                 BlindSpot::NoProcess(unit) => format!("{unit} has no process of its own"),
             }),
@@ -87,6 +105,19 @@ fn show_with_parts(launcher: Option<&Launcher>, units: &[String]) -> Option<Answ
         let unknown = unknown_parts(units, &answers);
         if unknown.is_empty() {
             return Some(answers);
+        }
+        for batch in unknown.chunks(SHOWN_AT_ONCE) {
+            answers.extend(batch.iter().cloned().zip(show_blocking(launcher, batch)?));
+        }
+    }
+}
+
+/// Adds what systemd says of the units around these; none if it stops answering.
+fn show_related(launcher: Option<&Launcher>, units: &[String], answers: &mut Answers) -> Option<()> {
+    loop {
+        let unknown = Listed::new(units, answers).unknown();
+        if unknown.is_empty() {
+            return Some(());
         }
         for batch in unknown.chunks(SHOWN_AT_ONCE) {
             answers.extend(batch.iter().cloned().zip(show_blocking(launcher, batch)?));
@@ -127,7 +158,7 @@ impl ClusterFile {
         let units: Vec<_> = units.filter(|(name, _)| seen.insert(name)).collect();
         let Some((_, first)) = units.first() else { return found };
         let names: Vec<_> = units.iter().map(|(name, _)| name.clone()).collect();
-        let Some(answers) = show_with_parts(launcher, &names) else {
+        let Some(mut answers) = show_with_parts(launcher, &names) else {
             if Path::new("/run/systemd/system").exists() {
                 found
                     .warnings
@@ -140,7 +171,12 @@ impl ClusterFile {
             }
             return found;
         };
-        let unchecked = unchecked_units(&config);
+        if show_related(launcher, &names, &mut answers).is_none() {
+            found
+                .warnings
+                .push(format!("{first}: `systemctl show` fails, so the units were checked only in part"));
+        }
+        let (unchecked, listed) = (unchecked_units(&config), Listed::new(&names, &answers));
         for (name, line) in units {
             let Ok(service) = Service::of(name, &answers) else { continue };
             if let UnitState::Unavailable(why) = service.unit.state()
@@ -163,7 +199,16 @@ impl ClusterFile {
                      `systemctl edit {unit}` and set `RemainAfterExit=no` under `[Service]`, or {ADD_A_CHECK})"
                 ));
             }
-            found.units.push(WatchedUnit::new(name, &service, blind_spot.as_ref()));
+            let related = related(&service, &names, &answers).ok();
+            let leftovers = related.iter().flat_map(|it| listed.warnings(&service, it));
+            found.warnings.extend(leftovers.map(|text| format!("{line}: {text}")));
+            found.units.push(WatchedUnit::new(
+                name,
+                &service,
+                related.as_ref(),
+                &listed,
+                blind_spot.as_ref(),
+            ));
         }
         found
     }

@@ -8,10 +8,29 @@ pub(super) const SHOW: [&str; 2] = [
     "show",
     "--property=Id,LoadState,ActiveState,SubState,Result,NRestarts,Job,UnitFileState,Wants,Requires,ConsistsOf,BoundBy,Triggers,\
      MainPID,ControlGroup,InvocationID,Type,RemainAfterExit,GuessMainPID,PIDFile,ExecStop,ConditionResult,\
-     ConditionTimestampMonotonic,ActiveEnterTimestampMonotonic,ActiveExitTimestampMonotonic",
+     ConditionTimestampMonotonic,ActiveEnterTimestampMonotonic,ActiveExitTimestampMonotonic,ExecMainCode,\
+     BindsTo,Upholds,Requisite,PartOf,StopPropagatedFrom,WantedBy,RequiredBy,UpheldBy,RequisiteOf,PropagatesStopTo,\
+     TriggeredBy,StopWhenUnneeded,Documentation",
 ];
 /// The properties that list units.
-const LISTS: [&str; 5] = ["Wants", "Requires", "ConsistsOf", "BoundBy", "Triggers"];
+const LISTS: [&str; 16] = [
+    "Wants",
+    "Requires",
+    "ConsistsOf",
+    "BoundBy",
+    "Triggers",
+    "BindsTo",
+    "Upholds",
+    "Requisite",
+    "PartOf",
+    "StopPropagatedFrom",
+    "WantedBy",
+    "RequiredBy",
+    "UpheldBy",
+    "RequisiteOf",
+    "PropagatesStopTo",
+    "TriggeredBy",
+];
 
 /// Splits the output for these units, if it is complete.
 pub(super) fn parse(names: &[String], output: &str) -> Option<Vec<Unit>> {

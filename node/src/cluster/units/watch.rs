@@ -5,7 +5,7 @@
 //! that has run a process, the main process lives, and the directories of unit files are the same.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -14,10 +14,10 @@ use std::time::{Duration, Instant, SystemTime};
 use nix::errno::Errno;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
-use standin_core::cluster::dead_service::{Answers, Service, Unit};
+use standin_core::cluster::dead_service::{Answers, Related, Service, Unit};
 use standin_core::cluster::{Done, UnitState};
 
-use super::{show, unknown_parts};
+use super::{related, show, unknown_parts};
 use crate::os::blocking::on_file;
 use crate::os::launcher::Launcher;
 
@@ -72,6 +72,11 @@ const fn is_active(state: &UnitState) -> bool {
     matches!(state, UnitState::Active(_) | UnitState::ActiveWith { .. })
 }
 
+/// Only an active service gets a remark. So a standby does not ask about related units.
+fn is_up(service: &Service<'_>) -> bool {
+    is_active(&service.state(|_| false))
+}
+
 impl Hints {
     /// Blocks.
     fn read_all(units: BTreeMap<String, Vec<Member>>) -> BTreeMap<String, Self> {
@@ -90,9 +95,10 @@ impl Hints {
     }
 
     /// Whether they change when this state ends. Only a service is sure to get a link when it starts.
-    fn cover(&self, state: &UnitState) -> bool {
-        let has_link = self.invocations.iter().any(Option::is_some);
-        let has_service = self.members.iter().any(|(name, _)| name.ends_with(".service"));
+    /// The state depends on the first `judged` members alone.
+    fn cover(&self, state: &UnitState, judged: usize) -> bool {
+        let has_link = self.invocations.iter().take(judged).any(Option::is_some);
+        let has_service = self.members.iter().take(judged).any(|(name, _)| name.ends_with(".service"));
         let is_down = matches!(
             state,
             UnitState::Inactive(_) | UnitState::Unavailable(_) | UnitState::StartFailed { is_down: true, .. }
@@ -129,15 +135,16 @@ impl UnitWatch {
         };
         self.answers.borrow_mut().retain(|name, it| is_valid(name, it));
         let outdated: Vec<_> =
-            units.into_iter().filter(|name| !self.answers.borrow().contains_key(name)).collect();
+            units.iter().filter(|name| !self.answers.borrow().contains_key(*name)).cloned().collect();
         // One call of `systemctl` suffices while the parts stay the same.
         let known_parts =
             outdated.iter().filter_map(|name| hints.get(name)).flat_map(|it| it.members.iter().skip(1));
         let first = outdated.iter().chain(known_parts.map(|(name, _)| name)).cloned().collect();
-        let shown = show_with_parts(&launcher, &outdated, first).await;
+        let shown = show_with_parts(&launcher, &outdated, &units, first).await;
         for name in outdated {
             if let Ok(service) = Service::of(&name, &shown) {
-                let answer = self.answer(&service, hints.remove(&name)).await;
+                let related = related(&service, &units, &shown).ok().filter(|_| is_up(&service));
+                let answer = self.answer(&service, related, hints.remove(&name)).await;
                 self.answers.borrow_mut().insert(name, answer);
             }
         }
@@ -146,7 +153,12 @@ impl UnitWatch {
     }
 
     /// `hints` are from just before systemd was asked.
-    async fn answer(&self, service: &Service<'_>, hints: Option<Hints>) -> Answer {
+    async fn answer(
+        &self,
+        service: &Service<'_>,
+        related: Option<Related<'_>>,
+        hints: Option<Hints>,
+    ) -> Answer {
         let (mut members, mut is_watched) = (Vec::new(), true);
         for one in service.members() {
             let mut pid = one.main_pid();
@@ -161,18 +173,33 @@ impl UnitWatch {
         }
         let has_run =
             |one: &Unit| self.runs.borrow().get(one.id()).is_some_and(|run| run == one.get("InvocationID"));
-        let state = service.state(has_run);
-        let hints = hints.filter(|it| is_watched && it.members == members && it.cover(&state));
+        let (mut state, judged) = (service.state(has_run), members.len());
+        if let Some(related) = related {
+            state = related.remarked(state);
+            members.extend(related.consulted.iter().map(|one| (one.id().to_owned(), one.main_pid())));
+        }
+        let hints = hints.filter(|it| is_watched && it.members == members && it.cover(&state, judged));
         Answer { state, members, hints, at: Instant::now() }
     }
 }
 
-/// Asks systemd about the units in `wanted`, and then about all further parts of `units`, for as long as it answers.
-async fn show_with_parts(launcher: &Launcher, units: &[String], mut wanted: Vec<String>) -> Answers {
+/// Asks systemd about the units in `wanted`, and then about all further parts of `units` and their related units, for as long
+/// as it answers.
+async fn show_with_parts(
+    launcher: &Launcher,
+    units: &[String],
+    listed: &[String],
+    mut wanted: Vec<String>,
+) -> Answers {
     let mut answers = Answers::new();
     while let Some(shown) = show(launcher, &wanted).await.filter(|shown| !shown.is_empty()) {
         answers.extend(wanted.into_iter().zip(shown));
         wanted = unknown_parts(units, &answers);
+        if wanted.is_empty() {
+            let active = units.iter().filter_map(|name| Service::of(name, &answers).ok()).filter(is_up);
+            let unknown = active.filter_map(|service| related(&service, listed, &answers).err()).flatten();
+            wanted.extend(unknown.collect::<BTreeSet<_>>());
+        }
     }
     answers
 }
