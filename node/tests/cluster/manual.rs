@@ -8,10 +8,11 @@
 //! | `toml` | `# In /etc/standin/standin.toml` | these options and sections replace those of the same name |
 //! | `conf` | `# NAME` | a file in the working directory; with an absolute path, on all hosts |
 //! | `sh` | `# On every host`, `# On any host`, `# On 10.0.0.1 and 10.0.0.2` | commands that must succeed there |
-//! | `text`, directly after `sh` | | lines that those commands must print; `…` is any text |
-//! | `terminal`, directly after `sh` | | the same on a terminal, whatever the numbers and the nodes' roles are |
+//! | `text`, directly after `sh` | | lines that those commands must show on a terminal of 80 columns; `…` is any text |
+//! | `terminal`, directly after `sh` | | the same, whatever the numbers and the nodes' roles are |
 //!
 //! Commands with expected output are repeated until they print it, and their exit status is ignored.
+//! `--nocapture` shows all that they have printed.
 
 mod apply;
 mod blackbox;
@@ -121,6 +122,9 @@ fn two_nodes() {
     let Some(mut reader) = Reader::new("guide-pair", 3) else { return };
     reader.follow_text(&before("guides/two-nodes.md", "Add a witness"));
     reader.assert_no_warnings();
+    // The line to which "Troubleshooting" refers.
+    let beacons = "Beacons on eth0: pass both ways with node 1.";
+    reader.run_on_terminal("# On 10.0.0.1\nstandin status --verbose", beacons, str::to_owned);
     reader.follow_text(&section("guides/two-nodes.md", "Add a witness"));
 }
 
@@ -153,6 +157,7 @@ fn the_firewall_rule_admits_heartbeats_and_commands() {
     reader.follow_text(&section(WITHOUT_SSH, "Set up a cluster"));
     // The status reports blocked UDP, and a command for another node needs TCP.
     reader.wait_until_healthy();
+    reader.assert_fences_packets();
     reader.on(0, "standin drain 10.0.0.3");
 }
 
@@ -216,6 +221,7 @@ fn names_ranges_and_fragments() {
 fn change_nodes() {
     let Some(mut reader) = Reader::with_cluster("guide-nodes", 4) else { return };
     reader.follow_text(&section(WITHOUT_SSH, "Add, remove or replace nodes"));
+    reader.assert_fences_packets();
 }
 
 #[test]
@@ -297,6 +303,7 @@ impl Reader {
         reader.follow_text(&section(WITHOUT_SSH, "Set up a cluster"));
         reader.configure(&first_file());
         reader.wait_until_healthy();
+        reader.assert_fences_packets();
         Some(reader)
     }
 
@@ -312,8 +319,8 @@ impl Reader {
                 "toml" => self.configure(text),
                 "conf" => self.create(text),
                 "sh" => match blocks.get(at + 1) {
-                    Some(("text", expected)) => self.run(text, Some(expected)),
-                    Some(("terminal", expected)) => self.run_on_terminal(text, expected),
+                    Some(("text", expected)) => self.run_on_terminal(text, expected, str::to_owned),
+                    Some(("terminal", expected)) => self.run_on_terminal(text, expected, without_what_varies),
                     _ => self.run(text, None),
                 },
                 _ => {}
@@ -352,13 +359,15 @@ impl Reader {
         fs::write(path, block).unwrap();
     }
 
-    fn run_on_terminal(&self, block: &str, expected: &str) {
-        let (place, command) = block.split_once('\n').unwrap();
-        let command = command.trim().replace('\'', r"'\''");
-        let on_terminal = format!("NO_COLOR=1 script -qec 'stty cols 80; {command}' /dev/null </dev/null");
-        self.run_with(&format!("{place}\n{on_terminal}"), Some(expected), without_what_varies);
+    fn run_on_terminal(&self, block: &str, expected: &str, normalised: fn(&str) -> String) {
+        let (place, commands) = block.split_once('\n').unwrap();
+        let commands = commands.trim().replace('\'', r"'\''");
+        let script = "NO_COLOR=1 PAGER=cat SHELL=/bin/sh script -qec";
+        let on_terminal = format!("{script} 'set -e; stty cols 80; {commands}' /dev/null </dev/null");
+        self.run_with(&format!("{place}\n{on_terminal}"), Some(expected), normalised);
     }
 
+    /// Runs a block with its output in a pipe.
     fn run(&self, block: &str, expected: Option<&str>) {
         self.run_with(block, expected, str::to_owned);
     }
@@ -393,13 +402,15 @@ impl Reader {
                 continue;
             };
             let matches = || {
-                let matches = prints(&normalised(&output.borrow().out), &normalised(expected));
+                let matches =
+                    prints(&normalised(&without_erased(&output.borrow().out)), &normalised(expected));
                 if !matches {
                     output.replace(self.execute(host, block));
                 }
                 matches
             };
             wait(LIMIT, matches, || format!("{}--- expected:\n{expected}", report()));
+            println!("{}", report());
         }
     }
 
@@ -437,6 +448,10 @@ impl Reader {
 
     fn wait_until_healthy(&self) {
         self.run("# On every host\nuntil standin status; do sleep 0.1; done", None);
+    }
+
+    fn assert_fences_packets(&self) {
+        self.run("# On any host\nstandin status --verbose", Some("Fence: packets."));
     }
 
     fn assert_no_warnings(&self) {
@@ -494,6 +509,11 @@ fn merged(file: &str, changes: &str) -> String {
     all.extend(changes);
     all.sort_by_key(|(name, _)| name.starts_with('['));
     all.into_iter().map(|(_, text)| text).collect()
+}
+
+/// What remains on a terminal: a progress indicator erases its line.
+fn without_erased(output: &str) -> String {
+    output.lines().map(|line| line.rsplit("\r\x1b[2K").next().unwrap().to_owned() + "\n").collect()
 }
 
 /// The words of each line, without numbers and the nodes' roles.
