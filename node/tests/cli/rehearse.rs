@@ -1,6 +1,7 @@
 //! What `standin rehearse` predicts for services that follow an address.
 
-use std::path::Path;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use standin_testbed::{Error, test_has};
@@ -29,9 +30,10 @@ fn rehearsals_are_right_about_units_and_checks_on_the_holder() {
         (units, "--stop-service app.service 0 --at-most 1s", "ok"),
         (hooks, "--stop-service app 0 --at-most 3s", "ok"),
         (&slow, "--stop-service app 0 --at-most 5s", "too slow"),
-        (&of_host, "--off 0 --at-most 5s", "stays down"),
+        (&of_host, "--off 0 --at-most 5s", "ok"),
+        (&of_host, "--off 0 --at-most 5s --dependent-check proxy", "stays down"),
         (&of_address, "--off 0 --at-most 5s", "stays down"),
-        (&of_host, "--off 0 --at-most 5s --independent-check proxy", "ok"),
+        (&of_address, "--off 0 --at-most 5s --independent-check proxy", "ok"),
         (&on_holder, "--off 0 --at-most 5s", "ok"),
     ] {
         let text = format!("{PAIR}{file}").replace("[[address]]\n", "[[address]]\nprefer = '192.0.2.1'\n");
@@ -43,13 +45,16 @@ fn rehearsals_are_right_about_units_and_checks_on_the_holder() {
         assert!(report.contains(&format!("Verdict: {verdict}.")), "{text}{output:?}");
         assert_eq!(output.status.code(), Some((verdict != "ok").into()), "{report}");
         assert_eq!(report.contains("answered by 192.0.2.2"), verdict != "stays down", "{report}");
+        let unserved =
+            "Even without a fault, the simulated cluster serves no address.\nLikely cause: check proxy";
+        assert_eq!(report.starts_with(unserved), verdict == "stays down", "{report}");
         assert!(report.contains("no difference: `new-cluster`, `status-group`."), "{report}");
     }
 }
 
-#[test]
-fn commands_say_how_to_add_a_missing_simulator() {
-    let directory = Folder::new("no-simulator");
+/// A directory with a file and a copy of `standin`, but no simulator.
+fn without_simulator(name: &str) -> (Folder, PathBuf) {
+    let directory = Folder::new(name);
     let standin = directory.file("standin");
     // A copy by another process: a file that we have open for writing could not be executed.
     assert!(Command::new("cp").arg(STANDIN).arg(&standin).status().unwrap().success());
@@ -57,6 +62,33 @@ fn commands_say_how_to_add_a_missing_simulator() {
         "standin.toml",
         &format!("{PAIR}[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n"),
     );
+    (directory, standin)
+}
+
+#[test]
+fn a_killed_simulator_is_reported() {
+    let (directory, standin) = without_simulator("killed-simulator");
+    // The shell takes its first argument for a script.
+    symlink("/bin/sh", directory.file("standin-sim")).unwrap();
+    directory.write("rehearse", "kill -KILL $$\n");
+    let mut command = Command::new(standin);
+    let output = command.args(["rehearse", "standin.toml"]).current_dir(directory.path()).output().unwrap();
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(message.contains("killed by signal 9") && message.contains("memory"), "{message}");
+}
+
+#[test]
+fn a_check_cannot_be_both_dependent_and_independent() {
+    let arguments = ["rehearse", "--dependent-check", "proxy", "--independent-check", "proxy"];
+    let output = Command::new(STANDIN).args(arguments).output().unwrap();
+    assert_eq!(output.status.code(), Some(64), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("both name proxy"), "{output:?}");
+}
+
+#[test]
+fn commands_say_how_to_add_a_missing_simulator() {
+    let (directory, standin) = without_simulator("no-simulator");
     for arguments in [["rehearse", "standin.toml"], ["replay", "incident.rec"]] {
         let mut command = Command::new(&standin);
         command.args(arguments).current_dir(directory.path()).env("PATH", directory.path());

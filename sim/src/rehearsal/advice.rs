@@ -7,6 +7,7 @@ use standin_core::time::Duration;
 
 use super::report::{Report, Row, in_cell};
 use super::troubles::{BOTH_PATHS, CABLE, DEAD_PORT, HANG, LOOSE_CABLE, NO_CONTACT, POWER, SERVICE, SPLIT};
+use super::unserved::{NO_FAULT, some_of};
 use super::{Cluster, Outage, Profile};
 pub use crate::compat::rehearsal::former::changes;
 
@@ -118,6 +119,12 @@ pub struct Gain {
 /// fault lasts that was not.
 #[must_use]
 pub fn gain(now: &Report, then: &Report, against: &[&str]) -> Option<Gain> {
+    if then.unserved.len() < now.unserved.len() {
+        let weight = ((true, Some(Outage::ForGood), 0), Reverse(then.worst()?.worst.out));
+        let served =
+            Vec::from_iter(now.unserved.keys().filter(|one| !then.unserved.contains_key(one)).copied());
+        return Some(Gain { weight, when: NO_FAULT, how: format!("a host serves {}", some_of(&served)) });
+    }
     let both = || {
         then.rows
             .iter()

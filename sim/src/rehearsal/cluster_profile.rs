@@ -1,9 +1,12 @@
 //! What a rehearsal needs to know of a cluster: all of it comes from the typed configuration.
 
-use standin_core::cluster::Fence;
+use std::net::IpAddr;
+
+use standin_core::cluster::{Config, Fence};
 use standin_core::leases::timing::Timing;
 use standin_core::time::Duration;
 use standin_sim_cluster::compat::leases_only;
+use standin_sim_cluster::options::{is_for_addresses, members_of_group, needs_units};
 use standin_sim_cluster::player::Player;
 use standin_sim_cluster::{ClusterKit, provider};
 
@@ -11,6 +14,7 @@ use super::rehearsed_checks;
 use crate::panics::guarded;
 use crate::rehearsal::advice::Suggestion;
 use crate::rehearsal::troubles::{AT, CABLE, Claims, LOOSE_CABLE, SPLIT, Times, millis};
+use crate::rehearsal::unserved::Needs;
 use crate::rehearsal::{ClientHistory, Profile, Rehearsable};
 use crate::scenario::parse::parse;
 use crate::world::time::Moment;
@@ -94,7 +98,24 @@ impl Rehearsable for ClusterKit {
             has_second_path,
             beacons: Some(config.beacons),
             gateway: rehearsed_checks::gateway(config),
+            needs: config.addresses.iter().map(|one| needs(config, &layout.hosts, one.address)).collect(),
             suggestions,
         }
+    }
+}
+
+fn needs(config: &Config, hosts: &[IpAddr], address: IpAddr) -> Needs {
+    let group: Vec<_> = members_of_group(config, address).collect();
+    let is_permitted = |host| group.iter().all(|one| one.nodes.is_empty() || one.nodes.contains(host));
+    let required = config.checks.iter().filter(|check| {
+        !check.serve_last
+            && (!is_for_addresses(config, &check.name)
+                || group.iter().any(|one| one.checks.contains(&check.name)))
+    });
+    Needs {
+        address,
+        hosts: (0..).zip(hosts).filter(|(_, host)| is_permitted(host)).map(|(number, _)| number).collect(),
+        checks: required.map(|check| (check.name.clone(), needs_units(&check.probe))).collect(),
+        has_claim: group.iter().any(|one| one.claim.is_some()),
     }
 }

@@ -47,6 +47,7 @@ impl Rehearsable for CtdbKit {
             has_second_path: false,
             beacons: None,
             gateway: None,
+            needs: Vec::new(),
             suggestions,
         }
     }

@@ -2,19 +2,29 @@
 //!
 //! Nothing is drawn but the faults that are sampled: [`troubles`] lists what can break, [`advice`] the changes of the
 //! cluster that are tried, [`report`] puts it into words and [`pages`] into HTML, for which `timeline` prepares a run.
+//! `unserved` finds what is wrong without a fault, `text` and `columns` lay the tables out, and `progress` runs the threads.
 //! `deep` tries pairs of faults. A kit takes part as [`Rehearsable`].
 
 pub mod advice;
 mod cluster_profile;
+#[doc(hidden, alias = "internal")]
+pub mod columns;
 mod ctdb_profile;
 #[cfg(feature = "cli")]
 #[doc(hidden, alias = "internal")]
 pub mod deep;
 pub mod pages;
+#[cfg(feature = "cli")]
+#[doc(hidden, alias = "internal")]
+pub mod progress;
 mod rehearsed_checks;
 pub mod report;
+#[doc(hidden, alias = "internal")]
+pub mod text;
 pub(crate) mod timeline;
 pub mod troubles;
+#[doc(hidden, alias = "internal")]
+pub mod unserved;
 
 use std::marker::PhantomData;
 use std::net::IpAddr;
@@ -26,6 +36,7 @@ use standin_core::time::Duration;
 use self::advice::{Change, Suggestion};
 use self::report::Report;
 use self::troubles::{Claims, Service, Times, Trouble, Watcher};
+use self::unserved::Needs;
 use crate::kit::Kit;
 use crate::outcome::Outcome;
 use crate::plan::{Setup, StepAction};
@@ -140,6 +151,8 @@ pub struct Profile {
     pub(crate) beacons: Option<bool>,
     /// The check that fails when a host is cut off from the clients' network.
     pub(crate) gateway: Option<Service>,
+    /// Of each address; empty if the kit cannot tell.
+    pub(crate) needs: Vec<Needs>,
     /// Changes that may help, beside more hosts.
     pub(crate) suggestions: Vec<Suggestion>,
 }

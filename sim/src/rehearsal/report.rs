@@ -7,7 +7,9 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use standin_core::time::Duration;
 
+use super::columns::{fitted, wrapped};
 use super::troubles::{DEAD_PORT, HANG, Kind, NO_CONTACT, SERVICE, Trouble};
+use super::unserved::{self, some_of};
 use super::{Cluster, Outage, Rehearsed, Seen, stretches};
 use crate::outcome::{Outcome, Verdict};
 use crate::world::time::Moment;
@@ -138,6 +140,10 @@ pub struct Report {
     pub limit: Option<Duration>,
     /// The troubles whose runs ended with one of the `bugs`.
     pub failed: Vec<Trouble>,
+    /// The addresses that are not served even without a fault, with the likely cause. Set it before adding troubles.
+    pub unserved: BTreeMap<IpAddr, String>,
+    /// How many troubles did not fit into the budget of `--deep`.
+    pub left_out: usize,
 }
 
 impl Report {
@@ -161,10 +167,14 @@ impl Report {
     pub fn add_seen(&mut self, trouble: &Trouble, seen: &[Seen]) {
         let noticed = self.unsimulated(trouble.kind);
         let seen = seen.iter().map(|seen| Seen { out: seen.out.delayed_by(noticed), ..*seen });
-        let seen: Vec<_> = seen.collect();
+        let mut seen: Vec<_> = seen.collect();
         for one in seen.iter().filter(|_| trouble.kind.single) {
             let worst = self.addresses.entry(one.address).or_insert(one.out);
             *worst = one.out.max(*worst);
+        }
+        // An address that is never served would be the worst of every row, and hide what a fault does to the others.
+        if seen.len() > self.unserved.len() {
+            seen.retain(|one| !self.unserved.contains_key(&one.address));
         }
         let Some(worst) = seen.iter().max_by_key(|seen| (seen.out, seen.twice)).copied() else { return };
         let kind = trouble.kind;
@@ -203,7 +213,15 @@ impl Report {
     #[must_use]
     pub fn rating(&self) -> Rating {
         let single = self.rows.iter().filter(|row| row.kind.single).map(|row| self.figures(row).rating);
-        if self.bugs.is_empty() { single.max().unwrap_or(Rating::Ok) } else { Rating::Bug }
+        let calm = if self.unserved.is_empty() { Rating::Ok } else { Rating::StaysDown };
+        if self.bugs.is_empty() { single.fold(calm, Rating::max) } else { Rating::Bug }
+    }
+
+    /// Whether there are addresses, and none is served even without a fault. The rows then say nothing.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn serves_nothing(&self) -> bool {
+        !self.unserved.is_empty() && self.addresses.keys().all(|address| self.unserved.contains_key(address))
     }
 
     /// The worst that a single fault does.
@@ -221,10 +239,15 @@ impl Report {
     /// The worst outage and double hosting in a sentence or two.
     #[must_use]
     pub fn summary(&self, cluster: &Cluster) -> String {
+        let mut text = unserved::sentences(cluster, &self.unserved);
+        if self.serves_nothing() {
+            return text;
+        }
         let Some(worst) = self.worst() else { return "There is no address to serve.\n".into() };
-        let mut text = match worst.worst.out {
+        let other = if self.unserved.is_empty() { "" } else { "other " };
+        text += &match worst.worst.out {
             Outage::For(span) => {
-                format!("After a single fault, every address answers again within {}", rounded(span))
+                format!("After a single fault, every {other}address answers again within {}", rounded(span))
             }
             lasting @ (Outage::UntilMended | Outage::ForGood) => format!(
                 "If {} ({}), an address is down {}",
@@ -242,11 +265,12 @@ impl Report {
                 if row.kind.name == DEAD_PORT && !row.twice_until_mended { " after its repair" } else { "" }
             ),
         };
-        if let Some(checks) = cluster.setting("checks-need-units").filter(|checks| *checks != "none") {
+        if self.left_out > 0 {
             let _ = writeln!(
                 text,
-                "No host can acquire an address with `units`: they start only after check {checks} has passed, which is \
-                 assumed to need them."
+                "That is only a sample: the budget of `--deep` has left out {} faults of this table. Without `--deep`, \
+                 all are simulated.",
+                self.left_out
             );
         }
         if let Some(limit) = self.limit.filter(|limit| worst.worst.out > Outage::For(*limit)) {
@@ -279,9 +303,9 @@ impl Report {
                 },
             );
         let splits = self.rows.iter().filter(|row| row.kind.name == NO_CONTACT && row.twice_until_mended);
-        services.chain(
-            splits.map(|_| (Rating::SplitBrain, format!("Not included: if {NO_CONTACT}, both hosts serve."))),
-        )
+        let splits =
+            splits.map(|_| (Rating::SplitBrain, format!("Not included: if {NO_CONTACT}, both hosts serve.")));
+        services.chain(splits).filter(|_| !self.serves_nothing())
     }
 
     /// The table's heading, and a line for each row.
@@ -312,13 +336,12 @@ impl Report {
     pub fn by_address(&self) -> String {
         let mut all: Vec<_> = self.addresses.iter().map(|(address, out)| (in_cell(*out), address)).collect();
         all.sort();
-        let lines = all.chunk_by(|one, next| one.0 == next.0).flat_map(|alike| alike.chunks(5));
-        let lines = lines.map(|alike| {
+        let lines = all.chunk_by(|one, next| one.0 == next.0).map(|alike| {
             let addresses: Vec<_> = alike.iter().map(|(_, address)| address.to_string()).collect();
             [alike[0].0.clone(), addresses.join(", ")]
         });
         let heading = ["worst downtime after a single fault", "addresses"].map(str::to_owned);
-        aligned(&[heading].into_iter().chain(lines).collect::<Vec<_>>())
+        fitted(&[heading].into_iter().chain(lines).collect::<Vec<_>>(), 1).concat()
     }
 
     /// For other programs; `header` selects the kit in its scenarios.
@@ -347,6 +370,7 @@ impl Report {
             "addresses": self.addresses.iter().map(address).collect::<Vec<_>>(),
             "bugs": self.bugs.iter().map(|bug| cluster.name_hosts(bug)).collect::<Vec<_>>(),
             "sampled": self.sampled,
+            "unserved": unserved::json(&self.unserved),
         })
     }
 }
@@ -433,12 +457,9 @@ pub fn what_clients_saw(cluster: &Cluster, outcome: &Outcome, since: Moment) -> 
             }
         }
     }
-    let mut text = String::new();
-    for ((at, _, what), addresses) in &changes {
-        let named: Vec<_> = addresses.iter().take(4).map(ToString::to_string).collect();
-        let more =
-            if addresses.len() > 4 { format!(" and {} more", addresses.len() - 4) } else { String::new() };
-        let _ = writeln!(text, "{:>4}.{:02} s  {what}: {}{more}", at / 100, at % 100, named.join(", "));
-    }
-    text
+    let line = |((at, _, what), addresses): (&(u64, usize, String), &Vec<IpAddr>)| {
+        let time = format!("{:>4}.{:02} s  ", at / 100, at % 100);
+        wrapped(&time, time.len() + 2, &format!("{what}: {}", some_of(addresses)))
+    };
+    changes.iter().map(line).collect()
 }

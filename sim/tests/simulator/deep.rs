@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use standin_sim::cluster::ClusterKit;
-use standin_sim::rehearsal::deep::Deep;
+use standin_sim::rehearsal::deep::{Budget, Deep};
 use standin_sim::rehearsal::{Outage, Rehearsal, play, seen};
 use standin_sim::world::time::Moment;
 
@@ -46,7 +46,9 @@ fn a_pair_without_beacons_splits_with_its_heartbeats_and_a_witness_prevents_that
 
 #[test]
 fn a_fault_that_status_cannot_show_is_reported_even_if_no_host_is_left() {
-    let report = search(REFUSAL, 2, false, u64::MAX).json();
+    let deep = search(REFUSAL, 2, false, u64::MAX);
+    assert!(deep.text().contains("to notice it, run `standin drill`\n"), "{}", deep.text());
+    let report = deep.json();
     let row = row_with(&report, &json!({ "fault": "power loss", "on": "a holder" }));
     assert_eq!(row["first"], json!([{ "fault": REFUSAL, "on": "a standby" }]));
     assert_eq!(row["harm"], "outage");
@@ -64,6 +66,40 @@ fn what_exceeds_the_budget_is_named_and_does_not_depend_on_the_cores() {
     assert_eq!(deep.json()["left_out"].as_array().unwrap().len(), 2);
     assert!(deep.text().contains("The budget was used up"), "{}", deep.text());
     assert_eq!(deep.json(), search(REFUSAL, 4, false, 1).json());
+}
+
+#[test]
+fn rows_say_which_of_two_holders_a_fault_strikes() {
+    let (rehearsal, _) = Rehearsal::read("protocol cluster\nnodes 2\nset vips 2\n").unwrap();
+    let text = Deep::search_within(&rehearsal, 2, false, |name| name == REFUSAL, u64::MAX).text();
+    assert!(text.contains("first   on one host: kernel refuses addresses\n"), "{text}");
+    assert!(text.contains(" on the other: ") && !text.contains("a holder"), "{text}");
+}
+
+#[test]
+fn remedies_that_exceed_the_budget_are_not_called_useless() {
+    // The smallest of these budgets that has room for the pairs has none for all remedies.
+    let budgets = (0..).scan(10_000, |budget, _| Some(std::mem::replace(budget, *budget * 5 / 4)));
+    let mut reports = budgets.take(30).map(|budget| search(REFUSAL, 2, true, budget));
+    let deep = reports.find(|deep| deep.json()["rows"] != json!([])).unwrap();
+    assert!(deep.text().contains("not all changes were tried"), "{}", deep.text());
+    assert!(!deep.text().contains("none of the simulated changes"), "{}", deep.text());
+}
+
+#[test]
+fn a_large_table_is_sampled_with_every_kind_and_the_holder_of_each_unit() {
+    let head =
+        "protocol cluster\nnodes 20\nset vips 2\nset prefer 10.1.0.11@17\nset units 10.1.0.11 a.service\n";
+    let (rehearsal, _) = Rehearsal::read(head).unwrap();
+    let (all, _) = rehearsal.troubles(false);
+    let (mut budget, mut sample) = (Budget::new(&rehearsal), all.clone());
+    budget.sample(&mut sample);
+    assert!(sample.len() < all.len() / 2 && !budget.pay(&sample[..1]), "{} of {}", sample.len(), all.len());
+    assert!(all.iter().all(|one| sample.iter().any(|kept| kept.kind == one.kind)));
+    assert!(sample.iter().any(|kept| kept.steps.contains("service-stop n17 a.service") && kept.kind.single));
+
+    let (small, _) = Rehearsal::read(PAIR).unwrap();
+    assert!(Budget::new(&small).pay(&small.troubles(false).0));
 }
 
 #[test]

@@ -1,12 +1,17 @@
 //! Rehearsals: what they predict and advise, and that the table, the JSON and the pages agree.
 
+use std::fs;
+use std::process::Command;
+
 use serde_json::{Value, json};
 use standin_core::time::Duration;
 use standin_sim::cluster::ClusterKit;
 use standin_sim::rehearsal::pages::Index;
 use standin_sim::rehearsal::report::{Rating, Report, rounded};
 use standin_sim::rehearsal::troubles::{SERVICE, Trouble};
-use standin_sim::rehearsal::{Outage, Rehearsal, advice};
+use standin_sim::rehearsal::{Outage, Rehearsal, advice, text};
+
+use crate::{output, temporary};
 
 const PAIR: &str =
     "protocol cluster\nnodes 2\nset node-addresses 192.0.2.1,192.0.2.2\nset vips 1\nset prefer 10.1.0.10@0\n";
@@ -135,6 +140,88 @@ fn only_on_holder_is_advised_although_a_served_address_can_have_split_brain() {
     let then = report_on(&Rehearsal::of(change.cluster).unwrap(), &kinds);
     assert!(then.rows[1].twice > Duration::ZERO);
     assert!(advice::gain(&now, &then, change.against).unwrap().how.ends_with("s instead of permanent"));
+}
+
+#[test]
+fn an_address_that_is_never_served_has_a_likely_cause() {
+    let three = "protocol cluster\nnodes 3\nset vips 1\n";
+    let down = "at 1s check-fail n0 db\nat 1s check-fail n1 db";
+    for (head, cause) in [
+        (
+            format!("{PAIR}set units 10.1.0.10 a.service\nset checks a\nset checks-need-units a"),
+            "check a tests",
+        ),
+        (format!("{three}at 10s power-off n1\nat 10s power-off n2"), "2 of 3 nodes are down"),
+        (format!("{PAIR}at 10s disable n0\nat 10s disable n1"), "every permitted node is down"),
+        (format!("{PAIR}set checks db\nset address-checks 10.1.0.10 db\n{down}"), "such as db"),
+        (format!("{PAIR}set claims all\nset provider-latency 60s"), "`claim` times out"),
+    ] {
+        let unserved = Rehearsal::<ClusterKit>::read(&format!("{head}\n")).unwrap().0.unserved();
+        assert!(unserved.values().next().is_some_and(|found| found.contains(cause)), "{head}: {unserved:?}");
+    }
+    for served in ["at 10s power-off n0", "set claims all\nset provider-latency 20s\nat 10s power-off n0"] {
+        assert_eq!(pair(served).unserved().len(), 0, "{served}");
+    }
+}
+
+#[test]
+fn an_unserved_address_comes_first_and_does_not_condemn_the_others() {
+    let head = "protocol cluster\nnodes 2\nset vips 2\nset units 10.1.0.11 a.service\nset checks a\n\
+                set address-checks 10.1.0.11 a\nset checks-need-units a\n";
+    let (rehearsal, _) = Rehearsal::read(head).unwrap();
+    let calm = Report { unserved: rehearsal.unserved(), ..Report::default() };
+    let report = played(&rehearsal, &examples(&rehearsal, false, &["a host loses power"]), calm);
+    let summary = report.summary(rehearsal.cluster());
+    let first =
+        "Even without a fault, the simulated cluster does not serve 10.1.0.11.\nLikely cause: check a ";
+    assert!(summary.starts_with(first) && summary.contains("every other address answers"), "{summary}");
+    assert_eq!((report.figures(&report.rows[0]).rating, report.rating()), (Rating::Ok, Rating::StaysDown));
+    assert_eq!(rehearsal.json(&report)["unserved"][0]["address"], "10.1.0.11");
+}
+
+#[test]
+fn tables_fit_80_columns_whatever_the_names() {
+    let (host, unit) = ("h".repeat(30), "u".repeat(120));
+    let addresses =
+        Vec::from_iter((1..=3).map(|last| format!("2001:db8:1111:2222:3333:4444:5555:666{last}/64")));
+    let head = format!(
+        "protocol cluster\nnodes 2\nset node-names {host}1,{host}2\nset vips {}\nset claims all\n\
+         set units 2001:db8:1111:2222:3333:4444:5555:6661 {unit}.service\n",
+        addresses.join(",")
+    );
+    let (rehearsal, _) = Rehearsal::read(&head).unwrap();
+    let report = report_on(&rehearsal, &[SERVICE, "a host fails while the provider's API is down"]);
+    let advice = [["what would help", "", ""], [&unit, DEAD_PORT, &unit]].map(|row| row.map(str::to_owned));
+    let tables = text::faults(&report, rehearsal.cluster()) + &report.by_address() + &text::advice(&advice);
+    assert!(tables.lines().all(|line| line.len() <= 80), "{tables}");
+    assert!(tables.replace("\n    ", "").contains(&format!("{unit}.service)")), "{tables}");
+}
+
+#[test]
+fn only_a_terminal_gets_progress_and_wrapped_sentences() {
+    let file = temporary("nothing-served.scn");
+    let head = "protocol cluster\nnodes 1\nset vips 1\nset units 10.1.0.10 a.service\nset checks a\n";
+    fs::write(&file, format!("{head}set checks-need-units a\n")).unwrap();
+    let line = format!("rehearse {file} --no-advice");
+    let on_terminal = |more: &str| {
+        let line = format!("'{}' {line} {more}", env!("CARGO_BIN_EXE_standin-sim"));
+        let output = Command::new("script").args(["-qec", &line, "/dev/null"]).env("TERM", "xterm").output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    let (shown, json, piped) = (on_terminal(""), on_terminal("--json"), on_terminal("| cat"));
+    let report = output(&line);
+    fs::remove_file(file).unwrap();
+
+    assert!(
+        report.starts_with("Even without a fault, the simulated cluster serves no address.\n"),
+        "{report}"
+    );
+    assert!(!report.contains("permanent"), "{report}");
+    assert!(shown.contains("single faults: "), "{shown}");
+    let (_, left) = shown.split_once("Even without").unwrap();
+    assert!(left.lines().all(|line| line.len() <= 80), "{left}");
+    assert_eq!(piped.replace('\r', ""), report);
+    assert_eq!(serde_json::from_str::<Value>(&json).unwrap()["verdict"], "stays down");
 }
 
 /// HTML without its tags.

@@ -5,14 +5,17 @@
 use std::env;
 use std::ffi::OsString;
 use std::fmt::Write as _;
-use std::io::{ErrorKind, Write as _};
+use std::io::{self, ErrorKind, IsTerminal as _, Write as _};
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use nix::libc;
 use standin_core::cluster::{NodeStatus, Status};
 use standin_core::text::parse_duration;
 
+use super::unit_checks::Declared;
 use super::{PASS_EVERYWHERE, Rehearsal, Surroundings};
 use crate::cli::client::Client;
 use crate::cli::failure::{Failure, OUT, Outcome};
@@ -43,9 +46,12 @@ pub(crate) struct Rehearse {
     /// How long one call of an address's `claim` takes [default: 1s]
     #[arg(long, value_name = "TIME", value_parser = claim_latency, conflicts_with = "base")]
     claim_latency: Option<Duration>,
-    /// This check passes while no unit runs [default: a check that an address with `units` requires tests those units]
+    /// This check passes while no unit runs [default for a check of the whole host]
     #[arg(long, value_name = "CHECK", conflicts_with = "base")]
     independent_check: Vec<String>,
+    /// This check tests a service in `units` [default for the `checks` of an address with `units`]
+    #[arg(long, value_name = "CHECK", conflicts_with = "base")]
+    dependent_check: Vec<String>,
     /// Simulate only this fault: the node loses power
     #[arg(long, value_name = "NODE")]
     off: Vec<String>,
@@ -58,7 +64,7 @@ pub(crate) struct Rehearse {
     /// Simulate only this fault: the service behind the health check, or the unit of that name, stops on the node
     #[arg(long, value_names = ["CHECK", "NODE"], num_args = 2)]
     stop_service: Vec<String>,
-    /// Also try pairs of faults, and report those that cause split brain or a lasting outage; takes a minute or two
+    /// Also try pairs of faults, and report those that cause split brain or a lasting outage; what exceeds a fixed budget is left out
     #[arg(long, conflicts_with_all = ["base", "off", "reboot", "cut", "stop_service"])]
     deep: bool,
     /// Exit with 1 if a single fault causes more downtime than this (such as `2s`), or split brain
@@ -80,6 +86,11 @@ const AT: u64 = 60;
 
 /// Writes the scenario and has the simulator play it.
 pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) -> Outcome {
+    if let Some(check) = args.dependent_check.iter().find(|check| args.independent_check.contains(check)) {
+        return Err(Failure::usage(format!(
+            "--dependent-check and --independent-check both name {check}; expected only one of them"
+        )));
+    }
     let mut daemon = args.live.then(|| Client::open(socket)).transpose()?;
     let now = daemon.as_mut().map(Client::status).transpose()?;
     let quorum = args.quorum || now.as_ref().is_some_and(|now| now.majority.is_some());
@@ -94,7 +105,7 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
     let surroundings = Surroundings {
         cables: args.cables,
         claim_latency: args.claim_latency,
-        independent_checks: &args.independent_check,
+        checks: Declared { independent: &args.independent_check, dependent: &args.dependent_check },
     };
     let of_file =
         |path: &Path| cluster::read(path).map(|file| titled(path, Rehearsal::with(&file, surroundings)));
@@ -110,7 +121,7 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
         (.., None) => of_file(instance::config_file()),
     };
     let mut cluster = cluster.map_err(Failure::config)?;
-    for check in &args.independent_check {
+    for check in args.independent_check.iter().chain(&args.dependent_check) {
         detection_time(&cluster, check)?;
     }
     if let Some(now) = &now {
@@ -254,5 +265,21 @@ pub(in crate::cli) fn simulator(arguments: &[OsString], input: Option<&str>) -> 
         let _ = pipe.write_all(text.as_bytes());
     }
     let ended = simulator.wait().map_err(Failure::refused)?;
+    if let Some(signal) = ended.signal() {
+        // The line of progress that it was drawing is still there.
+        if io::stderr().is_terminal() {
+            eprintln!();
+        }
+        return Err(Failure::refused(killed(signal)));
+    }
     Ok(ended.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(OUT))
+}
+
+fn killed(signal: i32) -> String {
+    let hint = match signal {
+        libc::SIGKILL => "\nThe kernel does that when memory runs out: see `journalctl -k`.",
+        libc::SIGXCPU => "\nIt has reached the limit of CPU time: see `ulimit -t`.",
+        _ => "",
+    };
+    format!("the simulator was killed by signal {signal}, so there is no complete result{hint}")
 }

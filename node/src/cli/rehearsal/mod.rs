@@ -1,6 +1,7 @@
 //! A cluster as the simulator knows it: the head of a scenario, from `standin.toml` or from CTDB's folder.
 
 pub(super) mod command;
+mod unit_checks;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,6 +13,8 @@ use standin_core::ctdb::files::public_addresses::PublicAddresses;
 use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 use standin_core::text::decode;
 
+use self::unit_checks::Declared;
+pub(super) use self::unit_checks::may_need_units;
 use crate::cluster::ClusterFile;
 use crate::config::words::joined;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
@@ -35,8 +38,7 @@ struct Surroundings<'a> {
     cables: Option<u8>,
     /// How long a call of a claim takes.
     claim_latency: Option<Duration>,
-    /// The ordinary checks that pass while no unit runs.
-    independent_checks: &'a [String],
+    checks: Declared<'a>,
 }
 
 /// A cluster to rehearse, and what was assumed of it.
@@ -110,7 +112,7 @@ impl Rehearsal {
         new.adapt_paths(&mut config);
         new.adapt_beacons(&mut config);
         new.adapt_claims(&mut config, surroundings.claim_latency.unwrap_or(CLAIM_LATENCY));
-        new.adapt_checks(&mut config, surroundings.independent_checks);
+        new.adapt_checks(&mut config, surroundings.checks);
         new.units = config.addresses.iter().take(ADDRESSES_MAX).flat_map(|one| one.units.clone()).collect();
         new.units.sort();
         new.units.dedup();
@@ -209,7 +211,7 @@ impl Rehearsal {
         self.assume(format!("each call of a `claim` takes {latency:?} and has taken effect by then (otherwise use `--claim-latency`)"));
     }
 
-    fn adapt_checks(&mut self, config: &mut Config, independent: &[String]) {
+    fn adapt_checks(&mut self, config: &mut Config, declared: Declared<'_>) {
         let time = |check: &CheckConfig, runs: u32| Duration::from_micros(check.every.as_micros()) * runs;
         // The exit of a process is its check's first failure.
         let runs = |check: &CheckConfig| check.down_after - u32::from(check.probe.watches_process());
@@ -223,16 +225,22 @@ impl Rehearsal {
         let is_slow =
             |check: &CheckConfig| time(check, check.down_after.max(check.up_after)) > CHECK_TIME_MAX;
         let mut need_units = Vec::new();
-        for check in config.checks.iter().filter(|check| may_need_units(config, check)) {
+        for check in &config.checks {
             let name = &check.name;
-            if independent.contains(name) {
-                self.assume(format!("check {name} passes while no unit runs"));
-            } else {
-                self.assume(format!(
-                    "check {name} tests a service in `units`, so it needs `only-on-holder = true` (otherwise use \
-                     `--independent-check {name}`)"
-                ));
-                need_units.push(name.clone());
+            match declared.tests_units(config, check) {
+                Some(true) => {
+                    self.assume(format!(
+                        "check {name} tests a service in `units` (otherwise use `--independent-check {name}`)"
+                    ));
+                    need_units.push(name.clone());
+                }
+                Some(false) => self.assume(format!(
+                    "check {name} passes while no unit runs (otherwise use `--dependent-check {name}`)"
+                )),
+                None if declared.dependent.contains(name) => {
+                    self.assume(format!("check {name} passes, since no address with `units` waits for it"));
+                }
+                None => {}
             }
         }
         let has_address_checks =
@@ -380,26 +388,6 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     translated.omit_if(addresses.iter().any(|one| one.label.is_some()), "`label`");
     translated.omit_if(!preferred_addresses.is_empty(), "`deprecated`");
     translated.omit_if(!recorder.is_default(), "`[recorder]`");
-}
-
-/// Whether some units start only after this check has passed, although it may well test them.
-pub(super) fn may_need_units(config: &Config, check: &CheckConfig) -> bool {
-    if check.serve_last
-        || check.invert
-        || check.name.contains("gateway")
-        || matches!(check.probe, Probe::File(_))
-    {
-        return false;
-    }
-    let requiring: Vec<_> = config.addresses.iter().filter(|one| one.checks.contains(&check.name)).collect();
-    let is_for_host =
-        requiring.is_empty() && !config.addresses.iter().any(|one| one.weights.contains_key(&check.name));
-    config.addresses.iter().take(ADDRESSES_MAX).filter(|one| !one.units.is_empty()).any(|one| {
-        is_for_host
-            || requiring
-                .iter()
-                .any(|other| other.address == one.address || one.group.is_some() && other.group == one.group)
-    })
 }
 
 /// One check that fails at once stands for all but the `kept` ones.

@@ -1,6 +1,7 @@
 //! `rehearse`: what clients of one cluster meet when something breaks there.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -11,11 +12,15 @@ use standin_sim::cli::{BAD_FILE, Refusal, print};
 use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::outcome::{Outcome, Verdict};
-use standin_sim::rehearsal::deep::Deep;
+use standin_sim::rehearsal::columns::paragraphs;
+use standin_sim::rehearsal::deep::{Budget, Deep};
 use standin_sim::rehearsal::pages::Index;
-use standin_sim::rehearsal::report::{self, Figures, Rating, Report, Row, aligned, in_words};
+use standin_sim::rehearsal::progress::Workers;
+use standin_sim::rehearsal::report::{self, Figures, Rating, Report, Row, in_words};
 use standin_sim::rehearsal::troubles::{self, Trouble};
-use standin_sim::rehearsal::{ASSUMED, Rehearsable, Rehearsal, Rehearsed, advice, is_for, play, seen};
+use standin_sim::rehearsal::{
+    ASSUMED, Outage, Rehearsable, Rehearsal, Rehearsed, advice, is_for, play, seen, text, unserved,
+};
 use standin_sim::scenario::parse::title;
 use standin_sim::world::time::Moment;
 
@@ -73,50 +78,69 @@ pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
         return Err(Refusal::file(&args.file, &why));
     }
     if is_for::<ClusterKit>(&text) {
-        let deep =
-            |rehearsal: &_| args.deep.then(|| Deep::search(rehearsal, crate::cores(), !args.no_advice));
-        run_on::<ClusterKit>(&text, args, deep)
+        let search =
+            |rehearsal: &_, budget: &_| Deep::search(rehearsal, args.workers(), !args.no_advice, budget);
+        run_on::<ClusterKit>(&text, args, args.deep.then_some(Pairs { budget: Budget::new, search: &search }))
     } else if args.deep {
         Err(Refusal::usage("--deep needs a standin.toml cluster, but this one is CTDB's".to_owned()))
     } else {
-        run_on::<CtdbKit>(&text, args, |_| None)
+        run_on::<CtdbKit>(&text, args, None)
     }
 }
 
-fn run_on<K: Rehearsable>(
-    text: &str,
-    args: &Rehearse,
-    deep: impl Fn(&Rehearsal<K>) -> Option<Deep>,
-) -> Result<u8, Refusal> {
+impl Rehearse {
+    fn workers(&self) -> Workers {
+        Workers { jobs: crate::cores(), shows_progress: !self.json }
+    }
+}
+
+/// What `--deep` does, for the kit that has it.
+struct Pairs<'s, K> {
+    budget: fn(&Rehearsal<K>) -> Budget,
+    search: &'s dyn Fn(&Rehearsal<K>, &Budget) -> Deep,
+}
+
+fn run_on<K: Rehearsable>(text: &str, args: &Rehearse, pairs: Option<Pairs<'_, K>>) -> Result<u8, Refusal> {
     let name = args.file.display().to_string();
     let refuse = |problems: Problems| Refusal {
         status: BAD_FILE,
         said: problems.render(&name, text).trim_end().to_owned(),
     };
+    let workers = args.workers();
     let (rehearsal, asked) = Rehearsal::<K>::read(text).map_err(refuse)?;
     if let Some(since) = asked {
         if args.deep {
             let why = "--deep chooses its own faults; expected a scenario without steps at 60s or later";
             return Err(Refusal::usage(why.to_owned()));
         }
-        let outcome = play::<K>(text).map_err(refuse)?;
+        let outcome = workers.once("simulating the fault", || play::<K>(text)).map_err(refuse)?;
         return one_question(&rehearsal, text, &outcome, since, args);
     }
-    let (all, sampled) = rehearsal.troubles(args.service_noticed_after.is_some());
-    let (mut report, unchecked) = played(&rehearsal, &all, args.service_noticed_after);
-    report.sampled = sampled;
-    report.limit = args.at_most;
-    check_invariants(&rehearsal, &unchecked, &mut report);
-    let helps = if args.no_advice { Vec::new() } else { what_helps(&rehearsal, &report, args) };
-    let (advice, notes) = (advice_table(&helps), notes(&rehearsal, &report, &helps, args));
-    let deep = deep(&rehearsal);
+    let (unserved, (mut all, sampled), mut budget) = workers.once("starting the cluster", || {
+        let troubles = rehearsal.troubles(args.service_noticed_after.is_some());
+        (rehearsal.unserved(), troubles, pairs.as_ref().map(|pairs| (pairs.budget)(&rehearsal)))
+    });
+    let left_out = budget.as_mut().map_or(0, |budget| keep_to(budget, &mut all, args));
+    let noticed_after = args.service_noticed_after.unwrap_or_default();
+    let sampled = sampled || left_out > 0;
+    let mut report =
+        Report { noticed_after, sampled, limit: args.at_most, unserved, left_out, ..Report::default() };
+    let unchecked = play_all(&rehearsal, &all, &mut report, workers, "single faults");
+    check_invariants(&rehearsal, &unchecked, &mut report, workers);
+    let (helps, untried) = if args.no_advice {
+        Default::default()
+    } else {
+        what_helps(&rehearsal, &report, args, budget.as_mut())
+    };
+    let (advice, notes) = (advice_table(&helps), notes(&rehearsal, &report, &helps, untried, args));
+    let deep = pairs.zip(budget).map(|(pairs, budget)| (pairs.search)(&rehearsal, &budget));
     if let Some(directory) = &args.html {
         let name = title(text).unwrap_or_else(|| name.clone());
         let pairs = deep.as_ref().map(Deep::html).unwrap_or_default();
         let index = Index::new(&name, &advice, &notes).with_pairs(&pairs);
-        write_pages(directory, rehearsal.pages(&all, &report, index))?;
+        write_pages(directory, workers.once("drawing the faults", || rehearsal.pages(&all, &report, index)))?;
         if let Some(deep) = &deep {
-            write_pages(directory, deep.timelines(&name))?;
+            write_pages(directory, workers.once("drawing the pairs", || deep.timelines(&name)))?;
         }
     }
     if args.json {
@@ -132,17 +156,17 @@ fn run_on<K: Rehearsable>(
             .collect();
         if let Some(deep) = &deep {
             json["pairs"] = deep.json();
+            json["left_out"] = serde_json::json!({ "faults": left_out, "changes": untried });
         }
         print(&format!("{json}\n"));
     } else {
         let cluster = rehearsal.cluster();
-        let parts = [
-            report.summary(cluster) + &report.exceptions().map(|(_, text)| text + "\n").collect::<String>(),
-            aligned(&report.table(cluster)),
-            report.by_address(),
-            notes + &assumptions(&rehearsal),
-            aligned(&advice),
-        ];
+        let exceptions: String = report.exceptions().map(|(_, text)| text + "\n").collect();
+        let mut parts = vec![prose(&(report.summary(cluster) + &exceptions))];
+        if !report.serves_nothing() {
+            parts.extend([text::faults(&report, cluster), report.by_address()]);
+        }
+        parts.extend([prose(&(notes + &assumptions(&rehearsal))), text::advice(&advice)]);
         print(&format!("{}\n", parts.join("\n").trim_end()));
         if let Some(deep) = &deep {
             print(&format!("\n{}", deep.text()));
@@ -155,13 +179,31 @@ fn assumptions<K: Rehearsable>(rehearsal: &Rehearsal<K>) -> String {
     rehearsal.assumed().iter().map(|assumed| format!("Assumed: {assumed}\n")).collect()
 }
 
-/// What clients saw, and the worst case of each row if its invariants have not been checked.
-fn played<K: Rehearsable>(
+/// Sentences are wrapped for a terminal. A pipe gets each on one line, where it can be searched for.
+fn prose(text: &str) -> String {
+    if io::stdout().is_terminal() { paragraphs(text, 2) } else { text.to_owned() }
+}
+
+/// Removes the troubles that exceed the budget, and returns how many.
+fn keep_to(budget: &mut Budget, all: &mut Vec<Trouble>, args: &Rehearse) -> usize {
+    let count = all.len();
+    if args.at_most.is_none() {
+        budget.sample(all);
+    } else if !budget.pay(all) {
+        // A limit that passes for a sample would promise too much.
+        budget.use_up_table();
+    }
+    count - all.len()
+}
+
+/// Adds what clients saw to the report. Returns the worst case of each row if its invariants have not been checked.
+fn play_all<K: Rehearsable>(
     rehearsal: &Rehearsal<K>,
     all: &[Trouble],
-    noticed_after: Option<Duration>,
-) -> (Report, Vec<Trouble>) {
-    let mut report = Report { noticed_after: noticed_after.unwrap_or_default(), ..Report::default() };
+    report: &mut Report,
+    workers: Workers,
+    what: &str,
+) -> Vec<Trouble> {
     let mut checked = BTreeSet::new();
     let play = |trouble: &Trouble| match rehearsal.rehearse_quickly(trouble) {
         Some(seen) => (seen, None),
@@ -170,21 +212,29 @@ fn played<K: Rehearsable>(
             (rehearsed.seen, Some(rehearsed.outcome.verdict))
         }
     };
-    crate::side_by_side(all, play, |trouble, (seen, verdict)| {
+    workers.run(what, all, play, |trouble, (seen, verdict)| {
         report.add_seen(trouble, &seen);
         if let Some(verdict) = verdict {
             report.add_verdict(trouble, &verdict);
             checked.insert(trouble.steps.clone());
         }
+        true
     });
     let worst = report.rows.iter().map(|row| row.trouble.clone());
-    let unchecked = worst.filter(|trouble| !checked.contains(&trouble.steps)).collect();
-    (report, unchecked)
+    worst.filter(|trouble| !checked.contains(&trouble.steps)).collect()
 }
 
-fn check_invariants<K: Rehearsable>(rehearsal: &Rehearsal<K>, troubles: &[Trouble], report: &mut Report) {
+fn check_invariants<K: Rehearsable>(
+    rehearsal: &Rehearsal<K>,
+    troubles: &[Trouble],
+    report: &mut Report,
+    workers: Workers,
+) {
     let verdict = |trouble: &Trouble| rehearse(rehearsal, trouble).outcome.verdict;
-    crate::side_by_side(troubles, verdict, |trouble, verdict| report.add_verdict(trouble, &verdict));
+    workers.run("checking invariants", troubles, verdict, |trouble, verdict| {
+        report.add_verdict(trouble, &verdict);
+        true
+    });
 }
 
 fn rehearse<K: Rehearsable>(rehearsal: &Rehearsal<K>, trouble: &Trouble) -> Rehearsed {
@@ -197,10 +247,21 @@ type Help = (String, advice::Gain, Report);
 
 /// Each change that makes a single fault cost less, the best first. A change to a check is tried on the faults that it is
 /// meant for. With many hosts so is any other change, and on the worst fault.
-fn what_helps<K: Rehearsable>(rehearsal: &Rehearsal<K>, now: &Report, args: &Rehearse) -> Vec<Help> {
-    let Some(worst) = now.worst().map(|row| row.kind) else { return Vec::new() };
+/// Also returns how many changes did not fit into the budget.
+fn what_helps<K: Rehearsable>(
+    rehearsal: &Rehearsal<K>,
+    now: &Report,
+    args: &Rehearse,
+    mut budget: Option<&mut Budget>,
+) -> (Vec<Help>, usize) {
+    let Some(worst) = now.worst().map(|row| row.kind) else { return Default::default() };
     let few = rehearsal.cluster().setup.nodes <= troubles::ALL_HOSTS;
-    let tried = rehearsal.changes(args.service_noticed_after).into_iter().filter_map(|(what, change)| {
+    let changes = rehearsal.changes(args.service_noticed_after);
+    let (count, workers, mut untried) = (changes.len(), args.workers(), 0);
+    if now.left_out > 0 {
+        return (Vec::new(), count);
+    }
+    let tried = (1..).zip(changes).filter_map(|(number, (what, change))| {
         let changed = Rehearsal::<K>::of(change.cluster).ok()?;
         let (mut all, _) = changed.troubles(change.noticed_after.is_some());
         let is_local = advice::is_about_checks(change.against) || change.against == [troubles::DEAD_PORT];
@@ -210,10 +271,20 @@ fn what_helps<K: Rehearsable>(rehearsal: &Rehearsal<K>, now: &Report, args: &Reh
                     && one.kind.single
                     && (few || one.kind == worst || one.kind.name == troubles::DEAD_PORT)
         });
-        let (mut then, mut unchecked) = played(&changed, &all, change.noticed_after);
+        if budget.as_mut().is_some_and(|budget| !budget.pay(&all)) {
+            untried += 1;
+            return None;
+        }
+        let mut then =
+            Report { noticed_after: change.noticed_after.unwrap_or_default(), ..Report::default() };
+        if !now.unserved.is_empty() {
+            then.unserved = changed.unserved();
+        }
+        let step = format!("change {number} of {count}, faults");
+        let mut unchecked = play_all(&changed, &all, &mut then, workers, &step);
         let gain = advice::gain(now, &then, change.against)?;
         unchecked.retain(|trouble| trouble.kind.name == gain.when);
-        check_invariants(&changed, &unchecked, &mut then);
+        check_invariants(&changed, &unchecked, &mut then, workers);
         if !then.bugs.is_empty() {
             return None;
         }
@@ -223,7 +294,7 @@ fn what_helps<K: Rehearsable>(rehearsal: &Rehearsal<K>, now: &Report, args: &Reh
     });
     let mut helps: Vec<_> = tried.collect();
     helps.sort_by(|one, other| other.1.cmp(&one.1));
-    helps
+    (helps, untried)
 }
 
 /// What was simulated, and what a reader should know about the figures: one sentence per line.
@@ -231,24 +302,35 @@ fn notes<K: Rehearsable>(
     rehearsal: &Rehearsal<K>,
     report: &Report,
     helps: &[Help],
+    untried: usize,
     args: &Rehearse,
 ) -> String {
     let runs: usize = report.rows.iter().map(|row| row.runs).sum();
-    let mut text =
-        format!("{runs} faults were simulated, each kind on every host or link that it can affect");
-    text += if report.sampled { "; links, partitions and pairs of faults were sampled.\n" } else { ".\n" };
+    let mut text = format!("{runs} faults were simulated, ");
+    text += match () {
+        () if report.left_out > 0 => "each kind on a few hosts or links.\n",
+        () if report.sampled => {
+            "each kind on every host or link that it can affect; links, partitions and pairs of faults were sampled.\n"
+        }
+        () => "each kind on every host or link that it can affect.\n",
+    };
     if args.service_noticed_after.is_none() && !rehearsal.has_checks() {
         text += "No health check is configured: if a service stops, its addresses do not fail over.\n";
     }
     let has_probes = rehearsal.has_probes() || args.service_noticed_after.is_some();
-    if has_probes && report.worst().is_some_and(|row| row.kind.name == troubles::SERVICE) {
+    if has_probes
+        && !report.serves_nothing()
+        && report.worst().is_some_and(|row| row.kind.name == troubles::SERVICE)
+    {
         text += "Most of the worst downtime is the time that a health check needs (`every` times `down-after`).\n";
     }
     if helps.iter().any(|(_, gain, _)| advice::is_about_checks(&[gain.when])) && rehearsal.has_probes() {
         text +=
             "A check that fails sooner also causes a failover when its service is only slow for a moment.\n";
     }
-    if helps.is_empty() && !args.no_advice {
+    if untried > 0 {
+        text += &format!("Changes to the cluster that the budget of `--deep` has left out: {untried}.\n");
+    } else if helps.is_empty() && !args.no_advice {
         text += "None of the simulated changes to the cluster would help.\n";
     }
     for bug in &report.bugs {
@@ -274,6 +356,10 @@ fn one_question<K: Rehearsable>(
 ) -> Result<u8, Refusal> {
     let (seen, passed) = (seen(outcome, since, None), outcome.verdict == Verdict::Passed);
     let figures = Figures::of(&seen, passed, args.at_most);
+    let mut unserved = BTreeMap::new();
+    if figures.downtime > Outage::For(Duration::ZERO) {
+        unserved = args.workers().once("simulating no fault", || rehearsal.unserved());
+    }
     if let Some(directory) = &args.html {
         let name = title(text).map_or_else(|| "Rehearsal".to_owned(), |name| format!("Rehearsal of {name}"));
         write_pages(directory, rehearsal.page(&name, figures, since, outcome).map(|page| vec![page]))?;
@@ -289,6 +375,7 @@ fn one_question<K: Rehearsable>(
             "addresses": Vec::from_iter(addresses),
             "assumed": rehearsal.assumed(),
             "scenario": text,
+            "unserved": unserved::json(&unserved),
         });
         print(&format!("{json}\n"));
     } else {
@@ -296,7 +383,11 @@ fn one_question<K: Rehearsable>(
         let bug = if passed { String::new() } else { format!("{BUG}: {}\n", outcome.verdict.what()) };
         let scenario: String = text.split_inclusive('\n').filter(|line| !line.starts_with(ASSUMED)).collect();
         let verdict = format!("Verdict: {}. {}", figures.rating.words(), figures.in_words());
-        print(&format!("{saw}\n{verdict}\n{bug}{}\nThe scenario:\n\n{scenario}", assumptions(rehearsal)));
+        if !unserved.is_empty() {
+            print(&prose(&(unserved::sentences(rehearsal.cluster(), &unserved) + "\n")));
+        }
+        let result = prose(&format!("{verdict}\n{bug}{}", assumptions(rehearsal)));
+        print(&format!("{saw}\n{result}\nThe scenario:\n\n{scenario}"));
     }
     Ok((args.at_most.is_some() && figures.rating != Rating::Ok).into())
 }

@@ -1,27 +1,32 @@
 //! `rehearse --deep`: the pairs of faults that cause split brain or a lasting outage.
 //!
-//! This file runs the faults, `rows` groups the harmful ones, `report` puts them into words and JSON, and `grid` into HTML.
+//! This file runs the faults within the `budget`, and `rows` groups the harmful ones. `report` and `places` put them into
+//! words and JSON, and `grid` into HTML.
 
+mod budget;
 mod grid;
+mod places;
 mod report;
 mod rows;
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use standin_core::time::Duration;
 use standin_sim_cluster::ClusterKit;
 use standin_sim_cluster::bursts::stage::{Injection, LastingHarm, Shown, Stage};
 
+pub use self::budget::Budget;
 use self::rows::{Label, Row};
+use super::advice::Change;
+use super::progress::Workers;
 use super::troubles::{AT, HANG};
 use super::{Cluster, Rehearsal};
-use crate::cli::campaign::fan_out;
-use crate::cli::report::{grouped, spinner};
 use crate::scenario::parse::parse;
 use crate::world::time::Moment;
 
-/// The simulated events that single faults and pairs may take. Unlike a time, it gives the same report on every machine.
-const BUDGET: u64 = 20_000_000;
+/// The pairs leave one part in so many of their budget to the remedies.
+const REMEDIES_SHARE: u64 = 8;
 /// An outage counts as lasting once it has gone on for this long, or for three times as long as the cluster needs to settle.
 const LASTING: Duration = Duration::from_secs(30);
 /// Remedies and timelines are for so many rows.
@@ -53,6 +58,8 @@ pub struct Deep {
     /// See [`Stage::ignored`].
     ignored: BTreeSet<String>,
     bugs: Vec<String>,
+    /// The events of the faults alone and of their pairs.
+    spent: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -85,50 +92,80 @@ impl<'r> Subject<'r> {
         Self { rehearsal, times: Schedule::of(rehearsal) }
     }
 
-    fn calm(&self) -> Result<Stage, String> {
+    /// Its last step only makes it a scenario.
+    fn calm_scenario(&self) -> String {
         let cluster = &self.rehearsal.cluster;
-        let text = format!("{}{}at {AT}s look\n", cluster.head(), cluster.before);
-        let steps = parse::<ClusterKit>(&text).map_err(|problems| problems.to_string())?.steps;
-        Stage::new(&cluster.setup, &steps[..steps.len() - 1], self.times.start, self.times.distance)
+        format!("{}{}at {AT}s look\n", cluster.head(), cluster.before)
     }
 
-    /// One fault alone, and the events that it took.
-    fn single(&self, first: &Injection) -> Result<(Case, u64), String> {
+    /// Each thread keeps the last one, because building it costs as much as trying a fault.
+    fn calm(&self) -> Result<Stage, String> {
+        thread_local! {
+            static LAST: RefCell<Option<(String, Stage)>> = const { RefCell::new(None) };
+        }
+        let text = self.calm_scenario();
+        let stage = match LAST.take() {
+            Some((known, stage)) if known == text => stage,
+            _ => {
+                let steps = parse::<ClusterKit>(&text).map_err(|problems| problems.to_string())?.steps;
+                let (setup, Schedule { start, distance, .. }) = (&self.rehearsal.cluster.setup, self.times);
+                Stage::new(setup, &steps[..steps.len() - 1], start, distance)?
+            }
+        };
+        LAST.set(Some((text, stage.clone())));
+        Ok(stage)
+    }
+
+    /// A stage with one more fault, and its harm. Adds the events that it took to `spent`.
+    fn strike(
+        &self,
+        stage: &Stage,
+        fault: &Injection,
+        spent: &mut u64,
+    ) -> Result<(Stage, Option<LastingHarm>), String> {
+        let Schedule { distance, lasting, .. } = self.times;
+        let next = stage.with(fault, distance)?;
+        let harm = next.harm(lasting)?;
+        // An outage that could be avoided has been watched for longer, in a copy.
+        let span = if harm.is_some_and(|harm| harm.is_avoidable) { lasting } else { distance };
+        *spent += (next.events() - stage.events()) * span.0 / distance.0;
+        Ok((next, harm))
+    }
+
+    /// One fault alone, and the events that its pairs are expected to take.
+    fn single(&self, first: &Injection, spent: &mut u64) -> Result<(Case, u64), String> {
         let calm = self.calm()?;
-        let stage = calm.with(first, self.times.distance)?;
-        let harm = stage.harm(self.times.lasting)?;
+        let (stage, harm) = self.strike(&calm, first, spent)?;
         let case = Case { first: first.clone(), second: None, shown: stage.shown(&calm), harm };
-        Ok((case, stage.events() - calm.events()))
+        Ok((case, (stage.events() - calm.events()) * stage.faults().len() as u64))
     }
 
     /// A harmless fault with each second one that is not `harmful` alone.
-    fn pairs(&self, single: &Case, harmful: &BTreeSet<Label>) -> Vec<Result<Case, String>> {
-        let stage = match self.calm().and_then(|calm| calm.with(&single.first, self.times.distance)) {
-            Ok(stage) => stage,
+    fn pairs(&self, single: &Case, harmful: &BTreeSet<Label>, spent: &mut u64) -> Vec<Result<Case, String>> {
+        let stage = match self.calm().and_then(|calm| self.strike(&calm, &single.first, spent)) {
+            Ok((stage, _)) => stage,
             Err(message) => return vec![Err(format!("{}: {message}", single.first.begin))],
         };
         let mut seconds = stage.faults();
         seconds.retain(|second| second.begin != single.first.begin && !harmful.contains(&Label::of(second)));
-        let pair = |second: Injection| match self.harm_of(&stage, &second) {
-            Ok(harm) => Ok(Case { second: Some(second), harm, ..single.clone() }),
+        let pair = |second: Injection| match self.strike(&stage, &second, spent) {
+            Ok((_, harm)) => Ok(Case { second: Some(second), harm, ..single.clone() }),
             Err(message) => Err(format!("{} then {}: {message}", single.first.begin, second.begin)),
         };
         seconds.into_iter().map(pair).collect()
     }
 
-    fn harm_of(&self, stage: &Stage, fault: &Injection) -> Result<Option<LastingHarm>, String> {
-        stage.with(fault, self.times.distance)?.harm(self.times.lasting)
-    }
-
-    /// Whether this cluster serves so many addresses, and withstands all faults of a row wherever they fit.
-    fn withstands(&self, row: &Row, addresses: usize) -> Result<bool, String> {
+    /// Whether this cluster serves so many addresses, and withstands all faults of a row wherever they fit. It gives
+    /// up once it has `spent` more than is `allowed`.
+    fn withstands(&self, row: &Row, addresses: usize, allowed: u64, spent: &mut u64) -> Result<bool, String> {
         let calm = self.calm()?;
+        *spent += calm.events();
         let mut firsts = calm.faults();
         firsts.retain(|first| row.firsts.contains(&Label::of(first)));
         let mut is_tried = row.seconds.is_empty() && !firsts.is_empty();
         for first in &firsts {
-            let stage = calm.with(first, self.times.distance)?;
-            if stage.harm(self.times.lasting)?.is_some() {
+            let (stage, harm) = self.strike(&calm, first, spent)?;
+            if harm.is_some() || *spent > allowed {
                 return Ok(false);
             }
             for second in stage.faults() {
@@ -137,7 +174,7 @@ impl<'r> Subject<'r> {
                 if !labels.iter().any(|label| row.seconds.contains(label)) {
                     continue;
                 }
-                if self.harm_of(&stage, &second)?.is_some() {
+                if self.strike(&stage, &second, spent)?.1.is_some() || *spent > allowed {
                     return Ok(false);
                 }
                 is_tried = true;
@@ -148,17 +185,32 @@ impl<'r> Subject<'r> {
 }
 
 impl Deep {
-    /// Tries the faults in `jobs` threads, and shows its progress on a terminal.
+    /// Tries the faults with what is left of the budget.
     #[must_use]
-    pub fn search(rehearsal: &Rehearsal<ClusterKit>, jobs: usize, with_remedies: bool) -> Self {
-        Self::search_within(rehearsal, jobs, with_remedies, |_| true, BUDGET)
+    pub fn search(
+        rehearsal: &Rehearsal<ClusterKit>,
+        workers: Workers,
+        with_remedies: bool,
+        budget: &Budget,
+    ) -> Self {
+        Self::search_with(rehearsal, workers, with_remedies, |_| true, budget.left())
     }
 
-    /// The same for the first faults that are `wanted`, and so many events.
+    /// The same in `jobs` threads, for the first faults that are `wanted`, and so many events.
     #[must_use]
     pub fn search_within(
         rehearsal: &Rehearsal<ClusterKit>,
         jobs: usize,
+        with_remedies: bool,
+        wanted: impl Fn(&str) -> bool,
+        budget: u64,
+    ) -> Self {
+        Self::search_with(rehearsal, Workers { jobs, shows_progress: false }, with_remedies, wanted, budget)
+    }
+
+    fn search_with(
+        rehearsal: &Rehearsal<ClusterKit>,
+        workers: Workers,
         with_remedies: bool,
         wanted: impl Fn(&str) -> bool,
         budget: u64,
@@ -174,6 +226,7 @@ impl Deep {
             left_out: BTreeSet::new(),
             ignored: BTreeSet::new(),
             bugs: Vec::new(),
+            spent: 0,
         };
         let calm = match subject.calm() {
             Ok(calm) if calm.addresses().is_empty() => return deep,
@@ -182,60 +235,54 @@ impl Deep {
         };
         deep.ignored = calm.ignored();
         let mut faults = calm.faults();
-        let seconds = faults.len() as u64;
         deep.names = faults.iter().map(|fault| fault.name.clone()).collect();
         deep.names.dedup();
         faults.retain(|fault| wanted(&fault.name));
-        let singles = deep.try_singles(&subject, &faults, jobs, budget);
-        let firsts = deep.within_budget(singles, seconds, budget);
-        deep.try_pairs(&subject, &firsts, jobs);
+        let for_pairs = if with_remedies { budget - budget / REMEDIES_SHARE } else { budget };
+        let singles = deep.try_singles(&subject, &faults, workers, for_pairs);
+        let firsts = deep.within_budget(singles, for_pairs);
+        deep.try_pairs(&subject, &firsts, workers, for_pairs);
         deep.rows = rows::group(&deep.cases);
         if with_remedies {
-            deep.try_remedies(rehearsal, calm.addresses().len(), jobs);
+            deep.try_remedies(rehearsal, calm.addresses().len(), workers, budget);
         }
         deep
     }
 
-    /// Returns each fault's case, and its cost in events.
+    /// Returns each fault's case, and the events that its pairs are expected to take.
     fn try_singles(
         &mut self,
         subject: &Subject<'_>,
         faults: &[Injection],
-        jobs: usize,
+        workers: Workers,
         budget: u64,
     ) -> Vec<(Case, u64)> {
         let mut singles = Vec::new();
-        let mut spent = 0;
-        let tried = in_parallel(
-            "single faults",
-            faults,
-            jobs,
-            |fault| subject.single(fault),
-            |fault, result| {
-                match result {
-                    Ok((case, events)) => {
-                        spent += events;
-                        self.cases.push(case.clone());
-                        singles.push((case, events));
-                    }
-                    Err(message) => self.bugs.push(format!("{}: {message}", fault.begin)),
+        let work = |fault: &Injection| metered(|spent| subject.single(fault, spent));
+        let tried = workers.run("pairs: each fault alone", faults, work, |fault, (result, events)| {
+            match result {
+                Ok(single) => {
+                    self.cases.push(single.0.clone());
+                    singles.push(single);
                 }
-                spent < budget
-            },
-        );
+                Err(message) => self.bugs.push(format!("{}: {message}", fault.begin)),
+            }
+            self.spent += events;
+            self.spent < budget
+        });
         self.left_out.extend(faults[tried..].iter().map(Label::of));
         singles
     }
 
-    /// The harmless faults that can be followed by so many `seconds` each. Those that go unnoticed have priority.
-    fn within_budget(&mut self, mut singles: Vec<(Case, u64)>, seconds: u64, budget: u64) -> Vec<Case> {
-        let mut spent: u64 = singles.iter().map(|(_, events)| events).sum();
+    /// The harmless faults whose pairs are expected to fit. Those that go unnoticed have priority.
+    fn within_budget(&mut self, mut singles: Vec<(Case, u64)>, budget: u64) -> Vec<Case> {
+        let mut spent = self.spent;
         singles.retain(|(case, _)| case.harm.is_none());
         singles.sort_by_key(|(case, _)| case.shown);
         let mut firsts = Vec::new();
         for (case, events) in singles {
-            spent += events * seconds;
-            if spent <= budget {
+            if spent + events <= budget {
+                spent += events;
                 firsts.push(case);
             } else {
                 self.left_out.insert(Label::of(&case.first));
@@ -244,67 +291,59 @@ impl Deep {
         firsts
     }
 
-    fn try_pairs(&mut self, subject: &Subject<'_>, firsts: &[Case], jobs: usize) {
+    fn try_pairs(&mut self, subject: &Subject<'_>, firsts: &[Case], workers: Workers, budget: u64) {
         let harmful = self.cases.iter().filter(|case| case.harm.is_some());
         let harmful = harmful.map(|case| Label::of(&case.first)).collect();
-        in_parallel(
-            "pairs: first faults",
-            firsts,
-            jobs,
-            |first| subject.pairs(first, &harmful),
-            |_, results| {
-                for result in results {
-                    match result {
-                        Ok(case) => self.cases.push(case),
-                        Err(message) => self.bugs.push(message),
-                    }
+        let work = |first: &Case| metered(|spent| subject.pairs(first, &harmful, spent));
+        let tried = workers.run("pairs: first faults", firsts, work, |_, (results, events)| {
+            for result in results {
+                match result {
+                    Ok(case) => self.cases.push(case),
+                    Err(message) => self.bugs.push(message),
                 }
-                true
-            },
-        );
+            }
+            self.spent += events;
+            self.spent < budget
+        });
+        self.left_out.extend(firsts[tried..].iter().map(|case| Label::of(&case.first)));
     }
 
-    fn try_remedies(&mut self, rehearsal: &Rehearsal<ClusterKit>, addresses: usize, jobs: usize) {
+    fn try_remedies(
+        &mut self,
+        rehearsal: &Rehearsal<ClusterKit>,
+        addresses: usize,
+        workers: Workers,
+        budget: u64,
+    ) {
         let changes = rehearsal.changes(None);
         let rows = 0..self.rows.len().min(ROWS_MAX);
         let trials: Vec<_> = rows.flat_map(|row| changes.iter().map(move |change| (row, change))).collect();
-        let mut remedies = Vec::new();
-        let helps = |&(row, (_, change)): &(usize, &(String, super::advice::Change))| {
-            let changed = Rehearsal::of(change.cluster.clone());
-            changed.is_ok_and(|changed| {
-                Subject::new(&changed).withstands(&self.rows[row], addresses) == Ok(true)
+        let allowed = budget.saturating_sub(self.spent);
+        let helps = |&(row, (_, change)): &(usize, &(String, Change))| {
+            metered(|spent| {
+                Rehearsal::of(change.cluster.clone()).is_ok_and(|changed| {
+                    Subject::new(&changed).withstands(&self.rows[row], addresses, allowed, spent) == Ok(true)
+                })
             })
         };
-        in_parallel("remedies", &trials, jobs, helps, |&(row, (what, _)), helps| {
-            if helps {
-                remedies.push((row, what.clone()));
-            }
-            true
+        let (mut results, mut spent) = (Vec::new(), 0);
+        workers.run("pairs: remedies", &trials, helps, |_, (helps, events)| {
+            spent += events;
+            results.extend((spent <= allowed).then_some(helps));
+            spent <= allowed
         });
-        for (row, what) in remedies {
-            self.rows[row].remedies.push(what);
+        for (index, (row, (what, _))) in trials.into_iter().enumerate() {
+            match results.get(index) {
+                Some(true) => self.rows[row].remedies.push(what.clone()),
+                Some(false) => {}
+                None => self.rows[row].lacks_remedies = true,
+            }
         }
     }
 }
 
-/// Works on items side by side. `each` gets the results in order, until it returns false. Returns how many it got.
-fn in_parallel<I: Sync, T: Send>(
-    what: &str,
-    items: &[I],
-    jobs: usize,
-    work: impl Fn(&I) -> T + Sync,
-    mut each: impl FnMut(&I, T) -> bool,
-) -> usize {
-    let total = items.len() as u64;
-    let message = |done: usize| format!("{what}: {} of {}", grouped(done as u64), grouped(total));
-    let progress = spinner(message(0));
-    let mut done = 0;
-    let collect = |result| {
-        done += 1;
-        progress.set_message(message(done));
-        each(&items[done - 1], result)
-    };
-    fan_out(total, jobs, || false, |index| work(&items[index as usize]), collect);
-    progress.finish_and_clear();
-    done
+/// The result of some work, and the events that it has counted.
+fn metered<T>(work: impl FnOnce(&mut u64) -> T) -> (T, u64) {
+    let mut spent = 0;
+    (work(&mut spent), spent)
 }

@@ -1,19 +1,21 @@
 //! The pairs of faults in words, and as JSON.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 use standin_core::time::Duration;
 use standin_sim_cluster::bursts::stage::{Damage, Injection, Shown};
 
+use super::budget::EVENTS;
+use super::places::by_role;
 use super::rows::{Label, Row};
 use super::{Case, Deep, ROWS_MAX};
 use crate::cli::report::grouped;
 use crate::rehearsal::Cluster;
+use crate::rehearsal::columns::wrapped;
 use crate::rehearsal::troubles::{Kind, Trouble};
 use crate::world::time::Moment;
 
-const WIDTH: usize = 80;
 const INDENT: usize = 11;
 
 impl Deep {
@@ -65,22 +67,44 @@ impl Deep {
 
     /// What a row says, each part under its name.
     pub(super) fn facts(&self, row: &Row) -> Vec<(&'static str, Vec<String>)> {
-        let mut facts = vec![("first", by_place(&row.firsts))];
+        let mut facts = vec![("first", self.first_places(row))];
         if !row.seconds.is_empty() {
-            facts.push(("then", by_place(&row.seconds)));
+            facts.push(("then", self.second_places(row)));
         }
         let status = match row.shown {
             Shown::Nowhere => "does not show the first fault",
             Shown::Everywhere => "shows the first fault",
             Shown::OnSomeHosts => "shows the first fault only on some hosts",
         };
-        facts.push(("status", vec![status.to_owned()]));
-        if !row.remedies.is_empty() {
-            facts.push(("remedy", row.remedies.clone()));
-        } else if self.has_remedies {
-            facts.push(("remedy", vec!["none of the simulated changes".to_owned()]));
+        facts.push(("status", [status.to_owned()].into_iter().chain(self.drill(row)).collect()));
+        let mut remedies = row.remedies.clone();
+        if row.lacks_remedies {
+            remedies.push("not all changes were tried: the budget was used up".to_owned());
+        } else if remedies.is_empty() {
+            remedies.push("none of the simulated changes".to_owned());
         }
+        facts.extend(self.has_remedies.then_some(("remedy", remedies)));
         facts
+    }
+
+    /// How to notice a hidden first fault before the second one comes.
+    fn drill(&self, row: &Row) -> Option<String> {
+        if row.shown == Shown::Everywhere || row.seconds.is_empty() {
+            return None;
+        }
+        let (found, missed): (Vec<_>, Vec<_>) =
+            self.cases_in_order(row).map(|case| &case.first).partition(|first| fails_a_drill(first));
+        let missed = Vec::from_iter(BTreeSet::from_iter(missed.iter().map(|first| first.name.as_str())));
+        // The host itself finds nothing wrong with the others; only a client does.
+        let is_local = |first: &&Injection| {
+            ["service-", "unit ", "addresses-"].iter().any(|it| first.begin.starts_with(it))
+        };
+        let test = if found.iter().all(is_local) { "" } else { " with a `--test` from behind the gateway" };
+        Some(match () {
+            () if found.is_empty() => "`standin drill` would not notice it either".to_owned(),
+            () if missed.is_empty() => format!("to notice it, run `standin drill`{test}"),
+            () => format!("to notice it, run `standin drill`{test}; that misses: {}", missed.join("; ")),
+        })
     }
 
     pub(super) fn notes(&self) -> Vec<String> {
@@ -96,8 +120,11 @@ impl Deep {
             ));
         }
         if !self.left_out.is_empty() {
-            let faults = by_place(&self.left_out).join(". And ");
-            notes.push(format!("The budget was used up, so no pairs begin with these faults {faults}."));
+            notes.push(format!(
+                "The budget was used up ({} million simulated events). Left out are pairs that begin with these faults {}.",
+                EVENTS / 1_000_000,
+                by_role(&self.left_out).join(". And ")
+            ));
         }
         if !self.ignored.is_empty() {
             let names = Vec::from_iter(self.ignored.iter().map(String::as_str)).join(", ");
@@ -128,7 +155,9 @@ impl Deep {
         let rows = self.rows.iter().enumerate().map(|(index, row)| {
             let example = &self.cases[row.cases[0]];
             let (cluster, trouble) = self.example(row);
-            let has_remedies = self.has_remedies && index < ROWS_MAX;
+            // An empty list says that nothing helps.
+            let has_remedies =
+                self.has_remedies && index < ROWS_MAX && !(row.lacks_remedies && row.remedies.is_empty());
             json!({
                 "harm": damage_name(row.damage),
                 "first": labels(&row.firsts),
@@ -206,34 +235,17 @@ pub(super) const fn damage_name(damage: Damage) -> &'static str {
     }
 }
 
-/// A line for the faults that have the same places: `on a holder or a standby: disk is full; beacons are dropped`.
-fn by_place(labels: &BTreeSet<Label>) -> Vec<String> {
-    let mut places: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for label in labels {
-        places.entry(&label.words).or_default().push(label.place);
-    }
-    let mut faults: BTreeMap<Vec<&str>, Vec<&str>> = BTreeMap::new();
-    for (words, places) in places {
-        faults.entry(places).or_default().push(words);
-    }
-    faults
-        .iter()
-        .map(|(places, faults)| format!("on {}: {}", places.join(" or "), faults.join("; ")))
-        .collect()
-}
-
-/// The words of a text after `prefix`, in lines that fit a terminal. Further lines are indented.
-fn wrapped(prefix: &str, indent: usize, text: &str) -> String {
-    let mut lines = Vec::new();
-    let mut line = prefix.to_owned();
-    for (index, word) in text.split(' ').enumerate() {
-        if index > 0 && line.len() + 1 + word.len() > WIDTH {
-            lines.push(std::mem::replace(&mut line, " ".repeat(indent)));
-        } else if index > 0 {
-            line.push(' ');
-        }
-        line += word;
-    }
-    lines.push(line);
-    lines.join("\n") + "\n"
+/// Whether a fault keeps its host from serving, so that a move to that host fails.
+fn fails_a_drill(fault: &Injection) -> bool {
+    let verb = fault.begin.split(' ').next().unwrap_or_default();
+    matches!(
+        verb,
+        "service-stop"
+            | "unit"
+            | "addresses-refuse"
+            | "gateway-ignore"
+            | "default-route-del"
+            | "port-dead"
+            | "uplink-down"
+    )
 }

@@ -36,7 +36,11 @@ pub(super) struct Row {
     pub(super) seconds: BTreeSet<Label>,
     /// Indexes of its cases, the example first. They include the same faults in the other order.
     pub(super) cases: Vec<usize>,
+    /// How many of those are in the other order; they come last.
+    pub(super) reversed: usize,
     pub(super) remedies: Vec<String>,
+    /// The budget did not suffice to try every change.
+    pub(super) lacks_remedies: bool,
 }
 
 impl Case {
@@ -68,6 +72,7 @@ pub(super) fn group(cases: &[Case]) -> Vec<Row> {
             cases[*index].reported_damage() == Some(row.damage) && covered.contains(&cases[*index].steps())
         };
         let reversed: Vec<_> = open.extract_if(.., is_reversed).collect();
+        row.reversed = reversed.len();
         row.cases.extend(reversed);
         rows.push(row);
     }
@@ -97,7 +102,9 @@ fn candidates(cases: &[Case], open: &[usize]) -> Vec<Row> {
             firsts: BTreeSet::new(),
             seconds,
             cases: Vec::new(),
+            reversed: 0,
             remedies: Vec::new(),
+            lacks_remedies: false,
         });
         row.firsts.insert(first);
         row.cases.extend(indexes);

@@ -1,0 +1,137 @@
+//! The work that one `rehearse --deep` may do, and which single faults it leaves out to keep to that.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use standin_sim_cluster::ClusterKit;
+use standin_sim_cluster::player::Player;
+
+use super::Subject;
+use crate::kit::Kit as _;
+use crate::rehearsal::Rehearsal;
+use crate::rehearsal::troubles::{SPLIT, Trouble};
+use crate::scenario::command::prepare;
+
+/// The simulated events of the whole command. Unlike a time, it gives the same report on every machine.
+pub(super) const EVENTS: u64 = 20_000_000;
+/// The part of those that the table of single faults and its advice may take.
+const TABLE_EVENTS: u64 = 8_000_000;
+
+/// What is left to spend. The table's runs are priced beforehand, by the events of a calm cluster.
+#[derive(Debug, Default)]
+pub struct Budget {
+    events_per_second: u64,
+    spent: u64,
+    /// The hosts on which a fault is most likely to matter, in that order.
+    hosts: Vec<u32>,
+    /// The hosts that run each unit, or each check of a holder.
+    services: BTreeMap<String, BTreeSet<u32>>,
+}
+
+impl Budget {
+    /// The full budget. A cluster that crashes at its start costs nothing, and its first run reports that.
+    #[must_use]
+    pub fn new(rehearsal: &Rehearsal<ClusterKit>) -> Self {
+        Self::measured(&Subject::new(rehearsal)).unwrap_or_default()
+    }
+
+    fn measured(subject: &Subject<'_>) -> Option<Self> {
+        let (calm, start) = (subject.calm().ok()?, subject.times.start);
+        let (kit, scenario) = prepare::<ClusterKit>(&subject.calm_scenario()).ok()?;
+        let player = Player::after(&scenario.setup, scenario.steps.split_last()?.1, start).ok()?;
+        let mut services: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        let mut holders = BTreeSet::new();
+        for one in &kit.layout.files[0].addresses {
+            let holder = player.world().client_served_by(one.address).map(|host| host.0);
+            holders.extend(holder);
+            for service in one.units.iter().chain(&one.holder_checks) {
+                services.entry(service.clone()).or_default().extend(holder);
+            }
+        }
+        // The loss of the leader adds an election. The stage has one host of each class.
+        let leaders = kit.duties(player.world()).into_iter().flat_map(|duty| duty.hosts);
+        let distinct = leaders.chain(calm.faults().into_iter().map(|fault| fault.host)).map(|host| host.0);
+        let mut hosts: Vec<_> = distinct.chain(0..scenario.setup.nodes).collect();
+        let mut listed = BTreeSet::new();
+        hosts.retain(|host| listed.insert(*host));
+        // Even the smallest sample has to strike a holder.
+        let holder = hosts.iter().position(|host| holders.contains(host)).unwrap_or(0);
+        hosts[..=holder].rotate_right(1);
+        Some(Self { events_per_second: calm.events() * 1_000_000 / start.0, spent: 0, hosts, services })
+    }
+
+    /// Pays for these runs of the table or its advice, if they fit.
+    pub fn pay(&mut self, troubles: &[Trouble]) -> bool {
+        let spent = self.spent + self.price(troubles.iter());
+        if spent <= TABLE_EVENTS {
+            self.spent = spent;
+        }
+        spent <= TABLE_EVENTS
+    }
+
+    /// Pays for the troubles that matter most, and removes the others. One of each kind always stays.
+    pub fn sample(&mut self, troubles: &mut Vec<Trouble>) {
+        if self.pay(troubles) {
+            return;
+        }
+        let ranks = self.ranks(troubles);
+        let up_to =
+            |last| troubles.iter().zip(&ranks).filter(move |(_, rank)| **rank <= last).map(|(one, _)| one);
+        let fitting = (1..troubles.len()).take_while(|last| self.price(up_to(*last)) <= TABLE_EVENTS);
+        *troubles = up_to(fitting.last().unwrap_or(0)).cloned().collect();
+        self.use_up_table();
+    }
+
+    /// Leaves nothing for further runs of the table or its advice.
+    pub const fn use_up_table(&mut self) {
+        self.spent = TABLE_EVENTS;
+    }
+
+    /// What is left for the pairs and their remedies.
+    pub(super) const fn left(&self) -> u64 {
+        EVENTS - self.spent
+    }
+
+    /// The runs share their start, but one of each kind is repeated from the beginning to check its invariants.
+    fn price<'t>(&self, troubles: impl Iterator<Item = &'t Trouble>) -> u64 {
+        let mut kinds = BTreeSet::new();
+        let millis = troubles.map(|trouble| {
+            let end = end_ms(trouble);
+            end.saturating_sub(trouble.since.0 / 1_000) + if kinds.insert(trouble.kind) { end } else { 0 }
+        });
+        millis.sum::<u64>() * self.events_per_second / 1_000
+    }
+
+    /// The place of each trouble among those of its kind and service; 0 for the one that matters most.
+    fn ranks(&self, troubles: &[Trouble]) -> Vec<usize> {
+        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (index, trouble) in troubles.iter().enumerate() {
+            // `at 6000ms service-stop n3 app.service`
+            let step: Vec<_> = trouble.steps.lines().next().unwrap_or_default().split(' ').collect();
+            let (host, service) = match step[..] {
+                [_, _, "service-stop" | "service-hang", host, service] if !trouble.what.contains(", ") => {
+                    (host, service)
+                }
+                // Their own order begins with the halves that leave no majority.
+                _ if trouble.kind.name == SPLIT => ("", ""),
+                [_, _, _, host, ..] => (host, ""),
+                _ => ("", ""),
+            };
+            let host = host.strip_prefix('n').and_then(|number| number.parse().ok());
+            let runs_it =
+                self.services.get(service).zip(host).is_none_or(|(hosts, host)| hosts.contains(&host));
+            let place = self.hosts.iter().position(|other| Some(*other) == host);
+            groups.entry((trouble.kind, service)).or_default().push((!runs_it, place, index));
+        }
+        let mut ranks = vec![0; troubles.len()];
+        for mut group in groups.into_values() {
+            group.sort_unstable();
+            group.iter().enumerate().for_each(|(rank, (.., index))| ranks[*index] = rank);
+        }
+        ranks
+    }
+}
+
+fn end_ms(trouble: &Trouble) -> u64 {
+    let end = trouble.steps.lines().last().and_then(|line| line.strip_prefix("end ")?.strip_suffix("ms"));
+    end.and_then(|end| end.parse().ok()).expect("every trouble ends with such a line")
+}
