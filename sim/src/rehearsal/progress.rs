@@ -1,5 +1,7 @@
 //! The line that tells a terminal how far a rehearsal has come.
 
+use indicatif::ProgressBar;
+
 use crate::cli::campaign::fan_out;
 use crate::cli::report::{grouped, spinner};
 
@@ -31,7 +33,7 @@ impl Workers {
             each(&items[done - 1], result)
         };
         fan_out(total, self.jobs, || false, |index| work(&items[index as usize]), collect);
-        line.iter().for_each(|line| line.finish_and_clear());
+        line.iter().for_each(ProgressBar::finish_and_clear);
         done
     }
 
@@ -39,7 +41,7 @@ impl Workers {
     pub fn once<T>(self, what: &str, work: impl FnOnce() -> T) -> T {
         let line = self.shows_progress.then(|| spinner(what.to_owned()));
         let result = work();
-        line.iter().for_each(|line| line.finish_and_clear());
+        line.iter().for_each(ProgressBar::finish_and_clear);
         result
     }
 }

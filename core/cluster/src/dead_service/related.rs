@@ -70,11 +70,10 @@ impl Unit {
     /// Whether this socket, timer or path is active, or will be. One that is merely installed starts nothing.
     /// `is_started` tells whether a listed unit starts it.
     pub fn can_trigger(&self, is_started: bool) -> bool {
-        match self.state() {
-            UnitState::Active(_) => true,
-            UnitState::Unavailable(_) => false,
-            _ => is_started || self.is_enabled() || self.is_started_outside(|_| false),
-        }
+        let state = self.state();
+        matches!(state, UnitState::Active(_))
+            || !matches!(state, UnitState::Unavailable(_))
+                && (is_started || self.is_enabled() || self.is_started_outside(|_| false))
     }
 }
 

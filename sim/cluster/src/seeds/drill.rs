@@ -30,9 +30,9 @@ pub(super) fn drill(it: &mut Script<'_>) {
     }
     // The operator may unpin while the last move is under way.
     if it.chance(80) {
-        it.wait(2_000, 4_000)
+        it.wait(2_000, 4_000);
     } else {
-        it.wait(1, 50)
+        it.wait(1, 50);
     }
     let which = moved.first().filter(|_| it.chance(50)).map_or_else(|| "all".to_owned(), ToString::to_string);
     servers.iter().for_each(|host| it.say(&format!("unpin {which} {host} on {on}")));

@@ -24,10 +24,12 @@ fn report(lines: &[&str]) -> [String; 3] {
     let service = Service::of(lines[0].split(' ').next().unwrap(), &answers).unwrap();
     let related = Related::of(&service, &answers, |name| name == "listed.service").unwrap();
     let names = |units: &[&Unit]| units.iter().map(|one| one.id()).collect::<Vec<_>>().join(" ");
-    let noted = match related.remarked(service.state(|_| true)) {
-        UnitState::Active(0) => String::new(),
-        UnitState::ActiveWith { restarts: 0, remark: RemarkKind::PartFailed, detail } => detail,
-        other => panic!("an unwatched unit has changed the verdict to {other:?}"),
+    let state = related.remarked(service.state(|_| true));
+    let noted = if let UnitState::ActiveWith { restarts: 0, remark: RemarkKind::PartFailed, detail } = state {
+        detail
+    } else {
+        assert_eq!(state, UnitState::Active(0), "an unwatched unit has changed the verdict");
+        String::new()
     };
     [names(&related.unwatched), names(&related.left_running), noted]
 }
