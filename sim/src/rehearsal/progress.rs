@@ -1,7 +1,5 @@
 //! The line that tells a terminal how far a rehearsal has come.
 
-use indicatif::ProgressBar;
-
 use crate::cli::campaign::fan_out;
 use crate::cli::report::{grouped, spinner};
 
@@ -33,7 +31,9 @@ impl Workers {
             each(&items[done - 1], result)
         };
         fan_out(total, self.jobs, || false, |index| work(&items[index as usize]), collect);
-        line.iter().for_each(ProgressBar::finish_and_clear);
+        if let Some(line) = line {
+            line.finish_and_clear();
+        }
         done
     }
 
@@ -41,7 +41,9 @@ impl Workers {
     pub fn once<T>(self, what: &str, work: impl FnOnce() -> T) -> T {
         let line = self.shows_progress.then(|| spinner(what.to_owned()));
         let result = work();
-        line.iter().for_each(ProgressBar::finish_and_clear);
+        if let Some(line) = line {
+            line.finish_and_clear();
+        }
         result
     }
 }

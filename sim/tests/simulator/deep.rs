@@ -94,7 +94,7 @@ fn a_large_table_is_sampled_with_every_kind_and_the_holder_of_each_unit() {
     let (all, _) = rehearsal.troubles(false);
     let (mut budget, mut sample) = (Budget::new(&rehearsal), all.clone());
     budget.sample(&mut sample);
-    assert!(sample.len() < all.len() / 2 && !budget.pay(&sample[..1]), "{} of {}", sample.len(), all.len());
+    assert!(sample.len() < all.len() / 2, "{} of {}", sample.len(), all.len());
     assert!(all.iter().all(|one| sample.iter().any(|kept| kept.kind == one.kind)));
     assert!(sample.iter().any(|kept| kept.steps.contains("service-stop n17 a.service") && kept.kind.single));
 

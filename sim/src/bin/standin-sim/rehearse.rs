@@ -126,7 +126,9 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse, pairs: Option<Pairs<'_, K
     let mut report =
         Report { noticed_after, sampled, limit: args.at_most, unserved, left_out, ..Report::default() };
     let unchecked = play_all(&rehearsal, &all, &mut report, workers, "single faults");
-    check_invariants(&rehearsal, &unchecked, &mut report, workers);
+    if left_out == 0 {
+        check_invariants(&rehearsal, &unchecked, &mut report, workers);
+    }
     let (helps, untried) = if args.no_advice {
         Default::default()
     } else {
@@ -164,7 +166,9 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse, pairs: Option<Pairs<'_, K
         let exceptions: String = report.exceptions().map(|(_, text)| text + "\n").collect();
         let mut parts = vec![prose(&(report.summary(cluster) + &exceptions))];
         if !report.serves_nothing() {
-            parts.extend([text::faults(&report, cluster), report.by_address()]);
+            parts.push(text::faults(&report, cluster));
+            // A sample spares most addresses, which would only seem to fare better.
+            parts.extend((left_out == 0).then(|| report.by_address()));
         }
         parts.extend([prose(&(notes + &assumptions(&rehearsal))), text::advice(&advice)]);
         print(&format!("{}\n", parts.join("\n").trim_end()));
@@ -308,7 +312,9 @@ fn notes<K: Rehearsable>(
     let runs: usize = report.rows.iter().map(|row| row.runs).sum();
     let mut text = format!("{runs} faults were simulated, ");
     text += match () {
-        () if report.left_out > 0 => "each kind on a few hosts or links.\n",
+        () if report.left_out > 0 => {
+            "each kind on a few hosts or links, and without a check of invariants.\n"
+        }
         () if report.sampled => {
             "each kind on every host or link that it can affect; links, partitions and pairs of faults were sampled.\n"
         }

@@ -61,14 +61,15 @@ impl Budget {
 
     /// Pays for these runs of the table or its advice, if they fit.
     pub fn pay(&mut self, troubles: &[Trouble]) -> bool {
-        let spent = self.spent + self.price(troubles.iter());
+        let spent = self.spent + self.price(troubles.iter()) + self.price_of_invariants(troubles);
         if spent <= TABLE_EVENTS {
             self.spent = spent;
         }
         spent <= TABLE_EVENTS
     }
 
-    /// Pays for the troubles that matter most, and removes the others. One of each kind always stays.
+    /// Pays for the troubles that matter most, and removes the others. One of each kind always stays. The
+    /// price of a sample has no check of invariants, which judge Standin and not this cluster.
     pub fn sample(&mut self, troubles: &mut Vec<Trouble>) {
         if self.pay(troubles) {
             return;
@@ -76,9 +77,10 @@ impl Budget {
         let ranks = self.ranks(troubles);
         let up_to =
             |last| troubles.iter().zip(&ranks).filter(move |(_, rank)| **rank <= last).map(|(one, _)| one);
-        let fitting = (1..troubles.len()).take_while(|last| self.price(up_to(*last)) <= TABLE_EVENTS);
+        let fitting = (1..ranks.iter().copied().max().unwrap_or(0))
+            .take_while(|last| self.price(up_to(*last)) <= TABLE_EVENTS);
         *troubles = up_to(fitting.last().unwrap_or(0)).cloned().collect();
-        self.use_up_table();
+        self.spent = self.price(troubles.iter());
     }
 
     /// Leaves nothing for further runs of the table or its advice.
@@ -88,17 +90,20 @@ impl Budget {
 
     /// What is left for the pairs and their remedies.
     pub(super) const fn left(&self) -> u64 {
-        EVENTS - self.spent
+        EVENTS.saturating_sub(self.spent)
     }
 
-    /// The runs share their start, but one of each kind is repeated from the beginning to check its invariants.
+    /// The runs share their start.
     fn price<'t>(&self, troubles: impl Iterator<Item = &'t Trouble>) -> u64 {
-        let mut kinds = BTreeSet::new();
-        let millis = troubles.map(|trouble| {
-            let end = end_ms(trouble);
-            end.saturating_sub(trouble.since.0 / 1_000) + if kinds.insert(trouble.kind) { end } else { 0 }
-        });
+        let millis = troubles.map(|trouble| end_ms(trouble).saturating_sub(trouble.since.0 / 1_000));
         millis.sum::<u64>() * self.events_per_second / 1_000
+    }
+
+    /// One run of each kind is repeated from its beginning.
+    fn price_of_invariants(&self, troubles: &[Trouble]) -> u64 {
+        let by_kind: BTreeMap<_, _> =
+            troubles.iter().map(|trouble| (trouble.kind, end_ms(trouble))).collect();
+        by_kind.values().sum::<u64>() * self.events_per_second / 1_000
     }
 
     /// The place of each trouble among those of its kind and service; 0 for the one that matters most.

@@ -76,7 +76,10 @@ impl Deep {
             Shown::Everywhere => "shows the first fault",
             Shown::OnSomeHosts => "shows the first fault only on some hosts",
         };
-        facts.push(("status", [status.to_owned()].into_iter().chain(self.drill(row)).collect()));
+        let status = self
+            .drill(row)
+            .map_or_else(|| vec![status.to_owned()], |drill| vec![format!("{status};"), drill]);
+        facts.push(("status", status));
         let mut remedies = row.remedies.clone();
         if row.lacks_remedies {
             remedies.push("not all changes were tried: the budget was used up".to_owned());
