@@ -17,6 +17,7 @@
 
 mod annotation;
 pub(crate) mod archive;
+mod burst;
 pub(crate) mod log_event;
 mod mapping;
 pub(crate) mod relay;
@@ -43,6 +44,7 @@ use standin_recording::player::Recordable;
 use standin_recording::record::{Header, Record};
 
 use self::archive::{Archive, RING};
+use self::burst::Burst;
 use self::log_event::LogEvent;
 use self::mapping::Mapping;
 use self::saver::Saver;
@@ -112,19 +114,16 @@ impl Recorder {
             run: u64::from_le_bytes(random()?),
             installation: installation(),
         };
-        let RecorderOptions { ring_size, disk_size, .. } = self.options;
+        let ring_size = self.options.ring_size;
         let (mapping, crashed) = Mapping::create(instance::run_directory(), ring_size, &header)?;
         let (file, counts) = (Arc::clone(mapping.file()), Arc::clone(&self.counts));
-        let saver = Saver::start(
-            Archive::of_this_host(Some(Arc::clone(&file))),
-            crashed,
-            disk_size,
-            Arc::clone(&counts),
-        )?;
+        let (archive, burst) = (Archive::of_this_host(Some(Arc::clone(&file))), Arc::new(Burst::new()));
+        let saver = Saver::start(archive, crashed, self.options, Arc::clone(&burst), Arc::clone(&counts))?;
         let shadow = Shadow::start(
             wrap(Cluster::new(startup)).into_player(),
             (file, ring_size),
             clock.offset(),
+            burst,
             counts,
         )?;
         let (encoder, triggers, loaded) =
@@ -231,7 +230,8 @@ impl Recorder {
             Mapping::create(instance::run_directory(), options.ring_size, &running.header)?;
         let file = Arc::clone(running.mapping.file());
         let archive = Archive::of_this_host(Some(Arc::clone(&file)));
-        running.saver = Saver::start(archive, None, options.disk_size, Arc::clone(&self.counts))?;
+        let burst = Arc::clone(&running.shadow.burst);
+        running.saver = Saver::start(archive, None, options, burst, Arc::clone(&self.counts))?;
         running.shadow.continue_in(file, options.ring_size).map_err(io::Error::other)?;
         self.options = options;
         self.running = Some(running);

@@ -20,14 +20,16 @@ use standin_recording::utc;
 
 use super::annotation::{FOR_SAVING, TIME_MAX, frames_with_events, section_with_events};
 use super::archive::{Archive, CRASHED_RING, StoredFile};
+use super::burst::Burst;
 use super::log_event::LogEvent;
 use super::mapping::has_room;
+use crate::cluster::RecorderOptions;
 use crate::runtime::metrics::recorder::RecorderCounts;
 
 /// How much is saved before and after an incident.
 pub(crate) const BEFORE: Duration = Duration::from_secs(120);
 pub(crate) const AFTER: Duration = Duration::from_secs(60);
-/// The first write waits until the failover is over; later ones follow at this interval.
+/// The first write waits until a usual failover is over; later ones follow at this interval. Each also waits for a [`Burst`].
 const FIRST_WRITE: time::Duration = time::Duration::from_secs(2);
 const WRITE_EVERY: time::Duration = time::Duration::from_secs(10);
 /// A later trigger begins a new file.
@@ -61,14 +63,16 @@ impl Saver {
     pub(super) fn start(
         archive: Archive,
         crashed: Option<Content>,
-        disk_size: u64,
+        options: RecorderOptions,
+        burst: Arc<Burst>,
         counts: Arc<RecorderCounts>,
     ) -> io::Result<Self> {
         unmap_large_buffers();
         let (tasks, received) = sync_channel(64);
-        let store = Store::new(archive, disk_size, counts);
+        let store = Store::new(archive, options.disk_size, counts);
         let finishing = Arc::clone(&store.finishing);
-        thread::Builder::new().name("incidents".into()).spawn(move || store.run(crashed, &received))?;
+        let run = move || store.run(crashed, &received, &burst, options.ring_size / 4);
+        thread::Builder::new().name("incidents".into()).spawn(run)?;
         Ok(Self { tasks, finishing })
     }
 
@@ -139,12 +143,13 @@ impl Store {
         }
     }
 
-    fn run(mut self, crashed: Option<Content>, tasks: &Receiver<Task>) {
+    /// A write waits for a burst only while that has added less than `room` bytes to what is not saved yet.
+    fn run(mut self, crashed: Option<Content>, tasks: &Receiver<Task>, burst: &Burst, room: u64) {
         if let Some(content) = crashed {
             let saved = self.save_crash(&content);
             self.report(saved);
         }
-        let mut open: Option<Episode> = None;
+        let (mut open, mut unsaved_from) = (None::<Episode>, 0);
         loop {
             let task = match &open {
                 Some(episode) => {
@@ -157,6 +162,9 @@ impl Store {
                 Ok(Task::Incident(at)) => {
                     if let Some(mut old) = open.take_if(|episode| at.since(episode.began) > FILE_TIME_MAX) {
                         self.write(&mut old);
+                    }
+                    if open.is_none() {
+                        unsaved_from = burst.bytes();
                     }
                     let (soon, ends) = (now + FIRST_WRITE, now + time::Duration::from_micros(AFTER.0));
                     let episode =
@@ -173,6 +181,8 @@ impl Store {
                     }
                 }
                 Err(RecvTimeoutError::Timeout) => {
+                    burst.wait(unsaved_from + room, || self.finishing.get().is_some());
+                    unsaved_from = burst.bytes();
                     open.iter_mut().for_each(|episode| self.write(episode));
                     open.take_if(|episode| now >= episode.ends);
                 }

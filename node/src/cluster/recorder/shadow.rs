@@ -16,6 +16,7 @@ use standin_recording::player::{Given, Player};
 use standin_recording::record::{Record, records};
 use standin_recording::ring::{SnapshotWriter, records_capacity};
 
+use super::burst::Burst;
 use crate::os::realtime::run_in_background;
 use crate::runtime::metrics::recorder::RecorderCounts;
 
@@ -44,6 +45,7 @@ pub(super) struct Shadow {
     /// Buffers come back, so that the thread does not take this one's allocator lock to free them.
     spare: Receiver<Vec<u8>>,
     backlog: Arc<AtomicUsize>,
+    pub(super) burst: Arc<Burst>,
 }
 
 impl Shadow {
@@ -52,6 +54,7 @@ impl Shadow {
         player: Player,
         ring: (Arc<File>, u64),
         unix_offset: i64,
+        burst: Arc<Burst>,
         counts: Arc<RecorderCounts>,
     ) -> io::Result<Self> {
         let ((batches, received), (returned, spare)) = (channel(), channel());
@@ -66,19 +69,23 @@ impl Shadow {
             position: 0,
             next: (Instant::START, 0),
             has_failed: false,
+            burst: Arc::clone(&burst),
             counts,
         };
         let waiting = Arc::clone(&backlog);
         thread::Builder::new()
             .name("recorder".into())
             .spawn(move || follower.run(&received, &returned, &waiting))?;
-        Ok(Self { batch: Vec::new(), sent: Instant::START, batches, spare, backlog })
+        Ok(Self { batch: Vec::new(), sent: Instant::START, batches, spare, backlog, burst })
     }
 
     /// Hands the batch over if it is time. To be called between inputs; an error is final.
     pub(super) fn feed(&mut self, now: Instant) -> Result<(), &'static str> {
         if self.batch.len() < BATCH_SIZE && now.since(self.sent) < BATCH_TIME {
             return Ok(());
+        }
+        if self.batch.len() >= BATCH_SIZE {
+            self.burst.extend(self.batch.len());
         }
         self.sent = now;
         self.send(None)
@@ -113,6 +120,7 @@ struct Follower {
     /// The next snapshot is due at this time or this position.
     next: (Instant, u64),
     has_failed: bool,
+    burst: Arc<Burst>,
     counts: Arc<RecorderCounts>,
 }
 
@@ -121,7 +129,15 @@ impl Follower {
         // In a burst it has as much to do as the heartbeat thread, which must not wait for it.
         run_in_background();
         self.snapshot();
-        for Batch { frames: mut batch, next_ring } in batches {
+        // Waits only when it has caught up, so that it never falls further behind than by one wait.
+        let next = |follower: &Self| {
+            batches.try_recv().ok().or_else(|| {
+                let batch = batches.recv().ok()?;
+                follower.burst.wait(follower.burst.bytes() + follower.bytes_between, || false);
+                Some(batch)
+            })
+        };
+        while let Some(Batch { frames: mut batch, next_ring }) = next(&self) {
             if let Err(problem) = self.follow(&batch) {
                 return tracing::warn!("the recorder cannot follow its own recording: {problem}");
             }
