@@ -16,6 +16,7 @@ use crate::net::connection_watch::{Changes, ConnectionWatch};
 use crate::net::tickle_thread::{Interface, TickleThread};
 use crate::net::{Net, Which};
 use crate::runtime::jobs::addresses;
+use crate::runtime::turn_batch::TurnBatch;
 
 /// The most connections in one fact.
 const BATCH: usize = 1024;
@@ -31,6 +32,7 @@ pub(super) struct Connections {
     /// The number of each address's present watch. Reports of an earlier one are dropped.
     serials: Rc<RefCell<BTreeMap<IpAddr, u64>>>,
     last_serial: u64,
+    new_watches: TurnBatch<(Placed, u64)>,
     closing: BTreeMap<IpAddr, JoinHandle<()>>,
 }
 
@@ -48,18 +50,23 @@ impl Connections {
             }
         });
         let tickles = TickleThread::start()?;
-        Ok(Self { net, facts, watch, tickles, serials, last_serial: 0, closing: BTreeMap::new() })
+        let (new_watches, closing) = Default::default();
+        Ok(Self { net, facts, watch, tickles, serials, last_serial: 0, new_watches, closing })
     }
 
     pub(super) fn watch(&mut self, placed: Placed) {
         self.last_serial += 1;
-        let (serial, serials) = (self.last_serial, Rc::clone(&self.serials));
-        serials.borrow_mut().insert(placed.address, serial);
-        let (net, watch) = (self.net.clone(), Rc::clone(&self.watch));
-        spawn_local(async move {
-            let index = net.index_of(&placed.interface).await;
-            if serials.borrow().get(&placed.address) == Some(&serial) {
-                watch.watch(&placed, index, serial);
+        self.serials.borrow_mut().insert(placed.address, self.last_serial);
+        self.new_watches.push((placed, self.last_serial), || {
+            let (net, watch, serials) = (self.net.clone(), Rc::clone(&self.watch), Rc::clone(&self.serials));
+            async move |all: Vec<(Placed, u64)>| {
+                for some in all.chunk_by(|a, b| a.0.interface == b.0.interface) {
+                    let index = net.index_of(&some[0].0.interface).await;
+                    let serials = serials.borrow();
+                    let current =
+                        some.iter().filter(|(placed, serial)| serials.get(&placed.address) == Some(serial));
+                    current.for_each(|(placed, serial)| watch.watch(placed, index, *serial));
+                }
             }
         });
     }

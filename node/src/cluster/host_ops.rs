@@ -10,8 +10,8 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::{
-    AnnouncementPart, Done, Fact, Job, MoveRecord, Notice, OtherHolder, RequestId, Response, RouteFailure,
-    RouteSet, is_peer_port,
+    Done, Fact, Job, MoveRecord, Notice, OtherHolder, RequestId, Response, RouteFailure, RouteSet,
+    is_peer_port,
 };
 use standin_core::host;
 use standin_core::machine::{Datagram, Effect, Endpoint, Input, JobId, PortId};
@@ -21,6 +21,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{AbortHandle, spawn_local};
 
 use super::active::{Active, Loaded};
+use super::announcer::Announcer;
 use super::beacons::Beacons;
 use super::connections::Connections;
 use super::control::Control;
@@ -41,7 +42,7 @@ use super::{
 };
 use crate::clock::Clock;
 use crate::net::Which;
-use crate::net::announcements::WHOLE;
+use crate::net::announcements::Announcement;
 use crate::net::gateways::{self, RouteLister};
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::{on_file, within};
@@ -88,6 +89,7 @@ pub(super) struct ClusterHostOps<E: Extension> {
 pub(super) struct Work {
     /// The jobs whose results are awaited.
     running: BTreeMap<JobId, AbortHandle>,
+    announcer: Announcer,
     /// The file that was loaded last, until it is activated.
     loaded: Rc<Cell<Option<Loaded>>>,
     /// Starts with the first route or rule.
@@ -150,14 +152,10 @@ impl<E: Extension> ClusterHostOps<E> {
     }
 
     /// Only a failure has a result.
-    fn announce(&self, job: JobId, (interface, address): (String, IpAddr), parts: Vec<AnnouncementPart>) {
-        let net = self.kernel.net.clone();
-        let results = self.results.clone();
-        spawn_local(async move {
-            let result = net.announce_parts(&interface, address, &parts).await;
-            if addresses::log_announcement(&interface, address, result) {
-                let _ = results.send(HostEvent::Job(job, Done::AnnouncementDropped(address)));
-            }
+    fn announce(&self, job: JobId, announcement: Announcement) {
+        self.work.announcer.announce(&self.kernel.net, job, announcement, || {
+            let results = self.results.clone();
+            move |job, address| drop(results.send(HostEvent::Job(job, Done::AnnouncementDropped(address))))
         });
     }
 
@@ -229,6 +227,9 @@ fn node_list() -> PathBuf {
 impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     fn start(&mut self, job: JobId, what: Job) {
         let kernel = self.kernel.clone();
+        if let Job::RemoveAddress(placed) | Job::DetachAddress(placed) | Job::RemoveCopy(placed) = &what {
+            self.work.announcer.withdraw(job, placed);
+        }
         match what {
             Job::ReadNodeList => self.spawn(job, async { Done::Read(files::read(&node_list()).await) }),
             Job::WriteNodeList(text) => {
@@ -306,9 +307,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 kernel.settle().await;
                 Done::Address(removed)
             }),
-            Job::Announce { interface, address } => self.announce(job, (interface, address), WHOLE.into()),
+            Job::Announce { interface, address } => {
+                self.announce(job, Announcement { interface, address, part: None });
+            }
             Job::AnnouncePart { interface, address, part } => {
-                self.announce(job, (interface, address), vec![part]);
+                self.announce(job, Announcement { interface, address, part: Some(part) });
             }
             Job::Tickle { interface, connections } => self.connections.tickle(interface, connections),
             Job::WatchConnections(placed) => self.connections.watch(placed),

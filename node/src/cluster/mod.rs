@@ -18,6 +18,7 @@
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
 
 mod active;
+mod announcer;
 mod beacons;
 pub mod checks;
 mod claims;

@@ -1,17 +1,28 @@
 //! Sends the packets that tell neighbours where an address is, and ask whether it is elsewhere too.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 
 use standin_core::cluster::AnnouncementPart;
 use standin_core::host::Placed;
 
+use super::netlink::Link;
 use super::{Net, arp, ndp};
 use crate::os::mutex::lock;
 
 /// All packets of an announcement.
-pub(crate) const WHOLE: &[AnnouncementPart] =
+const WHOLE: &[AnnouncementPart] =
     &[AnnouncementPart::Request, AnnouncementPart::Reply, AnnouncementPart::Probe];
+/// So many announcements are sent before heartbeats get their turn.
+const WITHOUT_YIELD: usize = 64;
+
+/// The announcement of an address, or one packet of it.
+pub(crate) struct Announcement {
+    pub(crate) interface: String,
+    pub(crate) address: IpAddr,
+    pub(crate) part: Option<AnnouncementPart>,
+}
 
 impl Net {
     /// Tells the neighbours once that an address lives here, and asks whether it lives elsewhere, too: an ARP request, a
@@ -21,27 +32,46 @@ impl Net {
     /// If it cannot be sent: no such interface, not Ethernet, no privilege, link down. `ENOBUFS` if a filter or a full
     /// queue of this host has dropped all of it but the probe.
     pub async fn announce(&self, interface: &str, address: IpAddr) -> io::Result<()> {
-        self.send_parts(interface, address, WHOLE).await
+        self.send_on(&self.link(interface).await?, address, WHOLE)
     }
 
-    /// Sends some of these packets. The probe waits for [`hold_announced`](Self::hold_announced), or its answer would be missed.
-    pub(crate) async fn announce_parts(
+    /// Sends the announcements that are still wanted at their turn, and tells the result of each. Each interface is looked up once.
+    pub(crate) async fn announce_all<T: Copy>(
         &self,
-        interface: &str,
-        address: IpAddr,
-        parts: &[AnnouncementPart],
-    ) -> io::Result<()> {
-        let Some((AnnouncementPart::Probe, before)) = parts.split_last() else {
-            return self.send_parts(interface, address, parts).await;
-        };
+        all: Vec<(T, Announcement)>,
+        is_wanted: impl Fn(T, &Announcement) -> bool,
+        sent: impl Fn(T, &Announcement, io::Result<()>),
+    ) {
+        let mut links = BTreeMap::new();
+        for (count, (tag, one)) in (1..).zip(all) {
+            if !links.contains_key(&one.interface) {
+                links.insert(one.interface.clone(), self.link(&one.interface).await);
+            }
+            if !is_wanted(tag, &one) {
+                continue;
+            }
+            let link = links[&one.interface].as_ref().map_err(|errno| io::Error::from(*errno));
+            let parts = self.parts_to_send(&one);
+            sent(tag, &one, link.and_then(|link| self.send_on(link, one.address, parts)));
+            if count % WITHOUT_YIELD == 0 {
+                tokio::task::yield_now().await;
+            }
+        }
+    }
+
+    /// The probe waits for [`hold_announced`](Self::hold_announced), or its answer would be missed.
+    fn parts_to_send<'a>(&self, one: &'a Announcement) -> &'a [AnnouncementPart] {
+        let parts = one.part.as_ref().map_or(WHOLE, std::slice::from_ref);
+        let Some((AnnouncementPart::Probe, before)) = parts.split_last() else { return parts };
         let is_watched = lock(&self.shared.held.defence)
             .held()
-            .get(&address)
-            .is_some_and(|on| on.iter().any(|it| it == interface));
-        if !is_watched {
-            lock(&self.shared.postponed_probes).insert((address, interface.to_owned()));
+            .get(&one.address)
+            .is_some_and(|on| on.contains(&one.interface));
+        if is_watched {
+            return parts;
         }
-        self.send_parts(interface, address, if is_watched { parts } else { before }).await
+        lock(&self.shared.postponed_probes).insert((one.address, one.interface.clone()));
+        before
     }
 
     /// As [`hold`](Self::hold), but a new address gets a probe only if its announcement has had to leave that out.
@@ -61,25 +91,29 @@ impl Net {
         }
         let net = self.clone();
         tokio::spawn(async move {
-            for Placed { interface, address, .. } in all {
-                net.probe(&interface, address).await;
+            for some in
+                all.chunk_by(|a, b| a.interface == b.interface).flat_map(|on| on.chunks(WITHOUT_YIELD))
+            {
+                net.probe_on(&some[0].interface, some.iter().map(|placed| placed.address).collect()).await;
+                tokio::task::yield_now().await;
             }
         });
     }
 
     pub(super) async fn probe(&self, interface: &str, address: IpAddr) {
-        // A link that is down takes nothing, and has no neighbours to ask.
-        let _ = self.send_parts(interface, address, &[AnnouncementPart::Probe]).await;
+        self.probe_on(interface, vec![address]).await;
+    }
+
+    async fn probe_on(&self, interface: &str, addresses: Vec<IpAddr>) {
+        let Ok(link) = self.link(interface).await else { return };
+        for address in addresses {
+            // A link that is down takes nothing, and has no neighbours to ask.
+            let _ = self.send_on(&link, address, &[AnnouncementPart::Probe]);
+        }
     }
 
     /// Fails if there was a request or a reply, and none has left.
-    async fn send_parts(
-        &self,
-        interface: &str,
-        address: IpAddr,
-        parts: &[AnnouncementPart],
-    ) -> io::Result<()> {
-        let link = self.link(interface).await?;
+    fn send_on(&self, link: &Link, address: IpAddr, parts: &[AnnouncementPart]) -> io::Result<()> {
         if link.loopback {
             return Ok(());
         }
@@ -87,12 +121,12 @@ impl Net {
         let mut result: Option<io::Result<()>> = None;
         for part in parts {
             let frame = match (address, part) {
-                (IpAddr::V4(address), AnnouncementPart::Request) => arp::frames(mac, address)[0].clone(),
-                (IpAddr::V4(address), AnnouncementPart::Reply) => arp::frames(mac, address)[1].clone(),
+                (IpAddr::V4(address), AnnouncementPart::Request) => arp::request(mac, address, address),
+                (IpAddr::V4(address), AnnouncementPart::Reply) => arp::gratuitous_reply(mac, address),
                 // A host that has the address without ever having said so answers this.
                 (IpAddr::V4(address), AnnouncementPart::Probe) => arp::probe(mac, address),
                 (IpAddr::V6(address), AnnouncementPart::Request) => {
-                    ndp::advertisement(mac, address, ndp::is_router(interface))
+                    ndp::advertisement(mac, address, ndp::is_router(&link.name))
                 }
                 (IpAddr::V6(address), AnnouncementPart::Probe) => ndp::probe(mac, address),
                 _ => continue,

@@ -8,10 +8,15 @@ const FRAME: usize = 64;
 const REQUEST: u16 = 1;
 const REPLY: u16 = 2;
 
-/// One round: a request, then a reply, both broadcast. Some neighbours heed only the one, some
-/// only the other.
+/// The broadcast reply that follows a [`request`] for one's own address. Some neighbours heed only one of the two.
+pub(super) fn gratuitous_reply(mac: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
+    frame(REPLY, mac, address, mac, address)
+}
+
+/// Both frames of an announcement.
+#[cfg(test)]
 pub(super) fn frames(mac: [u8; 6], address: Ipv4Addr) -> [Vec<u8>; 2] {
-    [frame(REQUEST, mac, address, [0; 6], address), frame(REPLY, mac, address, mac, address)]
+    [request(mac, address, address), gratuitous_reply(mac, address)]
 }
 
 /// An ARP probe: asks who has an address without a sender's address, so that no neighbour's table changes

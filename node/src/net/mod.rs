@@ -394,8 +394,8 @@ impl Net {
         self.look_up(find).await.ok()?
     }
 
-    async fn link(&self, interface: &str) -> io::Result<netlink::Link> {
-        Ok(self.look_up(|state| state.link(interface).cloned()).await?.ok_or(Errno::ENODEV)?)
+    async fn link(&self, interface: &str) -> Result<netlink::Link, Errno> {
+        self.look_up(|state| state.link(interface).cloned()).await?.ok_or(Errno::ENODEV)
     }
 
     async fn has_address(&self, interface: &str, address: IpAddr) -> bool {

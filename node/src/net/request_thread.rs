@@ -128,6 +128,14 @@ fn take_in(kernel: &Mutex<Kernel>, requests: impl Iterator<Item = Request>, wait
 /// last that take off an address with secondaries: of 2,500 in a subnet each such costs the kernel 50 ms.
 fn change_next(kernel: &mut Kernel, waiting: &mut Vec<Change>) {
     let mut changing = BTreeSet::new();
+    // Additions at the front are next in any case, so thousands behind them need not be sorted each time.
+    if waiting
+        .get(..TOGETHER)
+        .is_some_and(|next| next.iter().all(|it| it.adds && changing.insert(it.placed.address)))
+    {
+        return change_together(kernel, waiting.drain(..TOGETHER).collect());
+    }
+    changing.clear();
     let (mut changes, later): (Vec<_>, Vec<_>) =
         take(waiting).into_iter().partition(|change| changing.insert(change.placed.address));
     changes.sort_by_cached_key(|change| !change.adds && addresses::is_primary(kernel, &change.placed));

@@ -36,3 +36,4 @@ pub(crate) mod private_files;
 pub mod streams;
 #[cfg(any(feature = "tokio", madsim))]
 mod timer;
+pub(crate) mod turn_batch;
