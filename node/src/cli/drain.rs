@@ -115,8 +115,9 @@ fn stop_warning(status: &Status, node: &NodeStatus) -> Option<String> {
     let stays = |one: &&NodeStatus| one.answers() && !one.problems.contains(&Problem::ShuttingDown);
     let others = || voters().filter(|one| one.number != node.number).filter(stays);
     let is_too_few = |count: usize| 2 * count <= voters().count();
+    let can_vote = !node.problems.iter().any(|one| matches!(one, Problem::CannotVote { .. }));
     let is_needed = |risk: &Risk| {
-        matches!(risk, Risk::NoSpareVote { .. })
+        can_vote && matches!(risk, Risk::NoSpareVote { .. })
             || matches!(risk, Risk::QuorumDependsOn { node: it } if it.number == node.number)
     };
     let which = if is_too_few(others().count()) || status.typed_risks().iter().any(is_needed) {

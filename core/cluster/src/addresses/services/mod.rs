@@ -330,7 +330,8 @@ impl Services {
 
     /// For how long a release waits for a unit.
     pub(crate) fn unit_stop_timeout(&self, unit: &str) -> Duration {
-        self.units.stop_timeout(unit)
+        let group = self.groups.iter().find(|group| group.units.iter().any(|name| name == unit));
+        group.map_or(Duration::ZERO, |group| group.stop_timeout)
     }
 
     /// The addresses that have units or holder's checks.

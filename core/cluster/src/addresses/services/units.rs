@@ -459,10 +459,6 @@ impl Units {
         self.all.get(name).is_some_and(|unit| matches!(unit.phase, Phase::Running { .. }))
     }
 
-    pub(super) fn stop_timeout(&self, name: &str) -> Duration {
-        self.all.get(name).map_or(Duration::ZERO, |unit| unit.stop_timeout)
-    }
-
     pub(super) fn is_stopping(&self, name: &str) -> bool {
         self.all.get(name).is_some_and(|unit| matches!(unit.phase, Phase::StopPending | Phase::Stopping(_)))
     }
