@@ -22,7 +22,12 @@ fn check_command(program: &Command, command: &Command, parents: &[&str]) {
     }
     let mut has_example = false;
     for line in examples.replace("\\\n", "").lines().filter(|line| !line.starts_with("  # ")) {
-        let words: Vec<_> = line.split_whitespace().skip_while(|word| *word == "sudo").collect();
+        // Every second part is between single quotes, and is one word.
+        let words = line.split('\'').enumerate().flat_map(|(at, part)| match at % 2 {
+            0 => part.split_whitespace().collect(),
+            _ => vec![part],
+        });
+        let words: Vec<_> = words.skip_while(|word| *word == "sudo").collect();
         assert_eq!(words.first(), path.first(), "`{name} --help` shows another program:\n{line}");
         if let Err(error) = program.clone().try_get_matches_from(&words) {
             panic!("`{name} --help` has an invalid example:\n{line}\n{error}");

@@ -42,6 +42,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "force-quorum n0 and force-quorum all no-probe",
         "drain-persistently leader force on n1 and pause-moves n0 for 30s and pause-moves n1 and resume-moves n2",
         "move 10.1.0.10 n1 on n0",
+        "pin all all on n0 and unpin 10.1.0.11 n1",
         "add-connection n0 10.1.0.10:445 10.2.0.1:5000",
         "remove-connection n0 [fd01::10]:445 [fd02::1]:5000",
         "list-connections n0 10.1.0.10",
