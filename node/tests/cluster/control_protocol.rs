@@ -77,7 +77,7 @@ fn programs_read_watch_and_command_a_cluster_through_its_sockets() {
     let expected = json!({
         "number": 2, "address": "10.77.0.3", "up": true, "witness": false, "votes": true, "healthy": true,
         "problems": [], "checks": [], "interfaces": [{ "name": "eth1", "up": true, "problem": null }],
-        "fence": "packets", "fence_fallback": null, "paths": [],
+        "fence": "packets", "fence_fallback": null, "paths": [], "version": env!("CARGO_PKG_VERSION"),
     });
     assert_eq!(status["nodes"][2], expected);
     let address = bed.addresses()[0].to_string();
