@@ -92,7 +92,7 @@ fn check_promises<K: Kit>(raised_elsewhere: &[&str]) {
         let text = fs::read_to_string(root().join(page)).unwrap();
         let found = text.lines().any(|line| {
             line.strip_prefix("**").is_some_and(|line| line.starts_with(title))
-                || line.starts_with('#') && line.trim_start_matches(['#', ' ', '`']).starts_with(title)
+                || line.starts_with('#') && line.trim_start_matches('#').trim().starts_with(title)
         });
         assert!(found, "{promise}: {place}");
     }

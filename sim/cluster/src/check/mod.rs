@@ -61,7 +61,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("highest-score-serves", "placement", "docs/guides/health-checks.md, Priorities and weights"),
     ("alarm-follows-checks", "placement", "docs/guides/health-checks.md, Checks for one address"),
     ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
-    ("pinned-address-stays", "placement", "docs/reference/standin-command.md, unpin"),
+    ("pinned-address-stays", "placement", "docs/reference/standin-command.md, `unpin`"),
     ("reload-leaves-a-server", "reloads", "docs/guides/maintenance.md, New and changed checks"),
     ("refusal-is-needed", "reloads", "docs/guides/maintenance.md, New and changed checks"),
     ("untested-check-is-not-up", "reloads", "docs/guides/maintenance.md, New and changed checks"),
