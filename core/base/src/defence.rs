@@ -11,6 +11,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use crate::address_map::AddressMap;
 use crate::host::Placed;
 use crate::time::{Duration, Instant};
 
@@ -64,7 +65,7 @@ pub struct Lease {
 #[derive(Clone, Debug, Default)]
 pub struct Defence {
     /// The defended addresses, with their interfaces.
-    held: BTreeMap<IpAddr, Vec<String>>,
+    held: AddressMap<Vec<String>>,
     /// The provisional ones, and when another host last claimed each.
     provisional: BTreeMap<IpAddr, Option<Instant>>,
     /// Those of them whose last claim has not been reported.
@@ -102,7 +103,7 @@ impl Defence {
     pub fn hold<'p>(&mut self, all: &'p [Placed]) -> Vec<&'p Placed> {
         let before = core::mem::take(&mut self.held);
         for one in all {
-            self.held.entry(one.address).or_default().push(one.interface.clone());
+            self.held.get_or_insert_with(one.address, Vec::new).push(one.interface.clone());
         }
         self.rivals.retain(|(address, _), _| self.held.contains_key(address));
         self.others.retain(|address, _| self.held.contains_key(address));
@@ -113,7 +114,7 @@ impl Defence {
 
     /// The defended addresses, with their interfaces: one each, unless the address is link-local.
     #[must_use]
-    pub const fn held(&self) -> &BTreeMap<IpAddr, Vec<String>> {
+    pub const fn held(&self) -> &AddressMap<Vec<String>> {
         &self.held
     }
 

@@ -8,6 +8,8 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+#[doc(hidden, alias = "internal")]
+pub mod address_map;
 pub mod address_options;
 #[doc(hidden)]
 pub mod address_syntax;

@@ -1,7 +1,8 @@
 //! The addresses that the host has or may have, each with its state.
 
-use alloc::collections::BTreeMap;
 use core::net::IpAddr;
+
+use standin_base::address_map::AddressMap;
 
 /// The state of an address on the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -28,7 +29,7 @@ impl State {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Hosted {
-    all: BTreeMap<IpAddr, State>,
+    all: AddressMap<State>,
     counts: [usize; 4],
 }
 

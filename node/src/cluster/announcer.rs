@@ -32,7 +32,7 @@ impl Removals {
 }
 
 impl Announcer {
-    /// `on_drop` gives the function that is told of each announcement which this host's own kernel drops.
+    /// `on_drop` creates the callback for announcements that this host's own kernel drops.
     pub(super) fn announce<F: Fn(JobId, IpAddr) + 'static>(
         &self,
         net: &Net,

@@ -30,6 +30,7 @@ pub(crate) struct Control {
     run_dir: PathBuf,
     pending: Rc<RefCell<BTreeMap<RequestId, oneshot::Sender<Response>>>>,
     changes: watch::Sender<()>,
+    _server: oneshot::Sender<()>,
 }
 
 impl Control {
@@ -45,8 +46,8 @@ impl Control {
         // Each client has at most one request in this channel.
         let (requests, mut received) = mpsc::unbounded_channel();
         let changes = watch::Sender::new(());
-        server::start(run_dir, server::Machine { requests, changes: changes.subscribe() })?;
-        let control = Self { run_dir: run_dir.to_owned(), pending: Rc::default(), changes };
+        let server = server::start(run_dir, server::Machine { requests, changes: changes.subscribe() })?;
+        let control = Self { run_dir: run_dir.to_owned(), pending: Rc::default(), changes, _server: server };
         let pending = Rc::clone(&control.pending);
         tokio::task::spawn_local(async move {
             for id in (1..).map(RequestId) {

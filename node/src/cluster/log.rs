@@ -7,7 +7,7 @@ use standin_core::cluster::{Cluster, Notice};
 use standin_core::machine::{Level, Noticed as _};
 
 use super::ClusterFile;
-use crate::os::log::{About, event, facts_of};
+use crate::os::log::{About, event, facts_of, is_enabled};
 
 /// Logs notices. Follows the node list, because `nodes-reloaded` reports its changes by node number.
 #[derive(Debug, Default)]
@@ -32,6 +32,9 @@ impl Log {
     /// Logs a notice. Each line of a failed reload's errors comes first.
     #[expect(clippy::wildcard_enum_match_arm, reason = "most notices are logged alike")]
     pub(crate) fn notice(&self, notice: &Notice, level: Level, file: &ClusterFile) {
+        if !is_enabled(level) {
+            return;
+        }
         let kind = Notice::KINDS[notice.kind()];
         let (mut check, mut address, mut separator) = (None, None, " ");
         match notice {

@@ -93,12 +93,18 @@ pub(super) fn restore_options(
         return;
     }
     let indices: BTreeMap<_, _> = kernel.state.links.values().map(|link| (&link.name, link.index)).collect();
-    let here = all
-        .iter()
-        .filter_map(|placed| Some(kernel.state.at(*indices.get(&placed.interface)?, placed.address)));
+    let (mut here, mut replaced) = (Vec::new(), Vec::new());
+    for placed in all {
+        let Some(index) = indices.get(&placed.interface) else { continue };
+        let first = here.len();
+        here.extend(kernel.state.at(*index, placed.address));
+        if here.len() > first && here[first..].iter().all(|(key, _)| key.2 != placed.prefix) {
+            replaced.push(placed);
+        }
+    }
     let mut changes = Vec::new();
     // Expiring addresses get their options with each renewal.
-    for (&(index, address, bits, _), there) in here.flatten().filter(|_| !kernel.expiring) {
+    for (&(index, address, bits, _), there) in here.into_iter().filter(|_| !kernel.expiring) {
         let wanted = options(index, address, bits, false, &[]);
         let differs = !is_permanent_with(there, kernel.settings.options(address, wanted));
         if differs && !kernel.settings.are_new {
@@ -111,15 +117,7 @@ pub(super) fn restore_options(
             changes.push(Change::renew(message));
         }
     }
-    let has_wrong_prefix = |placed: &&Placed| {
-        let Some(index) = indices.get(&placed.interface) else { return false };
-        let mut there = kernel.state.at(*index, placed.address).peekable();
-        there.peek().is_some() && there.all(|(key, _)| key.2 != placed.prefix)
-    };
-    let (mut replaced, mut what): (Vec<_>, _) = (
-        all.iter().filter(has_wrong_prefix).collect(),
-        "another program changed the prefix length of an address",
-    );
+    let mut what = "another program changed the prefix length of an address";
     if replaced.is_empty() {
         replaced = ahead_of_own_address(kernel, all, floating);
         what = "the host's own address has become secondary to a floating one";

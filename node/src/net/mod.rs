@@ -180,7 +180,8 @@ impl Net {
     pub async fn add(&self, placed: &Placed) -> Result<(), AddressError> {
         let added = self.shared.requests.change(true, placed.clone()).await;
         if placed.address.is_ipv6() && matches!(added, Ok(()) | Err(AddressError::Unchanged)) {
-            let _ = tokio::time::timeout(USABLE_WAIT_MAX, self.wait_until_usable(placed)).await;
+            // Boxed, because thousands of IPv4 addresses would each reserve room for it.
+            let _ = Box::pin(tokio::time::timeout(USABLE_WAIT_MAX, self.wait_until_usable(placed))).await;
         }
         added
     }

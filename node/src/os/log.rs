@@ -327,6 +327,15 @@ pub(crate) struct About<'a> {
     pub(crate) address: Option<&'a str>,
 }
 
+/// Whether events of this level may be written, so that their text is worth making.
+pub(crate) fn is_enabled(level: Level) -> bool {
+    match level {
+        Level::Trace => tracing::enabled!(target: TARGET, tracing::Level::TRACE),
+        Level::Debug => tracing::enabled!(target: TARGET, tracing::Level::DEBUG),
+        Level::Info | Level::Warn | Level::Error => true,
+    }
+}
+
 /// An event with its own facts and message. The `check` or `address` that it is about is a field of its own, too.
 pub(crate) fn event(level: Level, kind: &str, facts: &serde_json::Value, about: About<'_>, message: &str) {
     let message = super::instance::in_message(message.to_owned());

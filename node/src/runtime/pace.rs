@@ -1,4 +1,4 @@
-//! What may not take the daemon's time, as each look at thousands of addresses: a tenth of it at most.
+//! Limits a recurring pass over thousands of addresses to a twentieth of the daemon's time.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ impl Pace {
     /// second at least by leases, and one otherwise.
     pub(crate) fn look(&mut self, look: impl FnOnce()) {
         let began = Instant::now();
-        if self.ended.is_some_and(|ended| began < ended + 9 * self.took) {
+        if self.ended.is_some_and(|ended| began < ended + 19 * self.took) {
             return;
         }
         look();
@@ -37,6 +37,6 @@ mod tests {
                 std::thread::sleep(Duration::from_millis(1));
             });
         }
-        assert!((1..=6).contains(&looks), "{looks}");
+        assert!((1..=3).contains(&looks), "{looks}");
     }
 }

@@ -12,6 +12,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::net::IpAddr;
 
+use standin_base::address_map::AddressMap;
 use standin_base::rng::Rng;
 use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::announce;
@@ -96,7 +97,7 @@ pub(super) struct AnnouncementQueue {
     spacing: Option<Duration>,
     /// The host can send single packets.
     has_parts: bool,
-    rounds: BTreeMap<IpAddr, Rounds>,
+    rounds: AddressMap<Rounds>,
     /// The addresses whose next round is 0, another that ignores the budget, or a later one.
     waiting: [BTreeSet<(Instant, IpAddr)>; 3],
     /// The next packet of each announcement that has been divided.
@@ -216,7 +217,7 @@ impl AnnouncementQueue {
             return Some((due, address));
         }
         let later = later.first().map(|&(due, address)| {
-            let rounds = self.rounds[&address];
+            let rounds = self.rounds.get(&address).expect("a waiting address has rounds");
             let packets = if rounds.is_whole() { packets_of_whole(address) } else { 1 };
             (due.max(self.affordable_at(packets * rounds.links)), address)
         });

@@ -6,6 +6,7 @@
 use alloc::collections::BTreeMap;
 use core::net::IpAddr;
 
+use standin_base::address_map::AddressMap;
 use standin_leases::Members;
 use standin_leases::lists::{Addresses, Lists};
 
@@ -16,7 +17,7 @@ use crate::transport::peers::{Peer, Peers, is_served};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LastHolders {
     /// None if it was assigned to another node afterwards, which may or may not have served it.
-    nodes: BTreeMap<IpAddr, Option<IpAddr>>,
+    nodes: AddressMap<Option<IpAddr>>,
     /// Only these are remembered, whatever peers report.
     configured: Addresses,
 }

@@ -9,6 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::address_map::AddressMap;
 use standin_base::host;
 use standin_base::host::{AddressError, Placed};
 use standin_base::sorted::difference;
@@ -78,13 +79,13 @@ pub(super) enum Sockets {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LocalAddresses {
-    configured: BTreeMap<IpAddr, AddressConfig>,
+    configured: AddressMap<AddressConfig>,
     interfaces: BTreeMap<String, Interface>,
     kernel: Kernel,
     reconciler: Reconciler,
     /// The interface chosen for each address that is held or being added.
-    chosen: BTreeMap<IpAddr, String>,
-    held: BTreeMap<IpAddr, Held>,
+    chosen: AddressMap<String>,
+    held: AddressMap<Held>,
     /// Addresses that were held when the lease ended, and have been neither removed nor acquired since.
     kept: BTreeMap<IpAddr, Placed>,
     /// Addresses that a reload has removed, and that may still be in the kernel.
@@ -140,7 +141,7 @@ impl LocalAddresses {
         let old = core::mem::replace(&mut self.configured, new);
         let added = self.configured.keys().filter(|address| !old.contains_key(address)).count();
         let removed: Vec<IpAddr> =
-            old.into_keys().filter(|address| !self.configured.contains_key(address)).collect();
+            old.keys().copied().filter(|address| !self.configured.contains_key(address)).collect();
         self.retired.extend(&removed);
         self.retired.retain(|address| !self.configured.contains_key(address));
         self.configured.keys().chain(&removed).for_each(|address| self.reconciler.mark(*address));
@@ -520,7 +521,7 @@ impl LocalAddresses {
         self.is_here(address) || self.reconciler.is_changing(address)
     }
 
-    pub(crate) fn held(&self) -> impl ExactSizeIterator<Item = &Placed> {
+    pub(crate) fn held(&self) -> impl Iterator<Item = &Placed> {
         self.held.values().map(|held| &held.place)
     }
 

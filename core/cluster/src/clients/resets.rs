@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::address_map::AddressMap;
 use standin_base::host::Placed;
 use standin_base::time::{Duration, Instant};
 
@@ -94,7 +95,7 @@ pub(crate) struct Resets {
     node: IpAddr,
     last_serial: u64,
     lists: ClientLists,
-    watches: BTreeMap<IpAddr, Watch>,
+    watches: AddressMap<Watch>,
     /// The addresses that have been served since their sockets were last destroyed.
     with_sockets: BTreeSet<IpAddr>,
     /// The clients in the lists of `watches`.
@@ -116,7 +117,7 @@ impl Resets {
             node,
             last_serial: incarnation,
             lists: ClientLists::default(),
-            watches: BTreeMap::new(),
+            watches: AddressMap::default(),
             with_sockets: BTreeSet::new(),
             tracked: 0,
             running: BTreeMap::new(),
@@ -170,7 +171,9 @@ impl Resets {
     }
 
     pub(super) fn suspend_watch(&mut self, address: IpAddr) {
-        self.watches.entry(address).and_modify(|watch| watch.is_suspended = true);
+        if let Some(watch) = self.watches.get_mut(&address) {
+            watch.is_suspended = true;
+        }
     }
 
     /// Ends a watch if it is suspended, and returns its list.

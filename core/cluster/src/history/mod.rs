@@ -15,6 +15,7 @@ use alloc::format;
 use alloc::string::String;
 use core::net::IpAddr;
 
+use standin_base::address_map::AddressMap;
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
@@ -60,7 +61,7 @@ pub(crate) struct Moves {
     /// Where an operator last moved each address, and when this node learnt of it.
     manual: BTreeMap<IpAddr, (Member, Instant)>,
     /// The last holder of each address, and until when others' claims may predate that.
-    arrivals: BTreeMap<IpAddr, (Member, Instant)>,
+    arrivals: AddressMap<(Member, Instant)>,
     /// The addresses that a peer claims which may no longer run, or whose report may be outdated.
     unconfirmed: BTreeSet<IpAddr>,
     /// For those: the peer, and since when it claims the address.

@@ -8,6 +8,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::address_map::AddressMap;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
@@ -189,10 +190,10 @@ impl Pending {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct History {
-    holders: BTreeMap<IpAddr, Option<Member>>,
+    holders: AddressMap<Option<Member>>,
     /// Addresses whose holder is known only from an earlier run.
     stale: BTreeSet<IpAddr>,
-    pending: BTreeMap<IpAddr, Pending>,
+    pending: AddressMap<Pending>,
     /// Moves that have a provisional entry, and wait until this node sees a holder, or all nodes.
     parked: BTreeMap<IpAddr, Pending>,
     complete: Vec<Move>,
@@ -206,7 +207,11 @@ pub struct History {
 impl History {
     /// Continues the history of an earlier run, which ended with these holders.
     pub fn resume(holders: BTreeMap<IpAddr, Option<Member>>) -> Self {
-        Self { stale: holders.keys().copied().collect(), holders, ..Self::default() }
+        Self {
+            stale: holders.keys().copied().collect(),
+            holders: holders.into_iter().collect(),
+            ..Self::default()
+        }
     }
 
     /// A node has become eligible for addresses.
@@ -259,7 +264,7 @@ impl History {
         let new = self.parked.remove(&address).unwrap_or(new);
         // The new holder may stop asking for the address before the move is complete.
         let manual = self.account_for_manual_move(address, holder, evidence);
-        let one = self.pending.entry(address).or_insert(new);
+        let one = self.pending.get_or_insert_with(address, || new);
         (one.changed, one.manual) = (now, manual.or(one.manual));
     }
 

@@ -7,6 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::address_map::AddressMap;
 use standin_base::host::{Fact, Placed};
 use standin_base::sorted::SortedMap;
 
@@ -16,7 +17,7 @@ use standin_base::sorted::SortedMap;
 pub struct Kernel {
     interfaces: SortedMap<String, Interface>,
     /// Where each address is, in the order of the reports; never nowhere.
-    addresses: SortedMap<IpAddr, Vec<On>>,
+    addresses: AddressMap<Vec<On>>,
     /// The kernel is not looked at: every interface is there and has a link, no address ever is.
     blind: bool,
 }
@@ -99,7 +100,7 @@ impl Kernel {
     }
 
     fn appeared<'f>(&mut self, placed: &Placed) -> Change<'f> {
-        let places = self.addresses.entry(placed.address).or_default();
+        let places = self.addresses.get_or_insert_with(placed.address, Vec::new);
         let first = places.is_empty();
         match places.iter_mut().find(|on| on.is(placed)) {
             Some(on) => on.prefix = placed.prefix,

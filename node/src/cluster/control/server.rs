@@ -37,12 +37,13 @@ const WATCH_INTERVAL_MAX: Duration = Duration::from_secs(5);
 /// The channels to the machine's thread.
 pub(super) struct Machine {
     pub(super) requests: mpsc::UnboundedSender<(Request, oneshot::Sender<Response>)>,
-    /// Changes with the status, and closes when the daemon exits.
+    /// Changes with the status. Only subscribers wait for it, so that a failover does not wake this thread for each address.
     pub(super) changes: watch::Receiver<()>,
 }
 
-/// Starts the thread, and waits until it listens.
-pub(super) fn start(run_dir: &Path, machine: Machine) -> io::Result<()> {
+/// Starts the thread, and waits until it listens. It ends when the result is dropped.
+pub(super) fn start(run_dir: &Path, machine: Machine) -> io::Result<oneshot::Sender<()>> {
+    let (running, dropped) = oneshot::channel();
     let paths = [SOCKET, READ_ONLY_SOCKET].map(|name| run_dir.join(name));
     let (report, started) = std::sync::mpsc::channel();
     let run = move |report: &std::sync::mpsc::Sender<io::Result<()>>| {
@@ -53,18 +54,17 @@ pub(super) fn start(run_dir: &Path, machine: Machine) -> io::Result<()> {
             };
             let (full, read_only) = (open(&paths[0])?, open(&paths[1])?);
             let _ = report.send(Ok(()));
-            let mut changes = machine.changes.clone();
             let server = Arc::new(Server { machine, snapshot: Mutex::default() });
             tokio::select! {
                 () = listen(&server, full, Access::Full) => {}
                 () = listen(&server, read_only, Access::ReadOnly) => {}
-                () = async { while changes.changed().await.is_ok() {} } => {}
+                _ = dropped => {}
             }
             Ok(())
         })
     };
     thread::Builder::new().name("control".into()).spawn(move || report.send(run(&report)))?;
-    started.recv().map_err(io::Error::other)?
+    started.recv().map_err(io::Error::other)?.map(|()| running)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 /// A burst is over after this time without a full batch of records.
 const QUIET: Duration = Duration::from_millis(250);
 const WAIT_MAX: Duration = Duration::from_secs(5);
-const POLL_EVERY: Duration = Duration::from_millis(25);
+/// An idle daemon also fills a batch every few seconds, and pays for these wake-ups each time.
+const POLL_EVERY: Duration = Duration::from_millis(125);
 
 /// Shared by the heartbeat thread, which never waits for it, and the recorder's threads.
 pub(super) struct Burst {
