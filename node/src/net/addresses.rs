@@ -15,6 +15,7 @@ use nix::errno::Errno;
 use nix::net::if_::if_indextoname;
 use standin_core::address_options::{AddressOptions, LIFETIME};
 use standin_core::host::{AddressError, Placed};
+use tokio::sync::Mutex;
 
 use super::conntrack;
 use super::kernel_state::{Kernel, Key, is_secondary};
@@ -27,7 +28,28 @@ const TRANSLATIONS_EVERY: Duration = Duration::from_secs(30);
 
 /// Puts addresses on interfaces; how each went. An address that is there and does not answer, because it is being checked
 /// for duplicates or failed that, is put on anew.
-pub(super) fn add(kernel: &mut Kernel, all: &[&Placed]) -> Vec<Result<(), AddressError>> {
+fn add(kernel: &mut Kernel, all: &[&Placed]) -> Vec<Result<(), AddressError>> {
+    let messages = prepare_additions(kernel, all);
+    let added = send_additions(&mut kernel.netlink, &messages);
+    check_additions(messages, added, |message| replace_mute(kernel, message))
+}
+
+/// The same, without the lock while the kernel works. That is most of a large failover, and the heartbeat thread needs
+/// the state meanwhile to announce the earlier addresses.
+pub(super) fn add_unlocked(
+    kernel: &Mutex<Kernel>,
+    netlink: &mut Netlink,
+    all: &[&Placed],
+) -> Vec<Result<(), AddressError>> {
+    let messages = prepare_additions(&mut kernel.blocking_lock(), all);
+    let added = send_additions(netlink, &messages);
+    check_additions(messages, added, |message| replace_mute(&mut kernel.blocking_lock(), message))
+}
+
+/// The request for an address, or why there can be none.
+type Addition = Result<AddressMessage, AddressError>;
+
+fn prepare_additions(kernel: &mut Kernel, all: &[&Placed]) -> Vec<Addition> {
     // What cannot be read is as it was.
     let _ = kernel.refresh();
     let own = if kernel.expiring { own_addresses(kernel, &BTreeSet::new()) } else { Vec::new() };
@@ -46,10 +68,22 @@ pub(super) fn add(kernel: &mut Kernel, all: &[&Placed]) -> Vec<Result<(), Addres
     };
     let messages: Vec<_> = all.iter().map(&mut message).collect();
     touched.into_iter().for_each(promote_secondaries);
-    let changes: Vec<_> = messages.iter().flatten().cloned().map(Change::add).collect();
-    let mut added = kernel.netlink.change_all(&changes).into_iter();
-    let result = |message: Result<AddressMessage, AddressError>| match (message?, added.next()) {
-        (message, Some(Err(Errno::EEXIST))) => replace_mute(kernel, message),
+    messages
+}
+
+fn send_additions(netlink: &mut Netlink, messages: &[Addition]) -> Vec<Result<(), Errno>> {
+    netlink.change_all(&messages.iter().flatten().cloned().map(Change::add).collect::<Vec<_>>())
+}
+
+/// Matches the kernel's answers with the requests. `if_present` handles an address that is there already.
+fn check_additions(
+    messages: Vec<Addition>,
+    added: Vec<Result<(), Errno>>,
+    mut if_present: impl FnMut(AddressMessage) -> Result<(), AddressError>,
+) -> Vec<Result<(), AddressError>> {
+    let mut added = added.into_iter();
+    let result = |message: Addition| match (message?, added.next()) {
+        (message, Some(Err(Errno::EEXIST))) => if_present(message),
         (_, Some(added)) => added.map_err(address_error),
         (_, None) => Err(AddressError::Other),
     };

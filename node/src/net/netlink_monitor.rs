@@ -31,7 +31,7 @@ const RETRY: Duration = Duration::from_millis(100);
 pub(super) struct NetlinkMonitor {
     /// Says when there are messages.
     news: AsyncFd<Arc<Socket>>,
-    /// Locked while addresses are changed: what is off for a moment only is not reported.
+    /// Locked while addresses are removed or replaced: what is off for a moment only is not reported.
     kernel: Arc<Mutex<Kernel>>,
     reported: NamedState,
     tell: UnboundedSender<Fact>,

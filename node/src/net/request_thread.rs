@@ -12,16 +12,18 @@ use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::thread;
 
+use netlink_sys::protocols::NETLINK_ROUTE;
 use standin_core::host::{AddressError, Placed};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Mutex, oneshot};
 
 use super::addresses;
 use super::kernel_state::Kernel;
+use super::netlink::Netlink;
 use super::packet_fence::FencedInterfaces;
 use crate::os::realtime;
 
-/// Addresses changed at a time: the kernel's state is locked meanwhile.
+/// Addresses changed at a time. During a removal the kernel's state is locked.
 const TOGETHER: usize = 100;
 
 /// What the thread is asked for.
@@ -58,6 +60,7 @@ impl RequestThread {
         monitor: UnboundedSender<oneshot::Sender<()>>,
     ) -> io::Result<Self> {
         let (requests, asked) = channel::<Request>();
+        let mut netlink = Netlink::open(NETLINK_ROUTE)?;
         let urgent = realtime::is_realtime();
         thread::Builder::new().name("netlink".into()).spawn(move || {
             if urgent {
@@ -73,7 +76,7 @@ impl RequestThread {
                 }
                 while !waiting.is_empty() {
                     realtime::resume_realtime();
-                    change_next(&mut kernel.blocking_lock(), &mut waiting);
+                    change_together(&kernel, &mut netlink, take_next(&kernel, &mut waiting));
                     // The monitor was to hear of what has been read here.
                     let _ = monitor.send(oneshot::channel().0);
                     take_in(&kernel, asked.try_iter(), &mut waiting);
@@ -124,37 +127,41 @@ fn take_in(kernel: &Mutex<Kernel>, requests: impl Iterator<Item = Request>, wait
     }
 }
 
-/// Makes some of the changes that wait. Of each address one at a time, so that their order does not matter, and those
+/// Takes some of the changes that wait. Of each address one at a time, so that their order does not matter, and those
 /// last that take off an address with secondaries: of 2,500 in a subnet each such costs the kernel 50 ms.
-fn change_next(kernel: &mut Kernel, waiting: &mut Vec<Change>) {
+fn take_next(kernel: &Mutex<Kernel>, waiting: &mut Vec<Change>) -> Vec<Change> {
     let mut changing = BTreeSet::new();
     // Additions at the front are next in any case, so thousands behind them need not be sorted each time.
     if waiting
         .get(..TOGETHER)
         .is_some_and(|next| next.iter().all(|it| it.adds && changing.insert(it.placed.address)))
     {
-        return change_together(kernel, waiting.drain(..TOGETHER).collect());
+        return waiting.drain(..TOGETHER).collect();
     }
     changing.clear();
     let (mut changes, later): (Vec<_>, Vec<_>) =
         take(waiting).into_iter().partition(|change| changing.insert(change.placed.address));
-    changes.sort_by_cached_key(|change| !change.adds && addresses::is_primary(kernel, &change.placed));
+    let kernel = kernel.blocking_lock();
+    changes.sort_by_cached_key(|change| !change.adds && addresses::is_primary(&kernel, &change.placed));
     *waiting = changes.split_off(changes.len().min(TOGETHER));
     waiting.extend(later);
-    change_together(kernel, changes);
+    changes
 }
 
-fn change_together(kernel: &mut Kernel, mut changes: Vec<Change>) {
+fn change_together(kernel: &Mutex<Kernel>, netlink: &mut Netlink, mut changes: Vec<Change>) {
     changes.retain(|change| !change.answer.is_closed());
     // What goes off first cannot take along what comes.
     let (adds, drops): (Vec<_>, Vec<_>) = changes.into_iter().partition(|change| change.adds);
-    for (change, all) in [(addresses::drop as fn(&mut _, &[&_]) -> _, drops), (addresses::add, adds)] {
-        if all.is_empty() {
-            continue;
-        }
-        let results: Vec<_> = change(kernel, &all.iter().map(|change| &change.placed).collect::<Vec<_>>());
-        for (Change { answer, .. }, result) in all.into_iter().zip(results) {
-            let _ = answer.send(result);
-        }
+    answer(drops, |all| addresses::drop(&mut kernel.blocking_lock(), all));
+    answer(adds, |all| addresses::add_unlocked(kernel, netlink, all));
+}
+
+fn answer(all: Vec<Change>, change: impl FnOnce(&[&Placed]) -> Vec<Result<(), AddressError>>) {
+    if all.is_empty() {
+        return;
+    }
+    let results = change(&all.iter().map(|change| &change.placed).collect::<Vec<_>>());
+    for (Change { answer, .. }, result) in all.into_iter().zip(results) {
+        let _ = answer.send(result);
     }
 }
