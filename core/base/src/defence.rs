@@ -322,7 +322,7 @@ mod tests {
     fn new_addresses_are_those_not_held_before() {
         let (mut defence, both) = (holder(), [on("eth0"), on("eth1")]);
         assert_eq!(defence.hold(&both), [&both[1]]);
-        assert_eq!(defence.held()[&ADDRESS], ["eth0", "eth1"]);
+        assert_eq!(defence.held().get(&ADDRESS).unwrap(), &["eth0", "eth1"]);
         assert!(defence.hold(&[]).is_empty() && defence.held().is_empty());
     }
 
