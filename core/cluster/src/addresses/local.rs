@@ -432,7 +432,11 @@ impl LocalAddresses {
         adding: bool,
         result: Result<(), AddressError>,
     ) {
-        if !self.reconciler.finished(cx.now, address, adding, result) && adding {
+        let has_failed = !self.reconciler.finished(cx.now, address, adding, result);
+        if has_failed && !adding && !self.is_here(address) {
+            // It has gone with its interface, so its release must not wait for the retry.
+            self.reconciler.mark(address);
+        } else if has_failed && adding {
             // This may be the only host that is left.
             self.reconciler.retry_soon(cx.now, address);
             if self.failing.insert(address) {
