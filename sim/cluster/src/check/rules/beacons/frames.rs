@@ -21,6 +21,8 @@ use crate::provider;
 const HEARTBEAT: Duration = Duration::from_millis(115);
 /// By then a burst of pings has ended.
 const QUIET: Duration = Duration::from_millis(3_500);
+/// For so long after its last beacon, a node of another cluster gets a copy of each broadcast.
+const RIVAL_COPIES: Duration = Duration::from_secs(3);
 /// A node that a burst leaves on the smaller side needs this much longer to repeat the bursts of its old losses.
 const RECHECK: Duration = Duration::from_millis(1_500);
 
@@ -253,10 +255,17 @@ impl<M: Simulated> Wire<'_, M> {
             .iter()
             .any(|other| seen.client_link.connects(host, other, quiet));
         let is_paired = count(|it| it.has(PAIRED)) > 0;
+        let is_copy = |it: &&Round| {
+            let was_heard =
+                |other: HostId| it.at <= seen.hosts.get(other).daemon.since + at_most(RIVAL_COPIES);
+            let stopped = seen.hosts.everyone().filter(|other| !seen.hosts.running.contains(other));
+            it.port == port && it.to.is_some() && !it.has(REPLY) && stopped.iter().any(was_heard)
+        };
+        let copies = if is_paired { 0 } else { self.sent(host, from).filter(is_copy).count() };
         for (what, sent, limit) in [
             ("pings", count(|it| it.has(PING) && !it.has(REPLY)), 1),
             ("replies", count(|it| it.has(REPLY)), heard.filter(|it| it.has(PING)).count()),
-            ("rounds", count(|it| !it.has(REPLY)), if is_paired { 2 * heartbeats + 2 } else { 2 }),
+            ("rounds", count(|it| !it.has(REPLY)) - copies, if is_paired { 2 * heartbeats + 2 } else { 2 }),
             (
                 "broadcasts",
                 if is_together && self.works(host, port) { count(|it| it.to.is_none()) } else { 0 },
