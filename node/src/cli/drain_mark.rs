@@ -10,10 +10,12 @@ use super::table;
 use crate::cluster::maintenance_files::{DRAINED_TEXT, drained};
 use crate::os::{instance, lockfile};
 
-/// Whether this host has a configuration and no daemon. One that hangs or is starting would miss the change.
+/// Whether this host has a valid configuration and no daemon. One that hangs or is starting would miss the change. A host in
+/// CTDB mode has only the package's template.
 pub(super) fn awaits_daemon() -> bool {
     let pid_file = instance::run_directory().join("standind.pid");
-    instance::config_file().exists() && !(pid_file.exists() && lockfile::has_writer(&pid_file))
+    crate::cluster::read(instance::config_file()).is_ok()
+        && !(pid_file.exists() && lockfile::has_writer(&pid_file))
 }
 
 pub(super) fn exists() -> bool {

@@ -23,12 +23,9 @@ pub struct OtherProgram {
 /// The other programs that run in this host's network.
 #[must_use]
 pub fn running() -> Vec<OtherProgram> {
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
-    let network = |process: &Path| fs::read_link(process.join("ns/net")).ok();
-    let own = network(Path::new("/proc/self"));
     let mut found: Vec<OtherProgram> = Vec::new();
-    for process in processes.filter(|process| network(process).is_some_and(|network| Some(network) == own)) {
-        let (name, addresses) = match fs::read_to_string(process.join("comm")).unwrap_or_default().trim() {
+    for (process, command) in processes() {
+        let (name, addresses) = match command.as_str() {
             "keepalived" => ("keepalived", addresses_of_keepalived(&configuration(&process))),
             "pacemakerd" | "corosync" => {
                 ("Pacemaker", of_pacemaker(Path::new("/var/lib/pacemaker/cib/cib.xml")))
@@ -43,6 +40,26 @@ pub fn running() -> Vec<OtherProgram> {
     }
     found.sort_by_key(|program| program.name);
     found
+}
+
+/// The directory in `/proc` and the name of each process in this host's network.
+fn processes() -> impl Iterator<Item = (PathBuf, String)> {
+    let all = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
+    let network = |process: &Path| fs::read_link(process.join("ns/net")).ok();
+    let own = network(Path::new("/proc/self"));
+    all.filter(move |process| own.is_some() && network(process) == own).map(|process| {
+        let command = fs::read_to_string(process.join("comm")).unwrap_or_default().trim().to_owned();
+        (process, command)
+    })
+}
+
+/// Whether [`running`] has read the file of each keepalived. One in a container has another file at the same path.
+pub(super) fn can_read_keepalived() -> bool {
+    processes().filter(|(_, command)| command == "keepalived").all(|(process, _)| {
+        let file = configuration(&process);
+        let in_its_root = process.join("root").join(file.strip_prefix("/").unwrap_or(&file));
+        fs::read(&file).is_ok_and(|ours| fs::read(in_its_root).is_ok_and(|its| its == ours))
+    })
 }
 
 /// The addresses of the keepalived that systemd starts at boot, if it is enabled.

@@ -88,4 +88,7 @@ fn check_fails_for_an_ipv6_address_on_an_interface_without_ipv6() {
     assert_eq!(check("['eth1', 'eth0']"), (0, true), "the address can use its other interface");
     shell(&bed, 0, "echo 0 >/proc/sys/net/ipv6/conf/eth1/disable_ipv6; ip link set eth1 mtu 1200");
     assert_eq!(check("'eth1'"), (78, true));
+    bed.start(0).unwrap();
+    status_shows(&bed, 0, |status| status["addresses"][0]["address"] == "fd78::100");
+    assert_eq!(check("'eth1'"), (0, true), "the package must be able to restart this daemon");
 }

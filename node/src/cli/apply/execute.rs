@@ -207,6 +207,10 @@ impl Execution<'_> {
                 reloaded.extend(has_reloaded.then_some(*node));
             }
         }
+        // An edit that no other host has kept must not count as a later version than theirs.
+        for (node, _) in &self.copies.unrecorded {
+            self.hosts.ask::<()>(*node, &Request::RestoreScripts)?;
+        }
         let mut failures = Vec::new();
         for (node, units) in self.forecast.running_units.iter().filter(|(node, _)| reloaded.contains(node)) {
             table::sentence(format_args!(

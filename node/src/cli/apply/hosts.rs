@@ -21,7 +21,7 @@ use crate::config::words::joined;
 use crate::os::instance;
 use crate::runtime::cluster_key::Label;
 
-/// For how long the others may still count a daemon as up after it has ended.
+/// For how long the others may still count a daemon as up after it has ended, in addition to the failover time.
 const LOSS_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(super) struct Hosts {
@@ -162,8 +162,9 @@ impl Hosts {
 
     /// Drops the login to a host that is not the node that it has answered for.
     fn check_identity(&mut self, node: IpAddr, file: &ClusterFile) -> Result<(), String> {
-        let start = Instant::now();
-        while self.survey.is_heard_elsewhere(node) && start.elapsed() < LOSS_TIMEOUT {
+        let grant = Duration::from_micros(file.timing.timing().grant().as_micros());
+        let end = Instant::now() + grant + LOSS_TIMEOUT;
+        while self.survey.is_heard_elsewhere(node) && Instant::now() < end {
             sleep(Duration::from_millis(250));
             for (other, host) in self.survey.hosts.iter_mut().filter(|(_, host)| host.runs()) {
                 if let Some(Ok(Some(status))) =

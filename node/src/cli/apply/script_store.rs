@@ -165,7 +165,7 @@ impl ScriptStore {
         )
     }
 
-    /// Undoes what this run has written.
+    /// Undoes what this run has written and recorded.
     pub(super) fn restore(&mut self) -> Result<(), String> {
         let mut written = std::mem::take(&mut self.written);
         written.retain(|name, bytes| fs::read(name).is_ok_and(|on_disk| on_disk == *bytes));
@@ -178,7 +178,8 @@ impl ScriptStore {
                 _ => staging.remove(name.into()),
             }
         }
-        stage_records(&mut staging, written.keys().map(|name| (name, self.records.history_of(name))))?;
+        let names = written.keys().chain(self.originals.keys());
+        stage_records(&mut staging, names.map(|name| (name, self.records.history_of(name))))?;
         staging.commit()
     }
 }

@@ -1,20 +1,28 @@
 //! IPv6 addresses on interfaces that cannot have any.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::ErrorKind;
 use std::net::IpAddr;
 
-use standin_core::cluster::summarise;
+use standin_core::cluster::{Status, summarise};
 
 use super::Findings;
 use crate::cluster::ClusterFile;
 use crate::cluster::host::Host;
 
-/// It is an error unless an address can use another of its interfaces instead.
-pub(super) fn look_for_disabled(file: &ClusterFile, host: &Host, findings: &mut Findings) {
+/// It is an error unless an address can use another of its interfaces instead, or the daemon runs with it already: an error would
+/// keep the package from restarting that.
+pub(super) fn look_for_disabled(
+    file: &ClusterFile,
+    host: &Host,
+    running: Option<&Status>,
+    findings: &mut Findings,
+) {
     let mut by_interfaces: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
     let config = file.to_config();
+    let loaded: BTreeSet<_> =
+        running.iter().flat_map(|status| &status.addresses).map(|one| one.address).collect();
     for one in config.addresses.iter().filter(|one| one.address.is_ipv6()) {
         by_interfaces.entry((&one.interfaces, one.links.is_empty())).or_default().push(one.address);
     }
@@ -25,7 +33,8 @@ pub(super) fn look_for_disabled(file: &ClusterFile, host: &Host, findings: &mut 
             .map(|name| (name, cause(name)))
             .collect();
         let has_other = are_alternatives && causes.iter().any(|(_, cause)| cause.is_none());
-        let list = if has_other { &mut findings.warnings } else { &mut findings.wrong };
+        let is_loaded = addresses.iter().all(|address| loaded.contains(address));
+        let list = if has_other || is_loaded { &mut findings.warnings } else { &mut findings.wrong };
         let addresses = summarise(addresses.into_iter()).unwrap_or_default();
         list.extend(causes.into_iter().filter_map(|(name, cause)| {
             Some(format!("IPv6 is switched off on {name}, so {addresses} cannot be added there: {}", cause?))

@@ -211,7 +211,7 @@ fn on_this_host(
         let served = look_for_programs(file, &host, of_programs);
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
-        ipv6::look_for_disabled(file, &host, &mut findings);
+        ipv6::look_for_disabled(file, &host, running, &mut findings);
         findings.warnings.extend(file.network_warnings());
         findings.warnings.extend(network_manager::warnings(file));
         findings.warnings.extend(subnet_warnings(file, &host, running));
@@ -361,7 +361,8 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
             [] => "currently serves no address here".to_owned(),
             here => format!("serves {}", joined(here, ", ")),
         };
-        if ["ctdbd", "keepalived"].contains(&name) && addresses.is_empty() {
+        let is_read = || name == "ctdbd" || name == "keepalived" && other_programs::can_read_keepalived();
+        if addresses.is_empty() && is_read() {
             // It only keeps Samba's databases, or does what is not VRRP.
         } else if !has_common {
             findings.warnings.push(format!("{name} runs here too, and {serves}"));

@@ -220,6 +220,7 @@ fn scripts_are_read_and_never_run() {
         ("timeout 5 bash -e DIR/s", "p=$(cat DIR/keepalived.pid)\nkill $p", "line 2 of `DIR/s` controls"),
         ("sh -c 'true; sh DIR/s'", ". \"$(dirname \"$0\")/lib\"", "`DIR/lib` (used by `DIR/s`) controls"),
         ("python3 DIR/s", "run(['systemctl', 'stop', 'keepalived'])", "`DIR/s` controls"),
+        ("sh DIR/s", "systemd-cat systemctl stop keepalived", "`DIR/s` controls"),
         ("sh DIR/s", "ps ax | grep [k]eepalived", "`DIR/s` mentions"),
         ("sh DIR/s", ". DIR/s\nsleep 1", "line 2 of `DIR/s` sleeps"),
         ("sh DIR/s", "kill $PPID", "signals its parent"),
@@ -232,7 +233,7 @@ fn scripts_are_read_and_never_run() {
         let said = said(command, script);
         assert!(said.contains(&placed(note)), "{command}, {script}:\n{said}");
     }
-    let harmless = "alert 'keepalived has switched'\ncurl -d 'keepalived is down'\n# stop keepalived\ncd /etc/keepalived\necho 'stop keepalived' | tee DIR/keepalived.log";
+    let harmless = "alert 'keepalived has switched'\ncurl -d 'keepalived is down'\n# stop keepalived\ncd /etc/keepalived\necho 'stop keepalived' | tee DIR/keepalived.log\necho restart | systemd-cat -t keepalived";
     assert_eq!(said("sh DIR/s", harmless), said("true", ""));
     assert!(!path("ran").exists());
     becomes("", "notify_fault \"pkill keepalived\"", &["timeout = \"1h\""], &["`standin drain`"]);

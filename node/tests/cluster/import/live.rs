@@ -57,6 +57,13 @@ fn a_host_that_is_drained_before_its_first_start_leaves_the_address_to_keepalive
     let said = bed.command(0, env!("CARGO_BIN_EXE_standin")).unwrap().args(["check", FILE]).output().unwrap();
     let said = String::from_utf8(said.stdout).unwrap();
     assert!(said.contains(&format!("keepalived runs here and serves {}: stop it", all[0])), "{said}");
+    // As if keepalived ran in a container, with a file of its own.
+    let hidden = format!(
+        "unshare --mount sh -c 'mount --bind /dev/null /etc/ctdb/keepalived.conf && {} check {FILE}'",
+        env!("CARGO_BIN_EXE_standin")
+    );
+    let said = bed.shell(0, &hidden).unwrap();
+    assert!(said.out.contains("keepalived runs here too"), "{said:?}");
 
     bed.stop(1).unwrap();
     bed.set_program(1, standind()).unwrap();
@@ -64,6 +71,10 @@ fn a_host_that_is_drained_before_its_first_start_leaves_the_address_to_keepalive
         |line: &str| bed.shell(1, &format!("{} {line}", env!("CARGO_BIN_EXE_standin"))).unwrap().out;
     let own_etc = "mkdir /run/etc && cp -a /etc/ctdb /run/etc/standin && cp -an /etc/. /run/etc && mount --bind /run/etc /etc";
     bed.shell(1, own_etc).unwrap();
+    let file = "/etc/standin/standin.toml";
+    bed.shell(1, &format!("mv {file} /run/valid && echo '# The template.' >{file}")).unwrap();
+    assert!(!standin("drain --persist").contains("will start drained"), "as in CTDB mode");
+    bed.shell(1, &format!("mv /run/valid {file}")).unwrap();
     assert!(standin("drain --persist").contains("will start drained"));
     assert!(standin("undrain").contains("no longer start drained"));
     standin("drain --persist");

@@ -117,10 +117,12 @@ impl Reader {
         let expanded: Vec<String> = written.iter().map(|word| self.expanded(word)).collect();
         let words: Vec<&str> = expanded.iter().flat_map(|word| word.split_whitespace()).collect();
         let Some(program) = words.first().map(|first| base_name(first)) else { return };
-        if is_in(PRINTERS, program) {
+        let has_own_verb = words.iter().any(|word| is_in(VERBS, base_name(word)));
+        // `systemd-cat` can also run a command.
+        if is_in(PRINTERS, program) || program == "systemd-cat" && !has_own_verb {
             return;
         }
-        let has_verb = at.has_verb || words.iter().any(|word| is_in(VERBS, base_name(word)));
+        let has_verb = at.has_verb || has_own_verb;
         // Signal 0 only asks whether the process exists.
         let only_asks = program.contains("kill")
             && (words.contains(&"-0") || words.windows(2).any(|two| two == ["-s", "0"]));
