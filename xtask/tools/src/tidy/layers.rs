@@ -81,7 +81,7 @@ const TABLE: &[Row] = &[
     Row { module: "base::timers", may: &[&["base::machine", "base::time"]] },
     Row { module: "base::text", may: &[&["base::time"]] },
     Row { module: "base::fencing", may: &[&["base::time"]] },
-    Row { module: "base::defence", may: &[&["base::time", "base::host"]] },
+    Row { module: "base::defence", may: &[&["base::time", "base::host", "base::address_map"]] },
     Row { module: "base::*", may: &[] },
     Row { module: "leases", may: &[] },
     Row { module: "cluster::api", may: &[] },
