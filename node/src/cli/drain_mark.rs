@@ -8,14 +8,14 @@ use serde_json::json;
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
 use crate::cluster::maintenance_files::{DRAINED_TEXT, drained};
+use crate::cluster::sources::is_unconfigured;
 use crate::os::{instance, lockfile};
 
-/// Whether this host has a valid configuration and no daemon. One that hangs or is starting would miss the change. A host in
+/// Whether this host has a configuration and no daemon. One that hangs or is starting would miss the change. A host in
 /// CTDB mode has only the package's template.
 pub(super) fn awaits_daemon() -> bool {
     let pid_file = instance::run_directory().join("standind.pid");
-    crate::cluster::read(instance::config_file()).is_ok()
-        && !(pid_file.exists() && lockfile::has_writer(&pid_file))
+    !is_unconfigured(instance::config_file()) && !(pid_file.exists() && lockfile::has_writer(&pid_file))
 }
 
 pub(super) fn exists() -> bool {

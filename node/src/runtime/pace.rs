@@ -2,6 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+/// A pass may also have been long because the host has stalled.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
 /// When to look again: the longer it took, the later.
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
@@ -14,7 +17,7 @@ impl Pace {
     /// second at least by leases, and one otherwise.
     pub(crate) fn look(&mut self, look: impl FnOnce()) {
         let began = Instant::now();
-        if self.ended.is_some_and(|ended| began < ended + 19 * self.took) {
+        if self.ended.is_some_and(|ended| began < ended + PAUSE_MAX.min(19 * self.took)) {
             return;
         }
         look();

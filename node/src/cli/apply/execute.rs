@@ -207,10 +207,6 @@ impl Execution<'_> {
                 reloaded.extend(has_reloaded.then_some(*node));
             }
         }
-        // An edit that no other host has kept must not count as a later version than theirs.
-        for (node, _) in &self.copies.unrecorded {
-            self.hosts.ask::<()>(*node, &Request::RestoreScripts)?;
-        }
         let mut failures = Vec::new();
         for (node, units) in self.forecast.running_units.iter().filter(|(node, _)| reloaded.contains(node)) {
             table::sentence(format_args!(
@@ -219,6 +215,10 @@ impl Execution<'_> {
                 self.hosts.name(*node)
             ));
             failures.extend(self.hosts.ask::<()>(*node, &Request::RestartUnits(units.clone())).err());
+        }
+        // An edit that no other host has kept must not count as a later version than theirs.
+        for (node, _) in &self.copies.unrecorded {
+            failures.extend(self.hosts.ask::<()>(*node, &Request::RestoreScripts).err());
         }
         if failures.is_empty() { Ok(()) } else { Err(failures.join("\n")) }
     }

@@ -21,7 +21,7 @@ use crate::config::words::joined;
 use crate::os::instance;
 use crate::runtime::cluster_key::Label;
 
-/// For how long the others may still count a daemon as up after it has ended, in addition to the failover time.
+/// For how long the others may still count a daemon as up after it has ended, in addition to two leases.
 const LOSS_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(super) struct Hosts {
@@ -162,8 +162,9 @@ impl Hosts {
 
     /// Drops the login to a host that is not the node that it has answered for.
     fn check_identity(&mut self, node: IpAddr, file: &ClusterFile) -> Result<(), String> {
-        let grant = Duration::from_micros(file.timing.timing().grant().as_micros());
-        let end = Instant::now() + grant + LOSS_TIMEOUT;
+        let timings = self.survey.hosts.values().filter_map(|host| host.status.as_ref()?.timing);
+        let lease = Duration::from_millis(timings.map(|timing| timing.lease_ms.into()).max().unwrap_or(0));
+        let end = Instant::now() + 2 * lease + LOSS_TIMEOUT;
         while self.survey.is_heard_elsewhere(node) && Instant::now() < end {
             sleep(Duration::from_millis(250));
             for (other, host) in self.survey.hosts.iter_mut().filter(|(_, host)| host.runs()) {

@@ -33,7 +33,8 @@ pub(super) fn look_for_disabled(
             .map(|name| (name, cause(name)))
             .collect();
         let has_other = are_alternatives && causes.iter().any(|(_, cause)| cause.is_none());
-        let is_loaded = addresses.iter().all(|address| loaded.contains(address));
+        // If the host has one, the file would take it from an interface on which it works.
+        let is_loaded = addresses.iter().all(|one| loaded.contains(one) && !host.addresses.contains_key(one));
         let list = if has_other || is_loaded { &mut findings.warnings } else { &mut findings.wrong };
         let addresses = summarise(addresses.into_iter()).unwrap_or_default();
         list.extend(causes.into_iter().filter_map(|(name, cause)| {

@@ -115,14 +115,16 @@ impl Reader {
             written = rest;
         }
         let expanded: Vec<String> = written.iter().map(|word| self.expanded(word)).collect();
-        let words: Vec<&str> = expanded.iter().flat_map(|word| word.split_whitespace()).collect();
-        let Some(program) = words.first().map(|first| base_name(first)) else { return };
-        let has_own_verb = words.iter().any(|word| is_in(VERBS, base_name(word)));
-        // `systemd-cat` can also run a command.
-        if is_in(PRINTERS, program) || program == "systemd-cat" && !has_own_verb {
+        let mut words: Vec<&str> = expanded.iter().flat_map(|word| word.split_whitespace()).collect();
+        let Some(program) = words.first().copied().map(base_name) else { return };
+        if is_in(PRINTERS, program) {
             return;
         }
-        let has_verb = at.has_verb || has_own_verb;
+        // The identifier for the journal is only text, but a command may follow it.
+        if let ("systemd-cat", [_, "-t" | "--identifier", _, ..]) = (program, &words[..]) {
+            words.drain(1..3);
+        }
+        let has_verb = at.has_verb || words.iter().any(|word| is_in(VERBS, base_name(word)));
         // Signal 0 only asks whether the process exists.
         let only_asks = program.contains("kill")
             && (words.contains(&"-0") || words.windows(2).any(|two| two == ["-s", "0"]));
