@@ -15,7 +15,8 @@ use crate::os::{instance, lockfile};
 /// CTDB mode has only the package's template.
 pub(super) fn awaits_daemon() -> bool {
     let pid_file = instance::run_directory().join("standind.pid");
-    !is_unconfigured(instance::config_file()) && !(pid_file.exists() && lockfile::has_writer(&pid_file))
+    let has_daemon = pid_file.exists() && lockfile::has_writer(&pid_file);
+    !has_daemon && !is_unconfigured(instance::config_file())
 }
 
 pub(super) fn exists() -> bool {
