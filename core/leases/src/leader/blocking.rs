@@ -58,11 +58,13 @@ impl Leader {
                     .is_some_and(|assignments| assignments.iter().any(|(number, _)| *number > node.accepted))
         };
         // The lease of a pair's node needs no grants, so an exclusion does not end it.
-        let is_pair = view.timeout.is_some() && !view.plants.has(Plant::PartnerStaysExcluded);
+        let pair_timeout = view.timeout.filter(|_| !view.plants.has(Plant::PartnerStaysExcluded));
+        let is_pair = pair_timeout.is_some();
         let blocks =
             !is_expired && if is_reachable { self.nodes.get(&voter).is_none_or(behind) } else { !is_pair };
-        // A stall that the lease would survive is no reason for an exclusion.
-        let blocked_max = BLOCKED_MAX.max(view.timing.lease);
+        // A stall that the lease would survive is no reason for an exclusion. Nor is a partner's silence, and that counts
+        // as reachable until the timeout.
+        let blocked_max = BLOCKED_MAX.max(view.timing.lease).max(pair_timeout.unwrap_or_default());
         // Only a majority of the others can confirm its expiry. Without one, an exclusion would never end.
         let is_needed = || {
             !is_expired
