@@ -60,10 +60,10 @@ pub(super) struct Admission {
 
 impl Admission {
     /// Whether the last heartbeat was refused because its assignment had overtaken a release, which has arrived since.
-    fn was_refused_too_early(&self) -> bool {
+    fn was_refused_too_early(&self, now: Instant) -> bool {
         !self.own_refusal.is_empty()
             && self.own_refusal.iter().all(|address| self.reservations.is_free(address))
-            && self.permits.are_refused(&self.waiting)
+            && self.permits.are_refused(now, &self.waiting)
     }
 
     /// Opens and returns the waiting addresses whose whole group has permits. Mostly that is none of them, or all.
@@ -246,7 +246,7 @@ impl Quorum {
             (deadline < lease_end).then_some([Instant(deadline.0.saturating_sub(release_time.0)), deadline]);
         it.due = limits.into_iter().flatten().chain(retry_at).filter(|at| now < *at).min();
         let is_first_attempt = now.since(it.waiting_since) < timing.retry;
-        if retry_at.is_some_and(|at| now >= at || is_first_attempt && it.was_refused_too_early()) {
+        if retry_at.is_some_and(|at| now >= at || is_first_attempt && it.was_refused_too_early(now)) {
             self.leases.hasten_heartbeat(now);
         }
         self.admit(now, &admitted, &withdrawn);

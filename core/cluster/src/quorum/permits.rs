@@ -188,9 +188,11 @@ pub(super) struct Permits {
 }
 
 impl Permits {
-    /// Whether so many voters have refused some of these addresses that the others are no majority.
-    pub(super) fn are_refused(&self, addresses: &[IpAddr]) -> bool {
-        self.refusers(addresses).len() * 2 >= self.voters.len()
+    /// Whether so many voters have refused some of these addresses, or have stopped granting, that the others are no majority.
+    pub(super) fn are_refused(&self, now: Instant, addresses: &[IpAddr]) -> bool {
+        let is_willing =
+            |grant: &&Grant| now < grant.end && !addresses.iter().any(|one| grant.refused.contains(one));
+        self.grants_of_voters().filter(is_willing).count() < self.majority()
     }
 
     /// From now on only the grants of these nodes count.
