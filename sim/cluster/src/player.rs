@@ -114,10 +114,8 @@ impl Player {
     }
 
     fn read_news(&mut self) {
-        if let Some(record) = &mut self.record
-            && self.world.news.iter().any(Record::is_concerned_by)
-        {
-            record.update(&self.world);
+        if let Some(record) = &mut self.record {
+            record.read_news(&self.world, &self.world.news);
         }
         for news in std::mem::take(&mut self.world.news) {
             let is_failure = match &news {

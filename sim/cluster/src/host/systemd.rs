@@ -340,6 +340,10 @@ pub(crate) fn act(world: &mut World<impl Simulated>, host: HostId, unit: &str, e
             systemd_mut(world, host).failed_starts.remove(unit);
             systemd_mut(world, host).runs.insert(unit.to_owned(), run);
         }
+        // `service-stop` lasts until `service-start`, whatever else is done to the unit.
+        _ if faults(world, host).stopped.contains(unit) => {
+            _ = faults_mut(world, host).units.insert(unit.to_owned(), UnitEvent::Broken);
+        }
         UnitEvent::Broken
         | UnitEvent::DiesAfter(_)
         | UnitEvent::Slow(_)

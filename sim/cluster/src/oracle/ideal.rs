@@ -101,13 +101,15 @@ impl<'l> Ideal<'l> {
         if faults.any_has(Trouble::LOSS) { self.failover() } else { AT_ONCE }
     }
 
-    /// The budget of a failover that would take `reaction` on a sound network. `faults` are those of its time, and
-    /// `earlier` the ones that it has found.
-    pub(super) fn budget(self, reaction: Duration, earlier: &Faults, faults: &Faults) -> Duration {
+    /// The budget of a failover that would take `reaction` on a sound network. `faults` are those of its time,
+    /// `earlier` the ones that it has found, and `last` the ones that remain at its end.
+    pub(super) fn budget(self, reaction: Duration, [earlier, faults, last]: [&Faults; 3]) -> Duration {
         let mut budget = reaction;
+        let lacks_only_heartbeats = !last.cuts.is_empty() && !last.serious().any_has(Trouble::all());
         // A single fault that takes heartbeats and beacons at once, such as a power loss, gets no more time.
-        let is_total =
-            earlier.serious().are_repaired() && !(self.0.one_network && self.0.interfaces.len() > 1);
+        let is_total = earlier.serious().are_repaired()
+            && !lacks_only_heartbeats
+            && !(self.0.one_network && self.0.interfaces.len() > 1);
         if self.is_pair() && !faults.cuts.is_empty() && !is_total {
             budget = budget + (self.failover() - AT_ONCE) + NOTICE;
         }

@@ -145,9 +145,7 @@ impl<M: Simulated> Checker<M> for Oracle {
     }
 
     fn news(&mut self, world: &World<M>, news: &News<M>) -> Result<(), Violation> {
-        if Record::is_concerned_by(news) {
-            self.record.update(world);
-        }
+        self.record.read_news(world, std::slice::from_ref(news));
         Ok(())
     }
 

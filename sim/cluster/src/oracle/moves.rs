@@ -118,7 +118,12 @@ impl Case<'_> {
     fn requested_targets(&self, at: Moment) -> Vec<HostId> {
         let waiting = self.record.waiting_moves.iter().find(|time| time.contains(&at));
         let from = before(at, MOVE_WAIT + self.ideal.failover());
-        let recent = self.actual.during(waiting.map_or(from, |time| time.start.min(from))..at);
+        let mut recent = self.actual.during(waiting.map_or(from, |time| time.start.min(from))..at);
+        // A cut that loses the answer leaves the outcome unknown, so the move may follow the repair.
+        let cuts = self.actual.times_with(at, |faults| !faults.cuts.is_empty());
+        for cut in cuts.iter().filter(|cut| cut.end >= from) {
+            recent.add(&self.actual.during(before(cut.start, AT_ONCE)..cut.start));
+        }
         self.ideal.nodes().filter(|host| recent.has(*host, Trouble::MOVE)).collect()
     }
 
@@ -208,11 +213,12 @@ impl Case<'_> {
     /// The last moment before `until` at which the cluster must have known that a host was unfit: a fault was evident to the
     /// `witness` for long enough, or it has cost the host this address.
     fn last_absence(&self, host: HostId, witness: HostId, until: Moment) -> Option<Moment> {
-        let is_evident = |faults: &Faults| {
-            (faults.has(host, EVIDENT) || self.ideal.is_isolated(faults, host))
-                && !faults.has(witness, Trouble::DAEMON)
-        };
-        let mut absences = self.actual.times_with(until, is_evident);
+        let is_silent =
+            |faults: &Faults| faults.has(host, Trouble::DAEMON) || self.ideal.is_isolated(faults, host);
+        let is_witnessed = |faults: &Faults| !faults.has(witness, Trouble::DAEMON);
+        // A cut that is too short to be noticed does not prolong another fault.
+        let mut absences = self.actual.times_with(until, |it| it.has(host, EVIDENT) && is_witnessed(it));
+        absences.extend(self.actual.times_with(until, |it| is_silent(it) && is_witnessed(it)));
         absences.retain(|time| length(time) > self.ideal.reaction(&self.actual.during(time.clone())));
         for Departure { holder, successor, gap } in self.departures() {
             let faults = self.actual.during(gap.start..gap.start);

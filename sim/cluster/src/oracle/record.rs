@@ -68,6 +68,7 @@ struct KnownHost {
     daemon: Option<u32>,
     started: Moment,
     power_losses: u32,
+    guard_cleanups: u32,
     orders: Orders,
 }
 
@@ -87,9 +88,13 @@ impl Record {
         }
     }
 
-    /// Whether this calls for an [`update`](Self::update), as each step does.
-    pub(crate) const fn is_concerned_by(news: &News<impl Simulated>) -> bool {
-        !matches!(news, News::Notice(..))
+    /// A daemon's notice changes no fault, but an assignment that comes with it may be gone by the next tick.
+    pub(crate) fn read_news<M: Simulated>(&mut self, world: &World<M>, news: &[News<M>]) {
+        if news.iter().any(|news| !matches!(news, News::Notice(..))) {
+            self.update(world);
+        } else if !news.is_empty() {
+            self.follow_connections(world);
+        }
     }
 
     /// When to call [`tick`](Self::tick).
@@ -230,6 +235,7 @@ impl KnownHost {
         let there = world.host(host);
         self.daemon = there.runs().then_some(there.lives);
         self.power_losses = there.power_losses;
+        self.guard_cleanups = there.guard_cleanups;
         self.orders = host::orders(world, host);
 
         let mut trouble = Trouble::empty();
@@ -237,6 +243,10 @@ impl KnownHost {
             self.started = world.now();
             trouble = Trouble::DAEMON;
             trouble.set(Trouble::SOCKETS, before.daemon.is_some_and(|ended| ended != self.orders.stopped));
+        }
+        // A daemon can also crash while it stops.
+        if self.guard_cleanups != before.guard_cleanups {
+            trouble |= Trouble::SOCKETS;
         }
         if self.power_losses != before.power_losses {
             trouble |= Trouble::SOCKETS | Trouble::REBOOT;

@@ -155,11 +155,14 @@ impl<'r> Case<'r> {
         let from = before(time.start, self.ideal.failover());
         let reactions = self.assumed.within(from..time.start).map(|(_, faults)| self.ideal.reaction(faults));
         let earlier = before(time.start, Duration(1));
-        let faults = self.assumed.during(from..before(time.end, Duration(1)).max(time.start));
+        let last = before(time.end, Duration(1)).max(time.start);
         self.ideal.budget(
             reactions.max().unwrap_or_default(),
-            &self.assumed.during(earlier..earlier),
-            &faults,
+            [
+                &self.assumed.during(earlier..earlier),
+                &self.assumed.during(from..last),
+                &self.actual.during(last..last),
+            ],
         )
     }
 
