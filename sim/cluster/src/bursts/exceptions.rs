@@ -33,6 +33,11 @@ pub(super) const CONDITIONS: &[Condition] = &[
     ("socket-closed", |_, finding| finding.evidence.contains(Evidence::CLOSED)),
     ("socket-superseded", |_, finding| finding.evidence.contains(Evidence::SUPERSEDED)),
     ("assigned-elsewhere", |_, finding| finding.evidence.contains(Evidence::ASSIGNED)),
+    ("slightly-slow-move", |_, finding| finding.evidence.contains(Evidence::SLIGHTLY_SLOW)),
+    // Units and `prefer` belong to the first address.
+    ("second-address", |burst, finding| {
+        !burst.sets("groups") && finding.address != Some([10, 1, 0, 10].into())
+    }),
 ];
 /// A harm is watched for so long beyond its bound.
 const BEYOND_BOUND: Duration = Duration::from_secs(5);

@@ -340,7 +340,7 @@ pub(crate) fn act(world: &mut World<impl Simulated>, host: HostId, unit: &str, e
             systemd_mut(world, host).failed_starts.remove(unit);
             systemd_mut(world, host).runs.insert(unit.to_owned(), run);
         }
-        // `service-stop` lasts until `service-start`, whatever else is done to the unit.
+        // Another fault of the unit, or its repair, does not end a `service-stop`.
         _ if faults(world, host).stopped.contains(unit) => {
             _ = faults_mut(world, host).units.insert(unit.to_owned(), UnitEvent::Broken);
         }

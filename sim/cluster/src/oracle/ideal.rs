@@ -102,10 +102,11 @@ impl<'l> Ideal<'l> {
     }
 
     /// The budget of a failover that would take `reaction` on a sound network. `faults` are those of its time,
-    /// `earlier` the ones that it has found, and `last` the ones that remain at its end.
-    pub(super) fn budget(self, reaction: Duration, [earlier, faults, last]: [&Faults; 3]) -> Duration {
+    /// `earlier` the ones that it has found, and `remaining` the ones that are left after the failover time.
+    pub(super) fn budget(self, reaction: Duration, [earlier, faults, remaining]: [&Faults; 3]) -> Duration {
         let mut budget = reaction;
-        let lacks_only_heartbeats = !last.cuts.is_empty() && !last.serious().any_has(Trouble::all());
+        let lacks_only_heartbeats =
+            !remaining.cuts.is_empty() && !remaining.serious().any_has(Trouble::all());
         // A single fault that takes heartbeats and beacons at once, such as a power loss, gets no more time.
         let is_total = earlier.serious().are_repaired()
             && !lacks_only_heartbeats

@@ -114,6 +114,8 @@ bitflags::bitflags! {
         const SUPERSEDED = 1 << 1;
         /// A leader has assigned the connection's address to another host, or an operator has moved it there.
         const ASSIGNED = 1 << 2;
+        /// A planned move is wrong only in its downtime, and that is at most 0.2 s.
+        const SLIGHTLY_SLOW = 1 << 3;
     }
 }
 

@@ -16,7 +16,7 @@ use super::ideal::{AT_ONCE, UNFIT, WITHOUT_UDP};
 use super::policy::{START_UP, is_starting};
 use super::rules::Case;
 use super::timeline::{before, describe, length};
-use super::{Finding, Harm};
+use super::{Evidence, Finding, Harm};
 
 /// How long a `move` may wait for its target.
 const MOVE_WAIT: Duration = Duration::from_secs(1);
@@ -63,6 +63,7 @@ impl Case<'_> {
                 self.is_steady(before(last, AT_ONCE)..left) && !is_next
             });
             last_planned = Some((left, *successor));
+            let mut evidence = Evidence::empty();
             let complaint = if targets.is_empty() {
                 "without a reason"
             } else if overlaps
@@ -81,12 +82,17 @@ impl Case<'_> {
             } else if *successor == Some(*holder) {
                 "for a planned move that does not happen"
             } else if length(gap) > self.ideal.planned_move(&self.assumed.during(gap.clone())) {
+                evidence.set(Evidence::SLIGHTLY_SLOW, length(gap) <= AT_ONCE.times(2));
                 "for a slow planned move"
             } else {
                 continue;
             };
             let what = format!("leaves its sound holder {holder} {complaint}, and is down {}", describe(gap));
-            findings.push(Finding { evident: gap.end, ..self.finding(Harm::Move, left..left, &what) });
+            findings.push(Finding {
+                evident: gap.end,
+                evidence,
+                ..self.finding(Harm::Move, left..left, &what)
+            });
         }
         findings
     }
@@ -118,13 +124,20 @@ impl Case<'_> {
     fn requested_targets(&self, at: Moment) -> Vec<HostId> {
         let waiting = self.record.waiting_moves.iter().find(|time| time.contains(&at));
         let from = before(at, MOVE_WAIT + self.ideal.failover());
-        let mut recent = self.actual.during(waiting.map_or(from, |time| time.start.min(from))..at);
+        let recent = self.actual.during(waiting.map_or(from, |time| time.start.min(from))..at);
         // A cut that loses the answer leaves the outcome unknown, so the move may follow the repair.
-        let cuts = self.actual.times_with(at, |faults| !faults.cuts.is_empty());
-        for cut in cuts.iter().filter(|cut| cut.end >= from) {
-            recent.add(&self.actual.during(before(cut.start, AT_ONCE)..cut.start));
-        }
-        self.ideal.nodes().filter(|host| recent.has(*host, Trouble::MOVE)).collect()
+        let mut cuts = self.actual.times_with(at, |faults| !faults.cuts.is_empty());
+        cuts.retain(|cut| {
+            cut.end >= from && self.record.waiting_moves.iter().any(|time| time.contains(&cut.start))
+        });
+        let is_outstanding = |host, cut: Moment| {
+            let mut tenures = self.holders.iter().filter(|(time, _)| time.end > cut && time.start < at);
+            self.actual.during(before(cut, AT_ONCE)..cut).has(host, Trouble::MOVE)
+                && tenures.all(|(_, holder)| *holder != Some(host))
+        };
+        let is_target =
+            |host| recent.has(host, Trouble::MOVE) || cuts.iter().any(|cut| is_outstanding(host, cut.start));
+        self.ideal.nodes().filter(|host| is_target(*host)).collect()
     }
 
     /// The hosts to which the cluster may be moving the address by itself.
@@ -216,10 +229,16 @@ impl Case<'_> {
         let is_silent =
             |faults: &Faults| faults.has(host, Trouble::DAEMON) || self.ideal.is_isolated(faults, host);
         let is_witnessed = |faults: &Faults| !faults.has(witness, Trouble::DAEMON);
-        // A cut that is too short to be noticed does not prolong another fault.
+        let is_noticed =
+            |time: &Range<Moment>| length(time) > self.ideal.reaction(&self.actual.during(time.clone()));
+        // A cut that is too short to be noticed does not prolong another fault. Any fault prolongs a longer one.
+        let mut silences = self.actual.times_with(until, |it| is_silent(it) && is_witnessed(it));
+        silences.retain(is_noticed);
         let mut absences = self.actual.times_with(until, |it| it.has(host, EVIDENT) && is_witnessed(it));
-        absences.extend(self.actual.times_with(until, |it| is_silent(it) && is_witnessed(it)));
-        absences.retain(|time| length(time) > self.ideal.reaction(&self.actual.during(time.clone())));
+        absences.retain(|time| {
+            is_noticed(time) || silences.iter().any(|it| (it.start..=it.end).contains(&time.start))
+        });
+        absences.extend(silences);
         for Departure { holder, successor, gap } in self.departures() {
             let faults = self.actual.during(gap.start..gap.start);
             let is_unfit = faults.has(host, (UNFIT - Trouble::STARTING) | Trouble::ROUTE | Trouble::WORSE);

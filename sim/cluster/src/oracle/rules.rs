@@ -156,12 +156,13 @@ impl<'r> Case<'r> {
         let reactions = self.assumed.within(from..time.start).map(|(_, faults)| self.ideal.reaction(faults));
         let earlier = before(time.start, Duration(1));
         let last = before(time.end, Duration(1)).max(time.start);
+        let due = last.min(time.start + self.ideal.failover());
         self.ideal.budget(
             reactions.max().unwrap_or_default(),
             [
                 &self.assumed.during(earlier..earlier),
                 &self.assumed.during(from..last),
-                &self.actual.during(last..last),
+                &self.actual.during(due..due),
             ],
         )
     }
