@@ -36,4 +36,5 @@ pub(crate) mod private_files;
 pub mod streams;
 #[cfg(any(feature = "tokio", madsim))]
 mod timer;
+#[cfg(feature = "tokio")]
 pub(crate) mod turn_batch;
