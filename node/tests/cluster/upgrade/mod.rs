@@ -63,6 +63,7 @@ fn slow_this_build_does_not_report_a_graceful_stop_of_earlier_releases_as_a_loss
 #[ignore = "slow: needs builds of earlier releases"]
 fn slow_a_host_of_0_6_0_shows_in_the_status_and_prevents_a_drill() {
     let Some(mut cluster) = one_address("drill-old", 2) else { return };
+    cluster.bed.discard_recordings();
     cluster.bed.set_program(1, release("b17b3e73")).unwrap();
     let bed = &cluster.bed;
     cluster.start(&(nodes_line(&[0, 1]) + LONG_LEASES + &section(&bed.addresses()[0]))).unwrap();
