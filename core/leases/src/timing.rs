@@ -15,9 +15,9 @@
 //! | the validity of a vote; the wait for a better leader | longer in proportion for leases over 380, up to four times | × 1 | × 4 |
 //! | turns to campaign; the first validity of a confirmation; the time between queries | both | × 0.096 | × 4 |
 //!
-//! A node that blocks the leader is excluded after 1 s or a lease, whichever is longer. A peer with slower heartbeats
-//! is given up to 220 ms, whatever the node's own timing. All other durations of the protocol are the same for every
-//! timing.
+//! A node that blocks the leader is excluded after 1 s, a lease, or in a pair the peer timeout, whichever is longest. A
+//! peer with slower heartbeats is given up to 220 ms, whatever the node's own timing. All other durations of the
+//! protocol are the same for every timing.
 //!
 //! With `--fence guard` the fence time is how long the daemon and the guard may take to remove addresses: 200 ms (fast:
 //! 80 ms). The grant is then 598 ms (fast: 310 ms). With more than 666 addresses (fast: 266), the fence time is 0.3 ms
