@@ -13,7 +13,8 @@
 //!    has that address. Earlier releases name none, and are obeyed.
 //! 3. If two nodes hold one address under different lists, the one of the younger cluster, or else with the smaller
 //!    name, releases everything. The node that receives the heartbeat decides, and sends a revocation if it prevails.
-//!    The sender obeys, unless it receives heartbeats in return and they show that it prevails.
+//!    The sender obeys, unless it receives heartbeats in return and they show that it prevails. Where permits
+//!    apply, a voter that hears this node and still has its grant is exempt: one of them has just adopted a later list.
 //! 4. A host that the list does not name may reach only one node. That node therefore also sends the revocation for
 //!    addresses that its peers hold. If the host has no committed list, the node warns it as soon as a majority of its
 //!    own voters is running.
@@ -46,8 +47,13 @@ impl Leases {
                 if stale || *asks >= EXTERNAL_GRANT {
                     return None;
                 }
+                // The two shared a list a moment ago, and will again after a round trip. Then permits decide.
+                let is_switching = self.needs_permits()
+                    && report.hears.contains(self.me)
+                    && from.is_some_and(|from| self.grants.covers(now, from, report.life));
                 if self.lease.is_held()
                     && !self.external.is_active()
+                    && !is_switching
                     && self.holdings.overlaps(&report.lists().holds)
                 {
                     if wins {

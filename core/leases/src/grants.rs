@@ -126,6 +126,11 @@ impl Grants {
         self.members.get(&member).is_some_and(|grant| now < grant.expiry)
     }
 
+    /// Whether this incarnation of a node has an unexpired grant.
+    pub(super) fn covers(&self, now: Instant, member: Member, incarnation: u64) -> bool {
+        self.members.get(&member).is_some_and(|grant| grant.incarnation == incarnation && now < grant.expiry)
+    }
+
     /// When a node's grant expires or expired.
     pub(super) fn expiry(&self, member: Member) -> Option<Instant> {
         self.members.get(&member).map(|grant| grant.expiry)
