@@ -21,6 +21,8 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A standby whose link has just returned is healthy, and offers its addresses within this time.
 const STANDBY_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long to wait for an unserved address that the drained node did not have. No node may be able to serve it.
+const TRANSIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// A drain of up to this length does not wait to see that services keep running: that would use up half of it.
 const SHORT_DRAIN_SECONDS: u32 = 20;
 /// How long to wait for an undrained node to get addresses. It may never get any.
@@ -73,6 +75,17 @@ pub(crate) fn drain(
     if progress == Progress::Failed && !force && node.drained().is_none() {
         return undo(client, &now, node, &moved, as_json);
     }
+    // An earlier command or a failover may still be moving another address.
+    let other_unserved = |now: &Status| {
+        let others = now.unserved().filter(|address| !moved.contains(address));
+        if now.knows_holders() { others.collect() } else { Vec::new() }
+    };
+    // The report must not be of a time after the drain.
+    let limit = seconds.map_or(TRANSIT_TIMEOUT, |seconds| TRANSIT_TIMEOUT.min(left(seconds) / 2));
+    let now = match other_unserved(&now).is_empty() {
+        true => now,
+        false => client.wait_until(limit, |now| other_unserved(now).is_empty())?,
+    };
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
     let persists = persist || seconds.is_none() && node.drain_persists;
     let exit_status = well_if(kept.is_empty() && unserved.is_empty() && progress <= Progress::Unproven);
@@ -101,6 +114,9 @@ pub(crate) fn drain(
         None => format!("until `standin undrain {short}`"),
     };
     table::say(format_args!("Node {name} is drained {until}."));
+    for address in other_unserved(&now) {
+        table::say(format_args!("{address} is NOT SERVED: see `standin status`"));
+    }
     print_holders(&now, &moved);
     stop_warning.iter().for_each(table::item);
     Ok(exit_status)

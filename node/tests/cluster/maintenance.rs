@@ -70,6 +70,17 @@ fn a_pause_keeps_an_address_on_a_failing_host_and_commands_give_reasons() {
 }
 
 #[test]
+fn a_drain_names_an_unserved_address_that_its_node_did_not_have() {
+    let Some(bed) = cluster("toml-unserved") else { return };
+    standin(&bed, 2, "drain 1");
+    let line = format!("{} is NOT SERVED", bed.addresses()[0]);
+    for node in [0, 1] {
+        let said = bed.shell(2, &format!("{STANDIN} drain {node} --force")).unwrap();
+        assert!(said.status == 1 && said.out.contains(&line), "{node}: {said:?}");
+    }
+}
+
+#[test]
 fn a_persistent_drain_outlasts_a_restart_and_a_failed_write_is_reported() {
     let Some(bed) = cluster("toml-persist") else { return };
     let (mark, aside) =
