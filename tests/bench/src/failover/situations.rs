@@ -213,6 +213,8 @@ pub(super) fn add_run(rows: &mut Vec<Row>, bed: &str, situation: Situation, figu
 /// One run, from all well to all well.
 fn once(bed: &mut Testbed, client: &Client, observer: &Observer, situation: Situation) -> Figures {
     let node = settled(bed, situation)?;
+    // The failback after the last fault may still be waiting for `return-home-after`.
+    let _ = client.wait(Instant::now(), SERVE, |all| all.iter().any(|(_, who)| *who == Some(node)));
     let mut touched = client.of(node);
     if situation == Situation::Address {
         touched.truncate(1);
