@@ -136,6 +136,32 @@ fn a_pair_of_b17b3e73_remembers_its_failed_start_and_when_it_stopped() {
     );
 }
 
+/// Its daemons had stopped one after the other, so the address had moved to the second host.
+#[test]
+fn a_pair_of_21261796_starts_with_its_key_identity_and_moves() {
+    let Some(bed) = hosts("pair-0-7", 2) else { return };
+    let sample = format!("{}/../tests/frozen/files/21261796", env!("CARGO_MANIFEST_DIR"));
+    let read = |name: &str| fs::read_to_string(format!("{sample}/{name}")).unwrap();
+    write(&bed, &read("1/etc/standin.toml").replace("/etc/standin/", "/run/sample/"));
+    for (node, host) in [(0, 1), (1, 2)] {
+        shell(&bed, node, &format!("ip address add 10.89.0.{host}/24 dev eth0"));
+        shell(&bed, node, &format!("cp -r '{sample}/{host}/etc' /run/sample && chmod 600 /run/sample/key"));
+        shell(&bed, node, &format!("cp -r '{sample}/{host}/state/.' /var/lib/standin"));
+    }
+    bed.start_all().unwrap();
+    crate::wait_until_healthy(&bed, &[0, 1]);
+    shows(|| [0, 1].map(|node| bed.shell(node, "cat /run/states").unwrap().out).concat(), "MASTER");
+    for (node, host) in [(0, 1), (1, 2)] {
+        let list = shell(&bed, node, "cat /var/lib/standin/nodes");
+        assert!(list.contains("cluster 1799077474285381 15229953699707015516 quorum 1"), "{list}");
+        assert!(list.lines().skip(1).eq(read(&format!("{host}/state/nodes")).lines().skip(1)), "{list}");
+        let moves = shell(&bed, node, "cat /var/lib/standin/moves.json");
+        assert!(moves.starts_with(&read(&format!("{host}/state/moves.json"))), "{moves}");
+        let why = standin(&bed, node, "why 10.89.1.10 --json");
+        assert!(why.contains("2027-01-04T15:44:49.709") && why.contains("was shutting down"), "{why}");
+    }
+}
+
 #[test]
 fn the_node_list_and_the_moves_of_earlier_releases_open_whole() {
     // Node numbers that the file's order would not give.

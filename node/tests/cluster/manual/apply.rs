@@ -1,6 +1,8 @@
 //! `standin apply`, with a substitute for ssh. `xtask/package/apply-trial` uses the real one, and interrupts it.
 
 use super::{FILE, Reader};
+use crate::LIMIT;
+use crate::common::bed::wait;
 
 /// Runs each connection's command on this host, with the connection as its input and output.
 const SERVER: &str = r#"import socket, subprocess, sys
@@ -174,31 +176,50 @@ fn a_run_that_6d48baaa_left_unfinished_is_completed() {
     reader.on(1, "until standin status; do sleep 0.1; done");
 }
 
-/// That release had copied the script, and had reached the second host as `admin@10.89.0.2`.
+/// That release had copied the script.
 #[test]
 fn the_scripts_and_destinations_of_b17b3e73_are_known() {
-    let Some(reader) = Reader::new("apply-0-6", 2) else { return };
-    let sample = format!("{}/../tests/frozen/files/b17b3e73", env!("CARGO_MANIFEST_DIR"));
+    let Some(reader) = restored_pair("apply-0-6", "b17b3e73", "destinations.json") else { return };
+    reader.on(0, "echo '# edited' >>/etc/standin/web.sh; XDG_STATE_HOME=/run/state standin apply --yes");
+    assert!(reader.on(1, "cat /etc/standin/web.sh").contains("# edited"));
+}
+
+/// That release had copied the script and then an edit of it. Only the first host's history knows the earlier version.
+#[test]
+fn the_script_history_and_logins_of_21261796_are_known() {
+    let Some(reader) = restored_pair("apply-0-7", "21261796", "logins.json") else { return };
+    let earlier = format!("{}/earlier-web.sh", sample_of("21261796"));
+    reader.on(1, &format!("cp '{earlier}' /etc/standin/web.sh; rm /var/lib/standin/scripts.json"));
+    reader.on(0, "XDG_STATE_HOME=/run/state standin apply --yes");
+    assert!(reader.on(1, "cat /etc/standin/web.sh").contains("# second"));
+}
+
+fn sample_of(commit: &str) -> String {
+    format!("{}/../tests/frozen/files/{commit}", env!("CARGO_MANIFEST_DIR"))
+}
+
+/// Starts a pair from the files of a release, which has stored in `logins` that the second host is `admin@10.89.0.2`.
+fn restored_pair(name: &str, commit: &str, logins: &str) -> Option<Reader> {
+    let (reader, sample) = (Reader::new(name, 2)?, sample_of(commit));
     for host in 0..2 {
         reader.on(host, &format!("ip address add 10.89.0.{}/24 dev eth0", host + 1));
         reader.on(
             host,
             &format!("cd '{sample}/{}'; cp -r etc/. /etc/standin; cp -r state/. /var/lib/standin", host + 1),
         );
-        reader.on(host, "systemctl start standin");
+        reader.on(host, "find /etc/standin -name key -exec chmod 600 {} +; systemctl start standin");
     }
     reader.on(0, "until standin status | grep '2 of 2 nodes are up'; do sleep 0.1; done");
-    reader.on(0, "until ip address | grep 10.89.1.10; do sleep 0.1; done");
-    reader.on(0, &format!("install -D -m 644 -t /run/state/standin '{sample}/destinations.json'"));
+    let is_served = || (0..2).any(|host| reader.on(host, "ip address").contains("10.89.1.10"));
+    wait(LIMIT, is_served, || reader.execute(0, "standin status").out);
+    reader.on(0, &format!("install -D -m 644 -t /run/state/standin '{sample}/{logins}'"));
     reader.start_sshd([1]);
     // Only that login leads to the host.
     reader.substitute(
         "ssh",
         &CLIENT.replace("sys.argv[-2]", r#"{"admin@10.89.0.2": "10.0.0.2"}[sys.argv[-2]]"#),
     );
-
-    reader.on(0, "echo '# edited' >>/etc/standin/web.sh; XDG_STATE_HOME=/run/state standin apply --yes");
-    assert!(reader.on(1, "cat /etc/standin/web.sh").contains("# edited"));
+    Some(reader)
 }
 
 #[test]
