@@ -8,7 +8,8 @@ use crate::build;
 use crate::failure::Failure;
 
 /// The commits of the releases that `node/tests/cluster/upgrade` runs.
-const RELEASES: [&str; 6] = ["b17b3e73", "6d48baaa", "55affbe2", "231268b9", "908dc854", "46ad6a15"];
+const RELEASES: [&str; 7] =
+    ["21261796", "b17b3e73", "6d48baaa", "55affbe2", "231268b9", "908dc854", "46ad6a15"];
 /// The absolute path of a directory to use instead of `~/.cache/standin/releases`, with `COMMIT/standind` and `COMMIT/standin`.
 const BUILDS: &str = "STANDIN_RELEASES";
 

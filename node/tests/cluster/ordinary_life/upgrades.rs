@@ -1,4 +1,4 @@
-//! The layouts that a stricter rule of reachability would break, while they are upgraded from 0.5.0 and 0.6.0 in either order.
+//! The layouts that a stricter rule of reachability would break, while they are upgraded from 0.5.0 or later in either order.
 
 use standin_testbed::{Network, test_has, usable};
 
@@ -21,7 +21,7 @@ const FILTERED_BEACONS: Layout = Layout {
     ..PAIR
 };
 
-const RELEASES: [&str; 2] = ["6d48baaa", "b17b3e73"];
+const RELEASES: [&str; 3] = ["6d48baaa", "b17b3e73", "21261796"];
 
 fn start_old(layout: &'static Layout, name: &str, commit: &str) -> Site {
     let mut site = Site::start_with(layout, name, &release(commit));

@@ -15,7 +15,7 @@ use crate::{LONG_LEASES, STANDIN, nodes_line, one_address, section, shell, trans
 const OLDEST: &str = "908dc854";
 
 /// The releases that tell a graceful stop from a loss in every role.
-const KNOW_GRACEFUL_STOPS: [&str; 2] = ["6d48baaa", "b17b3e73"];
+const KNOW_GRACEFUL_STOPS: [&str; 3] = ["6d48baaa", "b17b3e73", "21261796"];
 
 /// The daemon of an earlier release.
 pub(crate) fn release(commit: &str) -> Program {

@@ -244,3 +244,4 @@ tests_from!(from_231268b9, "231268b9");
 tests_from!(from_55affbe2, "55affbe2");
 tests_from!(from_6d48baaa, "6d48baaa");
 tests_from!(from_b17b3e73, "b17b3e73");
+tests_from!(from_21261796, "21261796");
