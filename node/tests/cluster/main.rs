@@ -18,6 +18,7 @@ mod force_quorum;
 #[path = "../../../tests/frozen/surface/mod.rs"]
 mod frozen;
 mod graceful_stop;
+mod growing_pair;
 mod heartbeats;
 mod history;
 mod host_network;

@@ -18,7 +18,7 @@ fn standin(bed: &Testbed, node: usize, arguments: &str) -> String {
     bed.shell(node, &format!("{STANDIN} {arguments} 2>&1 </dev/null")).unwrap().out.replace('\n', " ")
 }
 
-fn node_address(node: usize) -> String {
+pub(crate) fn node_address(node: usize) -> String {
     Network::Private.address(node).split('/').next().unwrap().to_owned()
 }
 

@@ -9,6 +9,7 @@ use standin_testbed::{CommandOutput, Program, Testbed};
 
 use crate::common::bed::standind;
 use crate::graceful_stop::stop_as_leader_and_as_follower;
+use crate::growing_pair::{Role, grow_and_shrink};
 use crate::{LONG_LEASES, STANDIN, nodes_line, one_address, section, shell, transcript, wait_out_start_up};
 
 /// The oldest release that a cluster can be upgraded from node by node.
@@ -81,4 +82,16 @@ fn slow_a_host_of_0_6_0_shows_in_the_status_and_prevents_a_drill() {
             );
         }
     }
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_a_pair_whose_leader_runs_0_7_0_grows_and_shrinks() {
+    grow_and_shrink("grow-lead", Some((Role::Leader, release("21261796"))));
+}
+
+#[test]
+#[ignore = "slow: needs builds of earlier releases"]
+fn slow_a_pair_whose_follower_runs_0_7_0_grows_and_shrinks() {
+    grow_and_shrink("grow-follow", Some((Role::Follower, release("21261796"))));
 }
