@@ -9,7 +9,6 @@ use core::cmp::{Ordering, Reverse};
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
-use standin_leases::node_list::GENERATION_SHIFT;
 
 use super::frame::{ECHOES_MAX, Echoes, Header, Sender, Stamp};
 
@@ -52,9 +51,7 @@ pub(super) struct Conflicts {
 
 /// The order of two holders as far as their lists decide it: by cluster as with heartbeats, then a majority first.
 fn rank(one: &Sender, other: &Sender) -> Ordering {
-    let key = |it: &Sender| {
-        (it.founded != 0, Reverse(it.founded), it.version.0 >> GENERATION_SHIFT, it.needs_majority)
-    };
+    let key = |it: &Sender| (it.knows_cluster(), Reverse(it.founded), it.generation(), it.needs_majority);
     key(one).cmp(&key(other))
 }
 
@@ -154,6 +151,8 @@ impl Contender {
 #[cfg(test)]
 mod tests {
     use alloc::collections::VecDeque;
+
+    use standin_leases::node_list::GENERATION_SHIFT;
 
     use super::super::frame::Flags;
     use super::*;

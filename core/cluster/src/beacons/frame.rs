@@ -6,6 +6,7 @@ use core::net::{IpAddr, Ipv6Addr};
 use standin_base::bytes::{Reader, Writer};
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Addresses, fitting_addresses, put_addresses, take_addresses};
+use standin_leases::node_list::GENERATION_SHIFT;
 
 use super::gateway_reports;
 use crate::api::beacon_types::{BEACON_BYTES_MAX, BEACON_MAGIC};
@@ -101,7 +102,27 @@ pub(super) struct Sender {
 impl Sender {
     /// Release 0.4.0 tells only whether it is in a pair.
     pub(super) const fn is_quorum_alone(&self) -> bool {
-        self.is_paired || !self.needs_majority && self.daemon != 0
+        self.is_paired || self.names_daemon() && !self.needs_majority
+    }
+
+    /// Whether its beacons say which daemon has sent them. Those of release 0.4.0 do not.
+    pub(super) const fn names_daemon(&self) -> bool {
+        self.daemon != 0
+    }
+
+    /// Whether it knows when its cluster was founded. It learns that when the first node list is committed.
+    pub(super) const fn knows_cluster(&self) -> bool {
+        self.founded != 0
+    }
+
+    /// How often the quorum of its cluster has been forced.
+    pub(super) const fn generation(&self) -> u64 {
+        self.version.0 >> GENERATION_SHIFT
+    }
+
+    /// Whether both could be in the same pair. A sender that does not name its pair's voters could be in any.
+    pub(super) const fn may_share_pair(&self, other: &Self) -> bool {
+        self.pair == other.pair || self.pair == 0 || other.pair == 0
     }
 }
 

@@ -176,7 +176,7 @@ impl Beacons {
         if let Some(before) = self.followed.sender.replace(own).filter(|before| *before != own) {
             self.frames_outdated |= before.needs_majority != own.needs_majority;
             // The first committed list only gives the cluster its identity.
-            let founded = if before.founded == 0 { own.founded } else { before.founded };
+            let founded = if before.knows_cluster() { before.founded } else { own.founded };
             if !is_same_cluster(&Sender { founded, ..before }, &own) {
                 self.rivals.start_over(now);
             }

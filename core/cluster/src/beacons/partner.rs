@@ -119,10 +119,11 @@ impl Partner {
     pub(super) fn is(&self, own: &Sender, sender: &Sender) -> bool {
         let is_twin = sender.founded == self.identity.twin && !own.has_partner && !sender.has_partner;
         // The two commit their first list one after the other.
-        let is_founding = (sender.founded == 0 || own.founded == 0) && sender.daemon == self.identity.daemon;
+        let both_know_cluster = sender.knows_cluster() && own.knows_cluster();
+        let is_founding = !both_know_cluster && sender.daemon == self.identity.daemon;
         sender.is_paired
             && sender.address == self.address
-            && (sender.pair == own.pair || sender.pair == 0 || own.pair == 0)
+            && sender.may_share_pair(own)
             && (sender.founded == own.founded || is_founding || is_twin)
     }
 
@@ -136,11 +137,12 @@ impl Partner {
         let (Sender { founded, daemon, .. }, it) = (from.sender, &mut self.identity);
         self.stated_grant = from.grant;
         self.sender = Some(from.sender);
-        it.is_twin = founded != own.founded && founded != 0 && own.founded != 0;
-        if founded == own.founded && founded != 0 {
+        let both_know_cluster = from.sender.knows_cluster() && own.knows_cluster();
+        it.is_twin = both_know_cluster && founded != own.founded;
+        if both_know_cluster && founded == own.founded {
             it.present_until = now + PRESENT_FOR;
         }
-        if holds && daemon != 0 {
+        if holds && from.sender.names_daemon() {
             if it.holders[0].daemon != daemon {
                 it.holders.swap(0, 1);
             }

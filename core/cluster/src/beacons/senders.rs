@@ -1,6 +1,4 @@
-//! How the sender of a beacon relates to this node, which decides the rule that applies to it.
-
-use standin_leases::node_list::GENERATION_SHIFT;
+//! How the sender of a beacon relates to this node, which decides the rule that keeps the two from serving one address.
 
 use super::former_partners::FormerPartners;
 use super::frame::Sender;
@@ -11,11 +9,11 @@ use crate::transport::peers::Peers;
 pub(super) enum Relation {
     /// The frame comes from another interface of this host, or from a clone that a majority keeps from serving.
     Itself,
-    /// The rule of a pair keeps the two apart.
+    /// The [pair rule](super::pair_rule) keeps the two apart.
     Partner,
-    /// The leases do.
+    /// The leases keep the two apart, so this node ignores the addresses in the beacon.
     Member,
-    /// Neither does.
+    /// Only beacons keep the two apart: see [`rivals`](super::rivals).
     Rival,
 }
 
@@ -29,20 +27,17 @@ pub(super) struct Senders<'a> {
 
 /// Whether two lists descend from one majority.
 pub(super) const fn is_same_cluster(one: &Sender, other: &Sender) -> bool {
-    one.founded == other.founded && one.version.0 >> GENERATION_SHIFT == other.version.0 >> GENERATION_SHIFT
+    one.founded == other.founded && one.generation() == other.generation()
 }
 
 impl Senders<'_> {
     pub(super) fn relation(&self, sender: &Sender) -> Relation {
-        let own = self.own;
-        if sender.address == own.address {
-            let is_alike = sender.list_name == own.list_name || is_same_cluster(own, sender);
-            let is_itself =
-                sender.daemon == own.daemon || is_alike && (own.needs_majority || sender.daemon == 0);
-            if is_itself { Relation::Itself } else { Relation::Rival }
-        } else if self.partner.is_some_and(|partner| partner.is(own, sender)) {
+        if sender.address == self.own.address {
+            let is_harmless = sender.daemon == self.own.daemon || self.is_harmless_clone(sender);
+            if is_harmless { Relation::Itself } else { Relation::Rival }
+        } else if self.partner.is_some_and(|partner| partner.is(self.own, sender)) {
             Relation::Partner
-        } else if self.votes_with(sender) {
+        } else if self.uses_same_list(sender) || self.uses_adjacent_list(sender) {
             Relation::Member
         } else {
             Relation::Rival
@@ -54,19 +49,43 @@ impl Senders<'_> {
         !self.own.needs_majority || self.is_left_behind(rival)
     }
 
+    /// Whether another daemon with this node's address can be ignored.
+    fn is_harmless_clone(&self, sender: &Sender) -> bool {
+        if !self.uses_same_list(sender) && !is_same_cluster(self.own, sender) {
+            return false;
+        }
+        // The voters grant a lease to only one of the two. A frame that names no daemon may be a late one of this host.
+        self.own.needs_majority || !sender.names_daemon()
+    }
+
+    const fn uses_same_list(&self, sender: &Sender) -> bool {
+        sender.list_name == self.own.list_name
+    }
+
+    /// Whether the sender is a member that is just before or behind this node in a change of the node list. Majorities of
+    /// consecutive lists intersect.
+    ///
+    /// Versions alone do not tell: a restored list may have been changed again, and then looks like the later one. So the
+    /// sender's heartbeats must arrive too.
+    fn uses_adjacent_list(&self, sender: &Sender) -> bool {
+        // A beacon may be from before the first list was committed.
+        let is_founding = !sender.knows_cluster() && sender.needs_majority;
+        let is_ours = is_same_cluster(self.own, sender) || is_founding;
+        // A quorum of one needs no other node, so its majority intersects no other.
+        let one_serves_alone = self.may_be_left_behind_by(sender) || self.is_left_behind(sender);
+        is_ours && !one_serves_alone && self.peers.get(sender.address).is_some_and(|peer| peer.up)
+    }
+
+    /// Whether this node is a quorum alone, and has missed a list that the sender uses.
+    fn may_be_left_behind_by(&self, sender: &Sender) -> bool {
+        !self.own.needs_majority && self.own.version < sender.version
+    }
+
+    /// Whether the sender is still a quorum alone, because it has missed the end of its pair.
     fn is_left_behind(&self, sender: &Sender) -> bool {
         sender.is_quorum_alone() && self.former.contains(sender.address)
     }
-
-    /// Versions alone do not tell: a restored list may have been changed again, and then looks like the later one.
-    fn votes_with(&self, sender: &Sender) -> bool {
-        let own = self.own;
-        // Majorities of consecutive lists intersect, but a quorum of one that misses a change meets nobody.
-        let may_miss_change =
-            !own.needs_majority && own.version < sender.version || self.is_left_behind(sender);
-        let is_up = || self.peers.get(sender.address).is_some_and(|peer| peer.up);
-        // A beacon may be from before the first list was committed.
-        let is_ours = is_same_cluster(own, sender) || sender.founded == 0 && sender.needs_majority;
-        sender.list_name == own.list_name || is_ours && is_up() && !may_miss_change
-    }
 }
+
+#[cfg(test)]
+mod tests;

@@ -433,7 +433,7 @@ impl Peers {
         self.0.get(&address)
     }
 
-    pub(super) fn get_mut(&mut self, address: IpAddr) -> Option<&mut Peer> {
+    pub(crate) fn get_mut(&mut self, address: IpAddr) -> Option<&mut Peer> {
         self.0.get_mut(&address)
     }
 
