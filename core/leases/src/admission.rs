@@ -10,7 +10,7 @@ use standin_base::time::Instant;
 
 use super::hosted::State;
 use super::message::{Addresses, Lists, Report};
-use super::{Effect, Leases, Member, Mode};
+use super::{Effect, Leases, Member, Mode, Plants};
 
 impl Leases {
     /// While this node is in a pair, it acquires only what the caller [admits](Self::admit).
@@ -140,6 +140,13 @@ impl Leases {
     #[must_use]
     pub const fn assigned_after(&self) -> u64 {
         self.pair.assigned_after
+    }
+
+    /// The planted bug, if any.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub const fn plants(&self) -> Plants {
+        self.plants
     }
 
     /// The number of the last heartbeat.

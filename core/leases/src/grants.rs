@@ -24,6 +24,9 @@ struct Grant {
     suspended_until: Instant,
     /// Whether the death notice of `incarnation` has arrived.
     dead: bool,
+    /// Until then it may have a lease that it has granted itself in a pair, and that no grant of this node covers.
+    #[cfg_attr(feature = "serde", serde(default))]
+    own_lease_until: Instant,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -76,8 +79,20 @@ impl Grants {
         // A lease that was granted under a slower timing may still be running. An external node has none.
         let earlier = if grant.external { now } else { grant.expiry };
         let expiry = earlier.max(now + with_drift(length));
-        *grant = Grant { incarnation, number, external, expiry, dead: false, ..*grant };
+        // This grant outlasts any lease that the sender had when it sent the heartbeat.
+        let own_lease_until = Instant::START;
+        *grant = Grant { incarnation, number, external, expiry, dead: false, own_lease_until, ..*grant };
         Verdict::Granted
+    }
+
+    /// Records that a node may have a lease of its own until this time, or until it is granted another.
+    pub(super) fn allow_for_own_lease(&mut self, member: Member, until: Instant) {
+        self.members.entry(member).or_default().own_lease_until = until;
+    }
+
+    /// Whether a node may still have such a lease.
+    pub(super) fn may_have_own_lease(&self, now: Instant, member: Member) -> bool {
+        self.members.get(&member).is_some_and(|grant| now < grant.own_lease_until)
     }
 
     /// Sets when a node's grant expires, although its lease may last longer. Only a planted bug does this.
@@ -171,6 +186,7 @@ impl Grants {
         for grant in self.members.values_mut() {
             shift.deadline(&mut grant.expiry);
             shift.deadline(&mut grant.suspended_until);
+            shift.deadline(&mut grant.own_lease_until);
         }
     }
 

@@ -239,6 +239,14 @@ impl Leader {
         self.nodes.get(&member).is_some_and(|node| node.incarnation.is_none())
     }
 
+    /// A node that counts as expired has to report, or to expire again, before any address is assigned.
+    pub(super) fn forget_expiry(&mut self, member: Member) {
+        if self.is_expired(member) {
+            self.nodes.remove(&member);
+            self.replan = true;
+        }
+    }
+
     fn only_keeps(&self, member: Member) -> bool {
         self.nodes.get(&member).is_some_and(NodeRecord::only_keeps)
     }
@@ -333,9 +341,8 @@ impl Leader {
         if self.goal.is_none() {
             return;
         }
-        let is_reckless =
-            view.plants.has(Plant::RecklessLeader) || view.plants.has(Plant::RecklessLeaderIsObeyed);
-        if is_reckless {
+        let reckless = [Plant::RecklessLeader, Plant::RecklessLeaderIsObeyed, Plant::LeaseOutlastsPermit];
+        if reckless.into_iter().any(|plant| view.plants.has(plant)) {
             self.assign_at_random(view);
         } else if core::mem::take(&mut self.replan) {
             let all_reported = view.plants.has(Plant::GivesUnheard)
@@ -446,6 +453,10 @@ impl Leader {
             } else {
                 self.due = self.due.min(view.apart_at.unwrap_or(Instant::NEVER));
             }
+            return;
+        }
+        if view.grants.may_have_own_lease(now, of) {
+            // The voters could confirm only that their grants have expired.
             return;
         }
         let before = self.queries.get(&of).map(|query| (query.started_at, query.validity));

@@ -114,6 +114,11 @@ impl OwnLease {
         self.carried_over = end;
     }
 
+    /// Ends a lease that was [carried over](Self::carry_over) no later than at `end`.
+    pub(super) fn limit_carried_over(&mut self, end: Instant) {
+        self.carried_over = self.carried_over.map(|carried| carried.min(end));
+    }
+
     /// Checks the invariants, given the number of the last heartbeat.
     pub(super) fn check(&self, last: u64) {
         let numbers = self.sent.iter().map(|(number, _)| *number);

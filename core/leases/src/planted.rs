@@ -216,4 +216,16 @@ plants! {
     UnpinForgetsTheGroup "unpin-forgets-the-group",
     /// A `pin` is acknowledged, and has no effect.
     PinIsIgnored "pin-is-ignored",
+    /// When a pair ends, the leader does not wait for the leases that its nodes have granted themselves.
+    PairLeaseIsForgotten "pair-lease-is-forgotten",
+    /// A node that learns late of the end of its pair keeps the lease that it has granted itself meanwhile.
+    LatePartnerKeepsItsLease "late-partner-keeps-its-lease",
+    /// Each node of a divided pair gives the third vote to a new node on its own side.
+    BothHalvesGrow "both-halves-grow",
+    /// A node that goes from a majority back to its pair does not wait for the leases of the other voters.
+    RestoredPairIgnoresLeases "restored-pair-ignores-leases",
+    /// The kernel's lifetimes of addresses are renewed only when the end of the lease moves.
+    LifetimesFollowTheLease "lifetimes-follow-the-lease",
+    /// A leader assigns addresses at random, and a permit that expires before its address is released does not end the lease.
+    LeaseOutlastsPermit "lease-outlasts-permit",
 }

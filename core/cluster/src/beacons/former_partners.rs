@@ -2,6 +2,9 @@
 //!
 //! A pair can change its voters without one of its nodes, which then goes on serving alone. The new voters' leases do not
 //! bind it, so they respect its beacons until its heartbeats name their list.
+//!
+//! That node can also make a later list by itself, which restores the pair when its partner adopts it. The voters that lose
+//! their votes by that may still have leases, or even a majority, so the same applies to them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -20,6 +23,9 @@ const HEARD_WITHIN: Duration = Duration::from_millis(2_500);
 pub(super) struct FormerPartners {
     /// The voters of the last list, if they were a pair.
     pair: Vec<IpAddr>,
+    /// The voters of the last list, if they were more than two.
+    #[cfg_attr(feature = "serde", serde(default))]
+    majority: Vec<IpAddr>,
     /// For each such node, when its pair ended, and when its beacons last showed that it does not know.
     unaware: BTreeMap<IpAddr, (Instant, Instant)>,
 }
@@ -39,6 +45,18 @@ impl FormerPartners {
         before.retain(|node| *node != own && Some(*node) != author);
         self.unaware.extend(before.iter().map(|node| (*node, (now, now))));
         !before.is_empty()
+    }
+
+    /// Follows the node list. Returns whether this node has just gone from a majority straight back to a pair.
+    pub(super) fn follow_majority(&mut self, now: Instant, membership: &Membership) -> bool {
+        let voters: Vec<IpAddr> = membership.list().voter_addresses().collect();
+        let mut demoted = core::mem::take(&mut self.majority);
+        demoted.retain(|node| membership.is_pair() && !voters.contains(node));
+        demoted.iter().for_each(|node| self.add(now, *node));
+        if voters.len() > 2 && membership.list().is_committed() {
+            self.majority = voters;
+        }
+        !demoted.is_empty()
     }
 
     pub(super) fn add(&mut self, now: Instant, node: IpAddr) {

@@ -173,6 +173,13 @@ impl Beacons {
         {
             self.rivals.reopen(now);
         }
+        if self.followed.sender != Some(own)
+            && !parts.settings.plants.has(Plant::RestoredPairIgnoresLeases)
+            && self.former.follow_majority(now, quorum.membership())
+        {
+            // A demoted voter counts as a member until its heartbeats time out, and may renew its lease until then.
+            self.rivals.reopen_for(now, parts.pace.timing().grant().times(2));
+        }
         if let Some(before) = self.followed.sender.replace(own).filter(|before| *before != own) {
             self.frames_outdated |= before.needs_majority != own.needs_majority;
             // The first committed list only gives the cluster its identity.

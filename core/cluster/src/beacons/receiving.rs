@@ -137,6 +137,10 @@ impl Beacons {
         }
         for &(address, mark) in marks {
             if mark == Mark::Wanted {
+                // A former partner acquires the address after its notice, and may not hear of a new holder in time.
+                if is_binding && own.needs_majority && !quorum.leases().serves(address) {
+                    self.rivals.hear(now, address, from.sender, from.grant, Weight::Binding);
+                }
                 self.rivals.hear_wanted(now, address, &from.sender, from.grant);
             }
             let Mark::Held(age) = mark else { continue };

@@ -58,9 +58,11 @@ pub(super) enum Weight {
 }
 
 impl Answer {
-    /// Its sender has joined this cluster, whose leases do not wait for one that it has granted itself before.
-    fn cover_own_lease(&mut self, now: Instant) {
-        self.until = self.until.min(if self.holder.is_quorum_alone() { now + self.grant } else { now });
+    /// Its sender has joined this cluster. The leases wait neither for a lease that it has granted itself, nor, in a pair, for one
+    /// that other voters have granted it.
+    fn cover_lease(&mut self, now: Instant, own: &Sender) {
+        let may_have_lease = self.holder.is_quorum_alone() || own.is_paired;
+        self.until = self.until.min(if may_have_lease { now + self.grant } else { now });
         (self.has_joined, self.log_at) = (true, Instant::NEVER);
     }
 }
@@ -112,7 +114,7 @@ impl Rivals {
 
     /// Open addresses wait for answers, since this node may have missed some.
     pub(super) fn ask(&mut self, now: Instant) {
-        (self.asks_until, self.may_repeat, self.due) = (now + NOTICE, true, now);
+        (self.asks_until, self.may_repeat, self.due) = (self.asks_until.max(now + NOTICE), true, now);
     }
 
     /// This node is in another cluster now, or its quorum was forced.
@@ -129,6 +131,12 @@ impl Rivals {
     pub(super) fn reopen(&mut self, now: Instant) {
         self.open.extend(core::mem::take(&mut self.settled).into_iter().map(|address| (address, None)));
         self.ask(now);
+    }
+
+    /// Opens all addresses, and waits for answers for longer than usual.
+    pub(super) fn reopen_for(&mut self, now: Instant, wait: Duration) {
+        self.asks_until = now + wait;
+        self.reopen(now);
     }
 
     /// The holders in this cluster, or its list, may have changed.
@@ -206,7 +214,10 @@ impl Rivals {
         let has_lease = leases.lease_end().is_some();
         let is_rival = |sender: &Sender| senders.relation(sender) == Relation::Rival;
         for known in self.open.values_mut() {
-            known.iter_mut().filter(|it| !is_rival(&it.holder)).for_each(|it| it.cover_own_lease(now));
+            known
+                .iter_mut()
+                .filter(|it| !is_rival(&it.holder))
+                .for_each(|it| it.cover_lease(now, senders.own));
             known.take_if(|answer| now >= answer.until);
         }
         let members = || senders.peers.iter().filter(|(at, _)| has_lease && !senders.former.contains(*at));

@@ -30,6 +30,10 @@ pub(super) struct Proposal {
 }
 
 impl Proposal {
+    pub(super) const fn version(&self) -> ListVersion {
+        self.list.made
+    }
+
     pub(super) fn acknowledged(&mut self, by: IpAddr, version: ListVersion) {
         if version == self.list.made {
             self.acknowledged_by.insert(by);
@@ -102,7 +106,7 @@ impl Membership {
     }
 
     /// Whether the nodes that `count` are a majority of both the committed voters and those of `next`. A pair's rule
-    /// applies here too, or a survivor could not replace its dead partner.
+    /// applies here too, or a survivor could not replace its dead partner. But a pair [needs more](Self::may_end_pair) to grow.
     fn has_both_majorities(&self, next: &NodeList, leases: &Leases, counts: impl Fn(IpAddr) -> bool) -> bool {
         let has_majority = |list: &NodeList| {
             let is_pair = self.is_pair && list.has_same_voters(&self.list);
@@ -112,7 +116,7 @@ impl Membership {
             };
             list.voter_addresses().filter(|node| counts(*node)).count() >= needed
         };
-        has_majority(&self.list) && has_majority(next)
+        has_majority(&self.list) && has_majority(next) && self.may_end_pair(next, leases, &counts)
     }
 
     /// Whether a node runs, uses the committed list and has a working disk.

@@ -1,8 +1,21 @@
-//! When two voters become a pair, in which either is a quorum.
+//! How a pair, in which either of two voters is a quorum, begins and ends.
+//!
+//! # Beginning
 //!
 //! The list that leaves two of three voters does not begin that rule: a voter that missed its commit would still form a
 //! majority with the removed node. A further list does, which both acknowledge only once they have stored the former. Until then
 //! they need each other. The rule is part of the list, so it lasts until the voters change, whatever the configuration says.
+//!
+//! # Ending
+//!
+//! Either node can commit the list with a third voter, without its partner. Three rules keep that safe:
+//!
+//! 1. The list needs the acknowledgement of the partner, or else of every new node. Otherwise each half of a divided pair
+//!    could take a different third voter, and the two majorities would not intersect.
+//! 2. At the commit, both nodes may have leases that they have granted themselves, and for which no voter has a grant. So a
+//!    leader waits one longest grant before it asks whether such a node has expired, unless it has granted it a lease since.
+//! 3. The node that has not committed the list may learn of it when that wait is over. So it keeps its lease only as far as its
+//!    partner has granted it. Until it learns, the majority respects its beacons.
 
 use core::net::IpAddr;
 
@@ -10,6 +23,7 @@ use standin_base::time::Instant;
 
 use super::Membership;
 use crate::node_list::NodeList;
+use crate::timing::with_drift;
 use crate::{Leases, Plant};
 
 /// Whether the node `me` follows the two-node rule under a list. Earlier releases leave that to the configuration.
@@ -75,6 +89,46 @@ impl Membership {
         // A single voter leaves no majority behind, and the node that it promotes has to acknowledge that.
         let is_direct = self.list.voters().count() == 1 || leases.plants.has(Plant::PairBeginsAtOnce);
         is_direct && next.is_pair_of(&self.configured)
+    }
+
+    /// Whether the nodes that `count` may give this pair the third voter of `next`: rule 1. Any two such sets share a node,
+    /// which uses only the later of two lists.
+    pub(super) fn may_end_pair(
+        &self,
+        next: &NodeList,
+        leases: &Leases,
+        counts: impl Fn(IpAddr) -> bool,
+    ) -> bool {
+        if !self.is_pair || next.voters().count() <= 2 || leases.plants.has(Plant::BothHalvesGrow) {
+            return true;
+        }
+        let mut new_nodes = self.list.iter().filter(|(_, entry)| entry.stays && !entry.votes);
+        self.list.voter_addresses().all(&counts) || new_nodes.all(|(_, entry)| counts(entry.address))
+    }
+
+    /// Applies rule 2 if `next` gives a pair more voters.
+    pub(super) fn allow_for_leases_of_pair(&self, now: Instant, next: &NodeList, leases: &mut Leases) {
+        // A new node is not in the pair, but uses its list.
+        let was_pair = self.is_pair || !self.is_blank() && self.list.is_pair();
+        if was_pair && next.voters().count() > 2 && !leases.plants.has(Plant::PairLeaseIsForgotten) {
+            let until = now + with_drift(leases.longest_grant());
+            for node in self.list.voters().filter(|node| *node != leases.me) {
+                leases.grants.allow_for_own_lease(node, until);
+                // In a pair, silence alone has counted as an expiry.
+                leases.election.as_leader_mut().into_iter().for_each(|leader| leader.forget_expiry(node));
+            }
+        }
+    }
+
+    /// When this node's lease ends at the latest under `next`, if rule 3 applies.
+    pub(super) fn lease_limit(&self, now: Instant, next: &NodeList, leases: &Leases) -> Option<Instant> {
+        let commits_it = self.proposal.as_ref().is_some_and(|proposal| proposal.version() == next.made);
+        let is_planted = leases.plants.has(Plant::LatePartnerKeepsItsLease);
+        if !self.is_pair || next.voters().count() <= 2 || commits_it || is_planted {
+            return None;
+        }
+        let granted = leases.others().find_map(|partner| leases.last_granted_by(partner));
+        Some(granted.map_or(now, |sent| now.max(sent + leases.timing.lease)))
     }
 
     /// Whether others have ended this node's pair while it was apart. They may serve its addresses, so the lease that it has
