@@ -9,6 +9,7 @@ use standin_base::address_options::is_link_local;
 use standin_base::fencing::{Blocking, Cover, Instructions, Renewal};
 use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
+use standin_leases::Plant;
 
 use crate::Cluster;
 use crate::api::config::Fence;
@@ -22,6 +23,8 @@ pub struct FenceInstructor {
     blocked: Vec<IpAddr>,
     /// The end of the last lease.
     lease_end: Option<Instant>,
+    /// The number of the last heartbeat.
+    heartbeat: u64,
     /// Whether other nodes count on the packet fence, and how long addresses stay behind it.
     reliance: (bool, Duration),
 }
@@ -39,7 +42,11 @@ impl FenceInstructor {
         let open_until = cluster.lease_end();
         let previous_end = self.lease_end;
         self.lease_end = open_until.or(previous_end);
-        let renewal = open_until.filter(|_| open_until != previous_end);
+        // A lifetime is shorter than a long lease, whose end may not move for seconds: without grants, or after a change to a
+        // shorter timing.
+        let has_sent = replace(&mut self.heartbeat, cluster.heartbeat_number()) != self.heartbeat
+            && !cluster.has_plant(Plant::LifetimesFollowTheLease);
+        let renewal = open_until.filter(|_| has_sent || open_until != previous_end);
 
         let relies_on_fence = has_packet_fence && cluster.fence() == Some(Fence::Packets);
         let keeps = relies_on_fence && self.lease_end.is_some();

@@ -84,8 +84,8 @@ use standin_base::machine::{
     AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Level, Machine, Outbox, PortId,
 };
 use standin_base::time::{Duration, Instant};
-use standin_leases::Leases;
 use standin_leases::node_list::NodeList;
+use standin_leases::{Leases, Plant};
 
 #[doc(hidden, alias = "internal")]
 pub use self::addresses::life_cycle::AddressState;
@@ -381,6 +381,14 @@ impl Cluster {
     #[must_use]
     pub fn log_level(&self, notice: &Notice) -> Level {
         self.node().map_or_else(|| notice.severity(), |node| node.log_level(notice))
+    }
+
+    fn heartbeat_number(&self) -> u64 {
+        self.node().map_or(0, |node| node.quorum().leases().heartbeat_number())
+    }
+
+    fn has_plant(&self, plant: Plant) -> bool {
+        self.node().is_some_and(|node| node.quorum().leases().plants().has(plant))
     }
 
     fn renewed_addresses(&self) -> Vec<IpAddr> {
