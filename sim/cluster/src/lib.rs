@@ -212,6 +212,12 @@ impl Kit for ClusterKit {
         Plant::FailedStartIsForgotten.name(),
         Plant::ServiceIsNeverRetried.name(),
         Plant::UnpinForgetsTheGroup.name(),
+        Plant::PairLeaseIsForgotten.name(),
+        Plant::LatePartnerKeepsItsLease.name(),
+        Plant::BothHalvesGrow.name(),
+        Plant::RestoredPairIgnoresLeases.name(),
+        Plant::LifetimesFollowTheLease.name(),
+        Plant::LeaseOutlastsPermit.name(),
     ];
     const FORMER_PLANTS: &'static [&'static str] = &[
         Plant::RemovedNodesAreNotHeard.name(),

@@ -7,10 +7,10 @@ use core::net::IpAddr;
 
 use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
-use standin_leases::Effect;
 use standin_leases::lists::Addresses;
 use standin_leases::message::{Envelope, Message};
 use standin_leases::timing::Timing;
+use standin_leases::{Effect, Plant};
 
 use super::Quorum;
 use super::permits::{Heartbeat, Permits, Reservations};
@@ -181,7 +181,10 @@ impl Quorum {
     }
 
     /// When the fence has to close, whatever the lease allows.
-    pub(crate) const fn permits_end(&self) -> Instant {
+    pub(crate) fn permits_end(&self) -> Instant {
+        if self.leases.plants().has(Plant::LeaseOutlastsPermit) {
+            return Instant::NEVER;
+        }
         self.admission.permits.deadline()
     }
 

@@ -104,7 +104,8 @@ impl Quorum {
         let mut leases = membership.start_leases(now, timing, incarnation, plants)?;
         leases.require_admission();
         // Permits would hide the other planted bugs, whose rules still protect older peers.
-        if keeps_permits || plants == Plants::default() || plants.has(Plant::RecklessLeader) {
+        let tests_permits = plants.has(Plant::RecklessLeader) || plants.has(Plant::LeaseOutlastsPermit);
+        if keeps_permits || plants == Plants::default() || tests_permits {
             leases.require_permits();
         }
         let (me, list_name) = (membership.list().find(own)?, membership.list().name());

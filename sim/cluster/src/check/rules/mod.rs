@@ -68,7 +68,8 @@ fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
     let observer = Rc::new(RefCell::new(Observer::new(layout.clone())));
     let one_holder = RuleChecker::<one_holder::OneHolder>::boxed(&observer, true);
     // A leader that assigns at random breaks all promises of placement and availability.
-    if layout.plants.has(Plant::RecklessLeader) || layout.plants.has(Plant::RecklessLeaderIsObeyed) {
+    let reckless = [Plant::RecklessLeader, Plant::RecklessLeaderIsObeyed, Plant::LeaseOutlastsPermit];
+    if reckless.into_iter().any(|plant| layout.plants.has(plant)) {
         return vec![one_holder];
     }
     vec![
