@@ -279,6 +279,8 @@ impl PairRule {
     ) -> bool {
         let Some(&(group, place)) = self.index.get(&address) else { return false };
         let is_alone = self.groups[group].len() == 1;
+        let is_apart = now >= it.apart_at;
+        let is_believed = self.believes_conflict(address, is_apart);
         let (slot, grant) = (&mut self.groups[group][place].1, heard.grant.max(it.times.grant));
         // What only extends a time can wait for the timer: a poll visits every address.
         let is_routine = match mark {
@@ -316,7 +318,7 @@ impl PairRule {
                 } else if slot.held_since().is_some() || slot.still_answers {
                     slot.partner_held = (Instant::START, now + heard.grant);
                 }
-                let Some(since) = slot.held_since().filter(|_| now >= it.apart_at) else { return false };
+                let Some(since) = slot.held_since().filter(|_| is_believed) else { return false };
                 let own = now.since(since);
                 let is_junior = if age.0.abs_diff(own.0) > grant.0 { own < age } else { !self.is_lower };
                 let is_junior = slot.link.partner_keeps.unwrap_or(is_junior);
@@ -325,15 +327,25 @@ impl PairRule {
                 let conflict =
                     slot.conflict.get_or_insert(Conflict { announce_at, mutual_since: None, is_lost: false });
                 conflict.mutual_since = conflict.mutual_since.or(Some(now)).filter(|_| heard.is_mutual);
-                // A single beacon may be a late one. If both count themselves as senior, the higher node gives up.
+                // A single beacon may be a late one. While heartbeats seem to pass, the leader gets time for two of them,
+                // because it may choose the other holder.
+                let delay = if is_apart { it.times.repeat } else { it.times.notice.times(2) };
+                // If both count themselves as senior, the higher node gives up.
                 conflict.is_lost =
                     conflict.mutual_since.map(|since| now.since(since)).is_some_and(|lasted| {
-                        is_junior && lasted >= it.times.repeat || !self.is_lower && lasted >= grant.times(2)
+                        is_junior && lasted >= delay || !self.is_lower && lasted >= grant.times(2)
                     }) && !self.plants.has(Plant::BothHoldersStay);
+                self.is_idle = false;
                 return is_new || heard.is_mutual;
             }
         }
         false
+    }
+
+    /// Whether beacons can show that both nodes hold an address. While heartbeats pass, the last one has to name it too, so
+    /// that a forged beacon cannot make a holder yield.
+    fn believes_conflict(&self, address: IpAddr, is_apart: bool) -> bool {
+        is_apart || self.claims.contains(&address)
     }
 
     /// Beacons with the current [`marks`](Self::marks) have been handed to the host. Each heartbeat needs that.
@@ -382,10 +394,10 @@ impl PairRule {
             groups.iter_mut().for_each(|group| self.poll_group(now, group, it, &mut steps));
             self.groups = groups;
             self.wake_at(now, [doubt, it.apart_at]);
-            let is_undefended =
-                |(_, slot): &(IpAddr, Slot)| slot.lacks_carrier && slot.held_since().is_some();
-            self.is_idle =
-                now < doubt && !self.is_waiting && !self.groups.iter().flatten().any(is_undefended);
+            let needs_polls = |(_, slot): &(IpAddr, Slot)| {
+                slot.conflict.is_some() || slot.lacks_carrier && slot.held_since().is_some()
+            };
+            self.is_idle = now < doubt && !self.is_waiting && !self.groups.iter().flatten().any(needs_polls);
             steps.flush &= self.flushing.is_none();
             self.flushing = self.flushing.or(steps.flush.then_some(now));
         }
@@ -404,10 +416,13 @@ impl PairRule {
         let stands_by_until = if is_kept { Instant::START } else { partner_is_better_until(group, offer) };
         let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
         let is_apart = now >= it.apart_at;
-        let is_lost = slots().any(|slot| slot.conflict.is_some_and(|conflict| conflict.is_lost));
+        let is_lost = group.iter().any(|(address, slot)| {
+            slot.conflict.is_some_and(|conflict| conflict.is_lost)
+                && self.believes_conflict(*address, is_apart)
+        });
         let is_overtaken =
             now < claimed_until && slots().any(|slot| slot.is_retried && slot.held_since().is_some());
-        let gives_way = is_apart && (is_lost || is_overtaken || now < stands_by_until);
+        let gives_way = is_lost || is_apart && (is_overtaken || now < stands_by_until);
         let wants_from = notice_begins(it.apart_at.max(defers_until), &it.times);
         let echo = self.echo.filter(|_| self.is_echoed(now, &it.times));
         let has_consent = echo.is_some_and(|(number, _)| number > it.assigned_after);
@@ -452,7 +467,9 @@ impl PairRule {
                 self.wake_at(now, [free_at]);
             }
             steps.changed |= before != (slot.mark, slot.is_free, slot.is_defended);
+            let is_believed = self.believes_conflict(*address, is_apart);
             self.wake_at(now, [slot.follow_partner(now, *address, is_apart, steps)]);
+            self.wake_at(now, [slot.follow_conflict(now, *address, is_believed, steps)]);
         }
     }
 

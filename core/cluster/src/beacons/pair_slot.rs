@@ -93,13 +93,24 @@ impl Slot {
         if core::mem::replace(&mut self.partner_serves, serves) != serves {
             steps.partner_changed.push(address);
         }
+        if partner_holds { self.partner_held.1 } else { Instant::NEVER }
+    }
+
+    /// Ends a conflict that is over or no longer believed, and announces the address when that is due. Returns when to do so again.
+    pub(super) fn follow_conflict(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        is_believed: bool,
+        steps: &mut Steps,
+    ) -> Instant {
+        let partner_holds = now < self.partner_held.1 && is_believed;
         let is_held = self.held_since().is_some();
         let mut announces = self.conflict.take_if(|_| !partner_holds || !is_held).is_some() && is_held;
         if let Some(conflict) = self.conflict.as_mut().filter(|it| now >= it.announce_at) {
             (conflict.announce_at, announces) = (Instant::NEVER, true);
         }
         steps.announce.extend(announces.then_some(address));
-        let expiry = if partner_holds { self.partner_held.1 } else { Instant::NEVER };
-        self.conflict.map_or(expiry, |conflict| expiry.min(conflict.announce_at))
+        self.conflict.map_or(Instant::NEVER, |conflict| self.partner_held.1.min(conflict.announce_at))
     }
 }
