@@ -5,10 +5,12 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::leases::membership::{Advertisement, Membership, Refusal};
 use standin_core::leases::message::{Envelope, Message, Term, VERSION};
-use standin_core::leases::node_list::{ListVersion, NodeList};
+use standin_core::leases::node_list::{Entry, ListVersion, NodeList};
 use standin_core::leases::timing::Timing;
 use standin_core::leases::{Effect, Input, Leases, Member, Plants, node_list_file};
 use standin_core::time::{Duration, Instant};
+
+use super::beacons::Beacon;
 
 /// A set of hosts, one bit for each.
 pub(super) type Set = u8;
@@ -18,7 +20,7 @@ const TIMING: Timing = Timing { retry: Timing::NORMAL.heartbeat, ..Timing::NORMA
 const MESSAGE_TIME: Duration = Duration::from_millis(1);
 const WRITE_TIME: Duration = Duration::from_millis(3);
 const RELEASE_TIME: Duration = Duration::from_millis(39);
-const ADDRESSES: [IpAddr; 3] = [virtual_ip(1), virtual_ip(2), virtual_ip(3)];
+pub(super) const ADDRESSES: [IpAddr; 3] = [virtual_ip(1), virtual_ip(2), virtual_ip(3)];
 
 const fn virtual_ip(last: u8) -> IpAddr {
     IpAddr::V4(Ipv4Addr::new(10, 0, 0, last))
@@ -104,8 +106,11 @@ pub(super) struct Host {
     pub(super) was_refused: bool,
     pub(super) disk: Option<Stored>,
     /// The addresses that it answers for, and when the fence ends that.
-    holds: BTreeSet<IpAddr>,
-    fenced_at: Instant,
+    pub(super) holds: BTreeSet<IpAddr>,
+    pub(super) fenced_at: Instant,
+    pub(super) beacon: Beacon,
+    /// For each other host, until when its last binding beacon counts.
+    pub(super) respects_until: [Instant; Set::BITS as usize],
     /// The earliest list of a pair under which it has been cut off, unless it has since released everything under another.
     pub(super) alone_under: Option<ListVersion>,
 }
@@ -125,6 +130,10 @@ pub(super) struct Hosts {
     pub(super) coming: Vec<(Instant, usize, Event)>,
     /// These hosts are cut off from the others.
     pub(super) apart: Set,
+    /// These hosts receive nothing, although the others hear them.
+    pub(super) deaf: Set,
+    /// Whether the hosts have [beacons](super::beacons), which no fault affects.
+    pub(super) has_beacons: bool,
     /// The writes of these hosts fail.
     pub(super) full: Set,
     pub(super) plants: Plants,
@@ -145,9 +154,16 @@ impl Hosts {
         ADDRESSES.iter().all(|address| self.hosts.iter().any(|host| host.holds.contains(address)))
     }
 
-    /// Whether a partition has left a host alone in a pair whose beginning the other knows of. These hosts have no beacons,
-    /// so the partition is a fault of those too. It does not excuse a majority from before the pair.
+    const fn reaches(&self, from: usize, to: usize) -> bool {
+        has(self.apart, from) == has(self.apart, to) && !has(self.deaf, to)
+    }
+
+    /// Whether hosts without beacons are excused, because a partition has left one alone in a pair whose beginning the other
+    /// knows of. That does not excuse a majority from before the pair.
     fn needs_beacons(&self, host: usize, other: usize) -> bool {
+        if self.has_beacons {
+            return false;
+        }
         let Host { daemon, disk, .. } = &self.hosts[other];
         let list =
             daemon.as_ref().map(|it| it.membership.list()).or_else(|| disk.as_ref().map(|it| &it.list));
@@ -165,11 +181,17 @@ impl Hosts {
         let mut membership = Membership::new(address(at), &file, host.disk.clone().map(|stored| stored.list));
         membership.set_new_cluster(!host.joins_only);
         // Incarnations are times of day, which differ between hosts.
-        let leases =
-            membership.start_leases(self.now, TIMING, self.now.0 + 1_000 + 10 * at as u64, self.plants);
+        let incarnation = self.now.0 + 1_000 + 10 * at as u64;
+        let mut leases = membership
+            .start_leases(self.now, TIMING, incarnation, self.plants)
+            .expect("a file names its host");
+        if self.has_beacons {
+            leases.require_admission();
+            leases.require_permits();
+        }
         host.holds.clear();
         host.daemon = Some(Box::new(Daemon {
-            leases: leases.expect("a file names its host"),
+            leases,
             membership,
             header: (Member(0), 0),
             activated_at: self.now,
@@ -234,14 +256,29 @@ impl Hosts {
                 now >= daemon.leases.next_deadline() || daemon.membership.is_due(now) || daemon.leases.leads()
             };
             if self.hosts[at].daemon.as_deref().is_some_and(is_due) {
-                self.run(at, Daemon::poll);
+                let withheld = self.withheld();
+                self.run(at, |now, daemon, out| daemon.poll(now, &withheld, out));
             }
+            if self.has_beacons {
+                self.admit(at);
+            }
+        }
+    }
+
+    /// Lets a host acquire the assigned addresses that no beacon bars.
+    fn admit(&mut self, at: usize) {
+        let Some(Daemon { leases, .. }) = self.hosts[at].daemon.as_deref() else { return };
+        let waits = |address: &IpAddr| leases.is_assigned(*address) && !leases.is_admitted(*address);
+        let is_free = |address: &IpAddr| !self.is_barred(at, *address);
+        let free = Vec::from_iter(ADDRESSES.into_iter().filter(waits).filter(is_free));
+        if !free.is_empty() {
+            self.run(at, |now, daemon, out| daemon.leases.admit(now, &free, &[], out));
         }
     }
 
     fn happen(&mut self, at: usize, event: Event) {
         match event {
-            Event::Arrives { from, .. } if has(self.apart, from) != has(self.apart, at) => {}
+            Event::Arrives { from, .. } if !self.reaches(from, at) => {}
             Event::Arrives { from, envelope, says } => self.receive(at, from, *envelope, says),
             Event::Written => {
                 let (host, fails) = (&mut self.hosts[at], has(self.full, at));
@@ -297,15 +334,20 @@ impl Hosts {
             daemon.activated_at = self.now;
             daemon.received.clear();
         }
-        let (pair, host) =
-            (daemon.membership.is_pair().then(|| daemon.membership.list().made), &mut self.hosts[at]);
-        if self.apart != 0 {
+        let pair = daemon.membership.is_pair().then(|| daemon.membership.list().made);
+        let beacon = Beacon::of(daemon);
+        let host = &mut self.hosts[at];
+        host.beacon = beacon;
+        if self.apart | self.deaf != 0 {
             host.alone_under = host.alone_under.or(pair);
         } else if pair.is_none() && host.holds.is_empty() {
             host.alone_under = None;
         }
         for effect in effects {
             self.carry_out(at, effect);
+        }
+        if self.has_beacons {
+            self.send_beacons(at);
         }
     }
 
@@ -328,7 +370,9 @@ impl Hosts {
             Effect::Keep(list) => {
                 let earlier = daemon.writing.replace(Stored::parse(&node_list_file::write(&list)));
                 assert!(earlier.is_none(), "one write at a time");
-                self.after(WRITE_TIME, at, Event::Written);
+                // New hosts then acknowledge a proposal before the partner does, and a fault can come in between.
+                let factor = if self.has_beacons && at < 2 { 2 } else { 1 };
+                self.after(WRITE_TIME.times(factor), at, Event::Written);
             }
             Effect::PutOn(address) => {
                 self.hosts[at].holds.insert(address);
@@ -365,17 +409,17 @@ impl Hosts {
 }
 
 impl Daemon {
-    fn poll(now: Instant, daemon: &mut Self, out: &mut Vec<Effect>) {
-        let Self { leases, membership, .. } = daemon;
+    fn poll(&mut self, now: Instant, withheld: &[(usize, IpAddr)], out: &mut Vec<Effect>) {
+        let Self { leases, membership, .. } = self;
         if now >= leases.next_deadline() {
             leases.handle(now, Input::Wake, out);
         }
         membership.poll(now, leases, out);
         if leases.leads() {
-            let goal = place(now, leases, membership.list());
+            let goal = place(now, leases, membership.list(), withheld);
             let placed = Some((leases.term(), goal.clone()));
             // The leader of a pair forgets its goal when its partner is back.
-            if std::mem::replace(&mut daemon.goal, placed) != daemon.goal || membership.is_pair() {
+            if std::mem::replace(&mut self.goal, placed) != self.goal || membership.is_pair() {
                 leases.assign(now, goal, out);
             }
         }
@@ -383,12 +427,20 @@ impl Daemon {
 }
 
 /// Addresses stay where they are, or go to those that have the fewest. Leaving nodes are the last resort.
-fn place(now: Instant, leases: &Leases, list: &NodeList) -> BTreeMap<IpAddr, Member> {
+fn place(
+    now: Instant,
+    leases: &Leases,
+    list: &NodeList,
+    withheld: &[(usize, IpAddr)],
+) -> BTreeMap<IpAddr, Member> {
     let live = || list.iter().filter(|(member, entry)| entry.votes && leases.is_live(now, *member));
     let any_stays = live().any(|(_, entry)| entry.stays);
-    let able = || live().filter(|(_, entry)| entry.stays == any_stays).map(|(member, _)| member);
     let mut goal = BTreeMap::new();
     for address in ADDRESSES {
+        let offers = |entry: &Entry| {
+            entry.stays == any_stays && !withheld.contains(&(host_at(entry.address), address))
+        };
+        let able = || live().filter(|(_, entry)| offers(entry)).map(|(member, _)| member);
         let holder = leases.holders().find(|(_, holds)| holds.contains(&address)).map(|(member, _)| member);
         let load = |node: &Member| goal.values().filter(|to| *to == node).count();
         if let Some(to) = able().find(|node| Some(*node) == holder).or_else(|| able().min_by_key(load)) {

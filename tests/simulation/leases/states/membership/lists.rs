@@ -26,7 +26,7 @@ pub(super) struct View {
 impl View {
     pub(super) fn of(cluster: &Hosts, operator: [u8; 2]) -> Self {
         let mut view = Self { bytes: Vec::with_capacity(160), versions: Vec::with_capacity(48) };
-        view.bytes.extend([operator[0], operator[1], cluster.apart, cluster.full]);
+        view.bytes.extend([operator[0], operator[1], cluster.apart, cluster.deaf, cluster.full]);
         for host in &cluster.hosts {
             view.bytes.extend([host.file, host.daemon.is_some().into()]);
             view.stored(host.disk.as_ref());
@@ -101,7 +101,7 @@ impl Hosts {
         for (at, host) in self.hosts.iter().enumerate() {
             let active = show(host.daemon.as_ref().map(|daemon| daemon.membership.list()));
             let stored = show(host.disk.as_ref().map(|disk| &disk.list));
-            text += &format!("\nnode {at} uses {active:?}\n   and has {stored:?}");
+            text += &format!("\nnode {at} uses {active:?}\n   has {stored:?}\n   and holds {:?}", host.holds);
         }
         text
     }

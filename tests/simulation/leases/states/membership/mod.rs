@@ -1,7 +1,7 @@
 //! Changes of the nodes, on the real `Membership` and `Leases`: at every point of a change a daemon may crash, the network
 //! may split, disks may fill up or a list message may be lost. Each fault is repaired at every later point.
 //!
-//! - No address is on two hosts, unless a partition has divided an established pair, which then needs beacons.
+//! - No address is on two hosts, unless a partition has divided an established pair that has no [`beacons`].
 //! - No two lists that are in use or on a disk can have disjoint quorums.
 //! - A change without faults costs no outage, and once all faults are repaired the files win.
 //!
@@ -12,6 +12,7 @@
 //!
 //! [`lost_disks`] is a second search on the same hosts, with coarser states and any number of partitions.
 
+mod beacons;
 mod hosts;
 mod lists;
 mod lost_disks;
@@ -39,6 +40,10 @@ fn with_consent(mut change: Change) -> Change {
     change
 }
 
+fn with_beacons(change: Change) -> Change {
+    Change { has_beacons: true, ..change }
+}
+
 fn then(mut change: Change, step: Action) -> Change {
     change.steps.push(step);
     change
@@ -62,6 +67,9 @@ fn changes() -> Vec<(Change, u8, u8)> {
         (then(change("lose the leader", 0b111, 0b1111), Action::LoseLeader), 0, 1),
         (change("a pair grows", 0b11, 0b111), 1, 1),
         (change("three become a pair", 0b111, 0b11), 1, 2),
+        (with_beacons(change("a pair with beacons grows", 0b11, 0b111)), 1, 2),
+        (with_beacons(change("a pair with beacons grows by two", 0b11, 0b1111)), 1, 1),
+        (with_beacons(change("three become a pair with beacons", 0b111, 0b11)), 1, 2),
         (change("one becomes a pair", 0b1, 0b11), 1, 1),
         (with_consent(change("a pair becomes one", 0b11, 0b1)), 1, 1),
         (with_consent(change("replace a partner", 0b11, 0b101)), 1, 1),
@@ -104,6 +112,8 @@ fn planted_bugs_of_membership_are_found() {
         (Plant::AnyTwoVotersAreAPair, "replace a dead one", 1, TwoHosts),
         (Plant::PairBeginsAtOnce, "three become a pair", 1, TwoHosts),
         (Plant::PairBeginsAtOnce, "three become a pair", 0, DisjointMajorities),
+        (Plant::BothHalvesGrow, "a pair with beacons grows by two", 1, DisjointMajorities),
+        (Plant::PairLeaseIsForgotten, "a pair with beacons grows", 2, TwoHosts),
         (Plant::FailedWriteIsAcknowledged, "three to five", 1, DisjointMajorities),
         (Plant::ProposalCountsAtAStart, "correct a file", 1, Stuck),
         (Plant::OneFileSuffices, "one wrong file", 0, Stuck),

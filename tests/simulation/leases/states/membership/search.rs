@@ -45,6 +45,8 @@ pub(super) struct Change {
     pub(super) steps: Vec<Action>,
     /// The voters in the end.
     pub(super) to: Set,
+    /// Beacons pass, so nothing excuses a split brain.
+    pub(super) has_beacons: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +64,8 @@ pub(super) enum Action {
     Restart(usize),
     /// These hosts are cut off from the others.
     Partition(Set),
+    /// This host receives nothing, but is still heard.
+    Deafen(usize),
     Heal,
     /// The writes of these hosts fail from now on.
     FillDisks(Set),
@@ -136,8 +140,8 @@ impl Search<'_> {
     /// Lets time pass until the cluster is quiet, or in a state from which an earlier run has gone on.
     fn run(&mut self, state: &mut State) -> Result<(), Violation> {
         self.runs += 1;
-        let Hosts { now, apart, full, .. } = state.cluster;
-        let is_repaired = apart | full | state.crashed == 0 && state.done == self.change.steps.len();
+        let Hosts { now, apart, deaf, full, .. } = state.cluster;
+        let is_repaired = apart | deaf | full | state.crashed == 0 && state.done == self.change.steps.len();
         let is_calm = !self.has_faults && !state.path.iter().any(|(_, action)| *action == Action::LoseLeader);
         let (mut last, mut news_at, mut served_at) = (View::default(), now, now);
         loop {
@@ -186,9 +190,9 @@ impl Search<'_> {
         if state.cluster.has_disjoint_majorities() {
             self.report(Violation::DisjointMajorities)?;
         }
-        let Hosts { apart, full, .. } = state.cluster;
+        let Hosts { apart, deaf, full, .. } = state.cluster;
         let mut actions: Vec<Action> = members(state.crashed).map(Action::Restart).collect();
-        actions.extend((apart != 0).then_some(Action::Heal));
+        actions.extend((apart | deaf != 0).then_some(Action::Heal));
         actions.extend((full != 0).then_some(Action::FreeDisks));
         let can_be_taken = |step: &&Action| **step != Action::LoseLeader || state.cluster.leader().is_some();
         actions.extend(self.change.steps.get(state.done).filter(can_be_taken));
@@ -206,7 +210,8 @@ impl State {
     fn before(change: &Change, plants: Plants) -> Self {
         let named = change.steps.iter().map(|step| if let Action::Boot(hosts) = step { *hosts } else { 0 });
         let count = named.fold(change.from, |all, hosts| all | hosts).ilog2() as usize + 1;
-        let mut cluster = Hosts { hosts: vec![Host::default(); count], plants, ..Hosts::default() };
+        let hosts = vec![Host::default(); count];
+        let mut cluster = Hosts { hosts, plants, has_beacons: change.has_beacons, ..Hosts::default() };
         if let Some(text) = change.old_disk {
             cluster.hosts[change.from.trailing_ones() as usize].disk = Some(Stored::parse(text));
         }
@@ -224,13 +229,15 @@ impl State {
         Self { cluster, crashed: 0, done: 0, path: Vec::new() }
     }
 
-    /// Any crash, any partition into two, one or two full disks, and the loss of any list message.
+    /// Any crash, any partition into two, one or two full disks, and the loss of any list message. With beacons, also
+    /// any host that receives nothing.
     fn faults(&self) -> Vec<Action> {
         let cluster = &self.cluster;
         let mut faults: Vec<Action> = cluster.daemons().map(|(at, _)| Action::Crash(at)).collect();
         let sets = 1..1 << cluster.hosts.len();
         // A partition is named by its side without the first host.
         faults.extend(sets.clone().filter(|set| !has(*set, 0)).map(Action::Partition));
+        faults.extend(cluster.daemons().filter(|_| cluster.has_beacons).map(|(at, _)| Action::Deafen(at)));
         faults.extend(sets.filter(|set: &Set| set.count_ones() <= 2).map(Action::FillDisks));
         for (place, (.., event)) in cluster.coming.iter().enumerate() {
             if matches!(event, Event::Arrives { envelope, .. } if list_message(&envelope.message).is_some()) {
@@ -263,7 +270,8 @@ impl State {
                 self.crashed &= !(1 << at);
             }
             Action::Partition(hosts) => self.cluster.apart = hosts,
-            Action::Heal => self.cluster.apart = 0,
+            Action::Deafen(at) => self.cluster.deaf |= 1 << at,
+            Action::Heal => (self.cluster.apart, self.cluster.deaf) = (0, 0),
             Action::FillDisks(hosts) => self.cluster.full |= hosts,
             Action::FreeDisks => self.cluster.full = 0,
             Action::Lose(place) => drop(self.cluster.coming.remove(place)),
