@@ -5,7 +5,6 @@
 use std::net::IpAddr;
 
 use standin_base::rng::Rng;
-use standin_base::time::Duration;
 use standin_cluster::Fence;
 use standin_sim_engine::world::ids::HostId;
 
@@ -48,12 +47,7 @@ pub(super) fn dense_change(it: &mut Script<'_>) {
         steps.push((at, fault));
         steps.extend(repair.map(|repair| (at + it.rng.between(20, longest), repair)));
     }
-    steps.sort_by_key(|(at, _)| *at);
-    let start = it.now;
-    for (at, step) in steps {
-        it.now = start + Duration::from_millis(at);
-        it.say(&step);
-    }
+    it.say_at(steps);
 }
 
 /// Adds up to two nodes, removes up to two, or both, with one edit of all files.
@@ -62,9 +56,7 @@ fn change_nodes(it: &mut Script<'_>, at: u64, steps: &mut Vec<(u64, String)>) {
     let added = it.some(&spares, 0, 2);
     let removed = it.some(&nodes, usize::from(added.is_empty()), 2.min(nodes.len() - 1));
     let next = [without(&nodes, &removed), added.clone()].concat();
-    let edits = it.naming(&next).into_iter().chain(["new-cluster false".to_owned()]);
-    let edits = joined(edits.map(|edit| format!("edit all {edit}")), " and ");
-    steps.push((at, format!("{edits} and reload all")));
+    steps.push((at, it.reload_naming(&next)));
     steps.extend(added.iter().map(|host| (at + 100, format!("start {host}"))));
     it.former_nodes = std::mem::replace(&mut it.nodes, next);
 }

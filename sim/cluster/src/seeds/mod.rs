@@ -15,6 +15,7 @@ mod families;
 mod first;
 mod force;
 mod green_light;
+mod growing_pair;
 mod harmless_addresses;
 mod lasting;
 mod leaders;
@@ -74,7 +75,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 77] = [
+const SEQUENCES: [Sequence; 78] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -200,6 +201,7 @@ const SEQUENCES: [Sequence; 77] = [
     sequence(dense_changes::NAME, |_| 0, dense_changes::dense_change),
     sequence(harmless_addresses::NAME, |_| 0, harmless_addresses::harmless_addresses),
     sequence(drill::NAME, |_| 0, drill::drill),
+    sequence(growing_pair::NAME, |_| 0, growing_pair::grow_pair),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -249,6 +251,7 @@ pub(super) fn draw_sequences(
     dense_changes::draw(&mut script, rng.clone().bits(), &allowed);
     harmless_addresses::draw(&mut script, rng.clone().bits(), &allowed);
     drill::draw(&mut script, rng.clone().bits(), &allowed);
+    growing_pair::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

@@ -174,6 +174,16 @@ impl<'l> Script<'l> {
         self.steps.push(Step { at: self.now, deed, family: Some(self.family) });
     }
 
+    /// Takes steps in the order of their times, which are milliseconds from now.
+    pub(super) fn say_at(&mut self, mut steps: Vec<(u64, String)>) {
+        steps.sort_by_key(|(at, _)| *at);
+        let start = self.now;
+        for (at, step) in steps {
+            self.now = start + Duration::from_millis(at);
+            self.say(&step);
+        }
+    }
+
     /// The same verb for several hosts at once.
     pub(super) fn each(&mut self, verb: &str, hosts: &[HostId]) {
         hosts.iter().for_each(|host| self.say(&format!("{verb} {host}")));
@@ -234,6 +244,12 @@ impl<'l> Script<'l> {
             edits.push("address-nodes none".into());
         }
         edits
+    }
+
+    /// The step in which all hosts reload a file that names these nodes, and with which new ones can only join.
+    pub(super) fn reload_naming(&self, nodes: &[HostId]) -> String {
+        let edits = self.naming(nodes).into_iter().chain(["new-cluster false".to_owned()]);
+        format!("{} and reload all", joined(edits.map(|edit| format!("edit all {edit}")), " and "))
     }
 
     /// Edits a host's file, and then perhaps does something to its daemon.
