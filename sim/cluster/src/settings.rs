@@ -15,6 +15,7 @@ use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::{HostId, Net};
 
 use super::options::{self, OPTIONS, Scope};
+use crate::check::PROMISES;
 use crate::compat::leases_only;
 use crate::oracle::Harm;
 use crate::seeds::Restraint;
@@ -48,7 +49,8 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ("accept_dad", "true or false: the hosts' kernels look for duplicates of new IPv6 addresses"),
     ("ip_nonlocal_bind", "true or false: the hosts' kernels let every address be bound"),
     ("oracle", "true, false, or one of the oracle's invariants, such as `address-returns`"),
-    ("invariants", "true or false: the usual invariants are checked"),
+    ("invariants", "true, false, or the only one of the usual invariants that counts, such as `pair-waits`"),
+    ("check-messages", "true or false: messages and beacons are checked even with a planted bug"),
     ("keep-permits", "true or false: permits apply even with a planted bug that they mask"),
 ];
 
@@ -86,6 +88,10 @@ pub struct Layout {
     /// The harms for which the oracle fails the run.
     pub(super) oracle: Vec<Harm>,
     pub(super) skips_invariants: bool,
+    /// Violations of the other usual invariants are ignored.
+    pub(super) only_invariant: Option<&'static str>,
+    /// Messages and beacons are checked although a bug is planted.
+    pub(super) checks_messages: bool,
     pub(super) duplicate_detection: bool,
     pub(super) nonlocal_bind: bool,
     pub(super) lacks_gateway: bool,
@@ -182,7 +188,13 @@ impl Layout {
                     None => vec![Harm::ALL.into_iter().find(|harm| harm.invariant() == value)?],
                 };
             }
-            "invariants" => self.skips_invariants = !switch(value)?,
+            "invariants" => {
+                (self.skips_invariants, self.only_invariant) = match switch(value) {
+                    Some(is_on) => (!is_on, None),
+                    None => (false, Some(PROMISES.iter().find(|it| it.0 == value && it.1 != "oracle")?.0)),
+                };
+            }
+            "check-messages" => self.checks_messages = switch(value)?,
             "keep-permits" => self.keeps_permits = switch(value)?,
             "node-addresses" => {
                 let address = |word: &str| word.parse().ok().filter(|address| options::is_unicast(*address));

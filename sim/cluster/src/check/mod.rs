@@ -246,7 +246,7 @@ impl<R: Rule + 'static> RuleChecker<R> {
         if R::READS_WIRE {
             let (rule, on_wire) = (Rc::clone(&rule), Rc::clone(&on_wire));
             observer.borrow_mut().readers.push(Box::new(move |seen, sent| {
-                if let Err(violation) = rule.borrow_mut().sent(seen, sent) {
+                if let Err(violation) = counted(seen, rule.borrow_mut().sent(seen, sent)) {
                     on_wire.get_or_init(|| violation);
                 }
             }));
@@ -254,11 +254,23 @@ impl<R: Rule + 'static> RuleChecker<R> {
         Box::new(Self { rule, on_wire, observer: observer.clone(), is_first, due: Moment::START + TICK })
     }
 
+    fn judge(&self, judge: impl FnOnce(&mut R, &Observer) -> Verdict) -> Verdict {
+        let seen = self.observer.borrow();
+        counted(&seen, judge(&mut self.rule.borrow_mut(), &seen))
+    }
+
     fn update(&self, update: impl FnOnce(&mut Observer)) {
         if self.is_first {
             update(&mut self.observer.borrow_mut());
         }
     }
+}
+
+/// Drops a violation if the run is judged by another invariant alone.
+fn counted(seen: &Observer, verdict: Verdict) -> Verdict {
+    verdict.or_else(|it| {
+        if seen.layout.only_invariant.is_none_or(|only| only == it.checker) { Err(it) } else { Ok(()) }
+    })
 }
 
 impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
@@ -274,11 +286,11 @@ impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
         match news {
             News::Changed => {
                 self.update(|observer| observer.refresh(world));
-                self.rule.borrow_mut().changed(&self.observer.borrow(), world)
+                self.judge(|rule, seen| rule.changed(seen, world))
             }
             News::Notice(host, notice) => {
                 self.update(|observer| observer.notice(world, *host, notice));
-                self.rule.borrow_mut().notice(&self.observer.borrow(), world, *host, notice)
+                self.judge(|rule, seen| rule.notice(seen, world, *host, notice))
             }
             News::Started(_) => {
                 wire::connect(&self.observer, world);
@@ -300,13 +312,13 @@ impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
         self.due = world.now() + TICK;
         self.update(|observer| observer.tick(world));
         self.on_wire.get().cloned().map_or(Ok(()), Err)?;
-        self.rule.borrow_mut().tick(&self.observer.borrow(), world)
+        self.judge(|rule, seen| rule.tick(seen, world))
     }
 
     fn end(&mut self, world: &World<M>, settled: bool) -> Verdict {
         self.update(|observer| observer.refresh(world));
         self.on_wire.get().cloned().map_or(Ok(()), Err)?;
-        if settled { self.rule.borrow_mut().healed(&self.observer.borrow(), world) } else { Ok(()) }
+        if settled { self.judge(|rule, seen| rule.healed(seen, world)) } else { Ok(()) }
     }
 
     fn looked(&self) -> u64 {

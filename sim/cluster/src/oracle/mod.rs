@@ -14,8 +14,6 @@ mod needs;
 mod policy;
 mod record;
 mod rules;
-#[cfg(test)]
-mod tests;
 mod timeline;
 
 use std::net::IpAddr;

@@ -37,9 +37,9 @@ pub(crate) struct Sent<'a> {
 
 pub(crate) type Reader = Box<dyn Fn(&Observer, &Sent<'_>)>;
 
-/// Whether rules get the messages. A planted bug breaks the protocol on purpose, to show that the harm to clients is found.
+/// Whether rules get messages and beacons. By default a planted bug has to show its harm, not only the rule that it breaks.
 pub(crate) fn is_read(seen: &Observer) -> bool {
-    seen.layout.plants == Plants::default()
+    seen.layout.plants == Plants::default() || seen.layout.checks_messages
 }
 
 /// Connects the observer's readers to the world, unless that has been done.

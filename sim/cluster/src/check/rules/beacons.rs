@@ -13,7 +13,6 @@ use std::rc::Rc;
 
 use standin_base::time::Duration;
 use standin_cluster::{AddressState, Notice};
-use standin_leases::Plants;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -28,6 +27,7 @@ use crate::check::observe::assumptions::Assumption;
 use crate::check::observe::client_link::{NOTICE, Passage, delay};
 use crate::check::observe::observer::{Daemon, Holders, Observer};
 use crate::check::observe::timeline::before;
+use crate::check::observe::wire::is_read;
 use crate::check::{Rule, TICK, Verdict};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
@@ -75,11 +75,6 @@ pub(super) struct Beacons {
 
 fn require(holds: bool, invariant: Invariant, host: HostId, what: std::fmt::Arguments<'_>) -> Verdict {
     if holds { Ok(()) } else { Err(invariant(format!("{host} {what}"))) }
-}
-
-/// A planted bug has to show its harm, not only the rule that it breaks.
-fn reads_wire(seen: &Observer) -> bool {
-    seen.layout.plants == Plants::default()
 }
 
 /// The partner of a host, if it has served an address for a while, and its heartbeats have told the host so.
@@ -403,7 +398,7 @@ impl Rule for Beacons {
             );
             return Err(Violation::safety("working-port-is-kept", what));
         }
-        if reads_wire(seen) { self.follow_log(seen, world, host, notice) } else { Ok(()) }
+        if is_read(seen) { self.follow_log(seen, world, host, notice) } else { Ok(()) }
     }
 
     fn changed(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
@@ -414,7 +409,7 @@ impl Rule for Beacons {
     }
 
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
-        if reads_wire(seen) {
+        if is_read(seen) {
             self.check_wire(seen, world)?;
         }
         self.changed(seen, world)?;

@@ -1,0 +1,76 @@
+//! The status or the history of moves is wrong.
+
+use standin_sim_engine::kit_helpers::usual_vip4;
+use standin_sim_engine::world::fault::Target;
+
+use super::*;
+
+pub(super) const PROOFS: &[Proof] = &[
+    ("status-matches-kernels", status_differs_from_the_hosts),
+    ("healthy-means-served", || hosts_do_not_answer([0, 2])),
+    ("no-risk-means-redundant", || hosts_do_not_answer([1, 2])),
+    ("reported-downtime-is-true", || downtime_is_reported(LOSS, Some(0))),
+    ("reported-downtime-is-true", || downtime_is_reported(LOSS, Some(9))),
+    ("reported-downtime-is-true", || downtime_is_reported(FAILED_CHECK, Some(0))),
+    ("reported-downtime-is-true", || downtime_is_reported(FAILED_CHECK, Some(9))),
+    ("recorded-move-happened", || move_is_invented(Some(0), Some(2))),
+    ("recorded-move-happened", || move_is_invented(Some(2), Some(0))),
+    ("recorded-move-happened", || move_is_invented(None, Some(0))),
+    ("recorded-move-happened", || move_is_invented(Some(0), None)),
+];
+
+/// The reason that a report gives, and the action behind it. Without one, n0 loses power.
+type Cause = (&'static str, Option<&'static str>);
+
+const LOSS: Cause = ("was lost", None);
+const FAILED_CHECK: Cause = ("was unhealthy: check web", Some("check-fail n0 web"));
+
+fn status_differs_from_the_hosts() -> Option<&'static str> {
+    let mut cluster = CalmCluster::new(&[]);
+    cluster.act("status n0");
+    cluster.0.world.inject(&Fault::PowerOff(Target::One(HostId(2))));
+    cluster.pass_secretly();
+    cluster.broken_within(1)
+}
+
+fn hosts_do_not_answer(hosts: [u32; 2]) -> Option<&'static str> {
+    let mut cluster = CalmCluster::new(&[]);
+    cluster.act("firewall n2 stateful udp");
+    for host in hosts {
+        cluster.0.world.set_addresses_without_service(HostId(host), vec![usual_vip4(0)]);
+    }
+    cluster.broken_within(10)
+}
+
+fn downtime_is_reported((why, action): Cause, seconds: Option<u64>) -> Option<&'static str> {
+    let mut cluster = CalmCluster::new(&[("checks", "web")]);
+    match action {
+        Some(action) => cluster.act(action),
+        None => cluster.inject(Fault::PowerOff(Target::One(HostId(0)))),
+    }
+    assert_eq!(cluster.broken_within(if action.is_some() { 3 } else { 2 }), None);
+    let to = cluster.0.world.public_holders(usual_vip4(0)).next().unwrap();
+    if let Some(seconds) = seconds {
+        cluster.forge(HostId(1), moved(Some(0), Some(to.0), why, Duration::from_secs(seconds)));
+    }
+    cluster.broken_within(3)
+}
+
+fn move_is_invented(from: Option<u32>, to: Option<u32>) -> Option<&'static str> {
+    let mut cluster = CalmCluster::new(&[]);
+    cluster.forge(HostId(1), moved(from, to, "", Duration::ZERO));
+    cluster.broken_within(1)
+}
+
+/// A report about the first address.
+fn moved(from: Option<u32>, to: Option<u32>, why: &str, unserved: Duration) -> Notice {
+    let [from_address, to_address] =
+        [from, to].map(|node| node.map(|node| [10, 0, 0, node as u8 + 1].into()));
+    let (addresses, why, text) = (vec![usual_vip4(0)], why.into(), String::new());
+    Notice::Moved { addresses, from, to, from_address, to_address, unserved, why, text }
+}
+
+#[test]
+fn the_downtime_that_daemons_report_is_accepted() {
+    assert_eq!([LOSS, FAILED_CHECK].map(|cause| downtime_is_reported(cause, None)), [None; 2]);
+}
