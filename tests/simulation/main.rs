@@ -4,6 +4,7 @@ mod bursts;
 mod campaigns;
 mod determinism;
 mod facts;
+mod invariants;
 /// In `standin-tests` too, which is built without optimisation.
 #[path = "../known_traces.rs"]
 mod known_traces;

@@ -23,15 +23,15 @@ use super::parallel;
 const HARMLESS: &str = "reckless-leader";
 
 /// A header `catches PLANT INVARIANT`, and the scenario that has it.
-struct Catch {
+pub(super) struct Catch {
     plant: String,
-    invariant: String,
+    pub(super) invariant: String,
     /// Without any such header.
     scenario: String,
 }
 
 /// Those of a protocol's scenarios. The test of the snapshots verifies each.
-fn catches<K: Kit>() -> Vec<Catch> {
+pub(super) fn catches<K: Kit>() -> Vec<Catch> {
     let mut all = Vec::new();
     for file in scenarios(&[Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios")]).unwrap() {
         if !fs::read_to_string(file.with_extension("snap")).unwrap().contains(&format!("\n# {},", K::NAME)) {

@@ -70,6 +70,8 @@ plants! {
     StubStaysMaster "stub-stays-master",
     /// A leader that is stopped or banned drops its addresses before other nodes have them.
     StopsWithoutHandover "stops-without-handover",
+    /// A node that is lost keeps its last known health.
+    LostNodeStaysHealthy "lost-node-stays-healthy",
 }
 
 /// A nodes file as a planted bug may read it.

@@ -145,6 +145,7 @@ impl Kit for CtdbKit {
         (Plant::PersistentMixed.name(), 500),
         (Plant::StubStaysMaster.name(), 500),
         (Plant::StopsWithoutHandover.name(), 50),
+        (Plant::LostNodeStaysHealthy.name(), 20),
         (LeasePlant::NoMargin.name(), 20),
         (LeasePlant::LivingMajority.name(), 50),
         (LeasePlant::LeaseRevives.name(), 50),

@@ -113,7 +113,10 @@ impl Daemon {
         let me = self.state.is_me(pnn);
         let Some(node) = self.state.node_mut(pnn) else { return };
         if node.is_connected() && !me {
-            node.flags |= NodeFlags::DISCONNECTED | NodeFlags::UNHEALTHY;
+            node.flags |= NodeFlags::DISCONNECTED;
+            if !self.config.plants.has(Plant::LostNodeStaysHealthy) {
+                node.flags |= NodeFlags::UNHEALTHY;
+            }
             node.lost = Some(now);
             self.keeper_lost(pnn);
             self.lost.push(pnn);
