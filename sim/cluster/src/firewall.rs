@@ -13,7 +13,7 @@ const KINDS: [(Option<Drops>, &str); 4] = [
 ];
 const PROTOCOLS: [(IpProtocol, &str); 2] = [(IpProtocol::Udp, "udp"), (IpProtocol::Tcp, "tcp")];
 /// Where a lease message states its kind.
-const KIND_OFFSET: u8 = 20;
+pub(crate) const KIND_OFFSET: u8 = 20;
 pub(crate) const MESSAGES: [(u8, &str); 13] = [
     (1, "heartbeat"),
     (2, "grant"),

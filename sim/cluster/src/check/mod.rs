@@ -266,7 +266,7 @@ impl<R: Rule + 'static> RuleChecker<R> {
     }
 }
 
-/// Drops a violation if the run is judged by another invariant alone.
+/// Drops a violation if the run is judged by another invariant alone. A rule calls this where one violation would hide the next.
 fn counted(seen: &Observer, verdict: Verdict) -> Verdict {
     verdict.or_else(|it| {
         if seen.layout.only_invariant.is_none_or(|only| only == it.checker) { Err(it) } else { Ok(()) }

@@ -28,7 +28,7 @@ use crate::check::observe::client_link::{NOTICE, Passage, delay};
 use crate::check::observe::observer::{Daemon, Holders, Observer};
 use crate::check::observe::timeline::before;
 use crate::check::observe::wire::is_read;
-use crate::check::{Rule, TICK, Verdict};
+use crate::check::{Rule, TICK, Verdict, counted};
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
 use crate::options::{group_of, permits, units_of};
@@ -117,8 +117,8 @@ impl Beacons {
                     host,
                     format_args!("sends beacons, which its file disables"),
                 )?;
-                wire.check_header(host, round)?;
-                wire.check_answers(host, round)?;
+                counted(seen, wire.check_header(host, round))?;
+                counted(seen, wire.check_answers(host, round))?;
                 wire.check_wants(host, round)?;
                 if !round.has(PING | REPLY) {
                     wire.check_takeover(host, round)?;
@@ -126,7 +126,7 @@ impl Beacons {
             }
             if self.ticks % self.logged.len().max(4) == host.index() && wire.is_steady(host, wire.ago(PERIOD))
             {
-                wire.ports(host).try_for_each(|port| wire.check_period(host, port))?;
+                wire.ports(host).try_for_each(|port| counted(seen, wire.check_period(host, port)))?;
                 // In a long calm, the status has nothing new to show.
                 if seen.hosts.get(host).file.beacons
                     && seen.changed.max(seen.stepped) > wire.ago(STATUS_LAG.times(2))

@@ -1,8 +1,10 @@
 //! Every invariant is seen to fail: by a scenario that `catches` a planted bug, or by a [`Proof`] in one of these files.
 
+mod beacons;
 mod exceptions;
 mod oracle;
 mod placement;
+mod protocol;
 mod reports;
 mod services;
 
@@ -39,7 +41,7 @@ macro_rules! proofs_in {
     };
 }
 
-proofs_in!(oracle, placement, reports, services);
+proofs_in!(beacons, oracle, placement, protocol, reports, services);
 
 fn run_proofs(proofs: &[Proof]) {
     let wrong = proofs.iter().enumerate().filter_map(|(index, (invariant, run))| {
@@ -86,10 +88,14 @@ fn every_invariant_is_seen_to_fail() {
 fn broken_by(text: &str) -> Option<&'static str> {
     let text = text.lines().filter(|line| !line.starts_with("expect")).collect::<Vec<_>>().join("\n");
     let played = run_text::<ClusterKit>(&text, Show::Verdict);
-    match played.unwrap_or_else(|why| panic!("{}", why.render("test", &text))).outcome.verdict {
+    reported(played.unwrap_or_else(|why| panic!("{}", why.render("test", &text))).outcome.verdict)
+}
+
+fn reported(outcome: Outcome) -> Option<&'static str> {
+    match outcome {
         Outcome::Passed => None,
         Outcome::Broken(violation) => Some(violation.checker),
-        Outcome::Crash(crash) => panic!("{text}: {crash:?}"),
+        Outcome::Crash(crash) => panic!("{crash}"),
     }
 }
 
