@@ -1,10 +1,14 @@
 //! Every invariant is seen to fail: by a scenario that `catches` a planted bug, or by a [`Proof`] in one of these files.
 
+mod alarms;
 mod beacons;
 mod exceptions;
+mod lists;
 mod oracle;
+mod outages;
 mod placement;
 mod protocol;
+mod reloads;
 mod reports;
 mod services;
 
@@ -12,7 +16,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use standin_base::text::{Piece, lines};
 use standin_cluster::{Config, Maintenance, Order, Request, RequestId};
 use standin_sim_engine::kit::Kit;
 use standin_sim_engine::kit_helpers::{pass, setup};
@@ -20,9 +23,11 @@ use standin_sim_engine::outcome::Verdict as Outcome;
 use standin_sim_engine::plan::StepAction;
 use standin_sim_engine::run::Run;
 use standin_sim_engine::scenario::command::{FOLDER, Show, run_text, scenarios};
+use standin_sim_engine::scenario::parse::parse;
 use standin_sim_engine::world::fault::Fault;
 
 use super::*;
+use crate::verbs::Action;
 use crate::{ClusterKit, host};
 
 /// An invariant, and a run in which something is wrong. It returns the invariant that was reported.
@@ -41,7 +46,7 @@ macro_rules! proofs_in {
     };
 }
 
-proofs_in!(beacons, oracle, placement, protocol, reports, services);
+proofs_in!(alarms, beacons, lists, oracle, outages, placement, protocol, reloads, reports, services);
 
 fn run_proofs(proofs: &[Proof]) {
     let wrong = proofs.iter().enumerate().filter_map(|(index, (invariant, run))| {
@@ -78,10 +83,7 @@ fn every_invariant_is_seen_to_fail() {
     let (caught, proofs) = (caught_by_scenarios(), ALL_PROOFS.concat());
     let is_shown = |name: &&str| caught.contains(*name) || proofs.iter().any(|(proved, _)| proved == name);
     let unseen = Vec::from_iter(PROMISES.iter().map(|(name, ..)| *name).filter(|name| !is_shown(name)));
-    assert!(
-        is_shown(&"no-split-brain"),
-        "expected a proof, or a scenario with `catches`, for each of {unseen:?}"
-    );
+    assert!(unseen.is_empty(), "expected a proof, or a scenario with `catches`, for each of {unseen:?}");
 }
 
 /// The invariant that is violated in a scenario, without its own expectations.
@@ -121,9 +123,26 @@ impl CalmCluster {
         cluster
     }
 
+    /// A step of a scenario, without its time.
+    fn action(&self, text: &str) -> StepAction<Action> {
+        let text = format!("nodes {}\nat 0s {text}", self.0.world.members().count());
+        parse::<ClusterKit>(&text).expect(&text).steps.remove(0).deed
+    }
+
     fn act(&mut self, text: &str) {
-        let words: Vec<_> = lines(text).flat_map(Piece::words).collect();
-        self.0.apply(&StepAction::Protocol(ClusterKit::parse_action(&words, 3).expect(text)));
+        self.0.apply(&self.action(text));
+    }
+
+    /// Carries out one fault or some verbs, and lets time pass. The checkers get no news of either.
+    fn act_secretly(&mut self, text: &str, millis: u64) {
+        match self.action(text) {
+            StepAction::Fault(fault) => self.0.world.inject(&fault),
+            StepAction::Protocol(action) => self.0.kit.act(&mut self.0.world, &action),
+            StepAction::Look | StepAction::Joined(_) | StepAction::OnLeader(_) => {
+                panic!("cannot hide {text}")
+            }
+        }
+        pass(&mut self.0.world, Duration::from_millis(millis));
     }
 
     fn inject(&mut self, fault: Fault) {
