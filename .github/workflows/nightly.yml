@@ -95,11 +95,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        kind: [sparse, dense]
+        kind: [sparse, dense, bursts]
         shard: [1, 2, 3, 4]
     env:
-      # Each night has its own million seeds, and each kind half of them.
+      # Each night has its own million seeds, half of them dense, and its own million bursts.
       FROM: ${{ needs.simulator.outputs.date }}${{ matrix.kind == 'dense' && '500000' || '000000' }}
+      RUNS: ${{ matrix.kind == 'bursts' && '400_000' || '60_000' }}
       KIND: ${{ matrix.kind }}
       SHARD: ${{ matrix.shard }}
     steps:
@@ -110,7 +111,7 @@ jobs:
         run: |
           chmod +x standin-sim
           # Statuses 1 to 3 are failed seeds, which `sim merge` reports.
-          ./standin-sim sim --from "$FROM" --seeds 60_000 "--$KIND" --shard "$SHARD/4" --json "part$SHARD.json" ||
+          ./standin-sim sim --from "$FROM" --seeds "$RUNS" "--$KIND" --shard "$SHARD/4" --json "part$SHARD.json" ||
             (($? <= 3))
       - if: always()
         uses: actions/upload-artifact@v6
@@ -128,7 +129,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        kind: [sparse, dense]
+        kind: [sparse, dense, bursts]
     steps:
       - uses: actions/download-artifact@v7
         with:

@@ -176,14 +176,20 @@ impl Kit for TickerKit {
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         let mut every = Duration::from_secs(1);
+        let mut panics = setup.plant.as_deref() == Some("panics");
         for (name, value) in &setup.settings {
+            // For shards, which take no planted bug.
+            if name == "Panics" {
+                panics = true;
+                continue;
+            }
             if !name.eq_ignore_ascii_case("Every") {
                 return Err(WrongSetting::unknown(name, &["Every"]));
             }
             let wrong = |_| WrongSetting::value(name, value, "seconds, 1 or more");
             every = Duration::from_secs(value.parse::<NonZeroU64>().map_err(wrong)?.get());
         }
-        Ok(Self { every, panics: setup.plant.as_deref() == Some("panics"), first: 0 })
+        Ok(Self { every, panics, first: 0 })
     }
 
     fn build(&self, setup: &Setup) -> World<Ticker> {

@@ -53,7 +53,7 @@ fn check_json(list: &str, files: &[(&str, &str)], lines: &[(&str, &str)]) {
                 &mut found,
                 name,
                 &value,
-                &["kinds", "faults", "figures_us", "broken", "coverage"],
+                &["kinds", "faults", "figures_us", "broken", "coverage", "exceptions"],
             );
         }
     }
@@ -84,6 +84,11 @@ fn json_fields_of_campaigns_stay() {
                 "sim --seed 1 --nodes 3 --hours 0.003 --faults none --protocol cluster --json cluster.json",
             ),
             ("campaign", "sim merge part.json --json merged.json"),
+            (
+                "bursts",
+                "sim --bursts --from 20 --seeds 500 --plant unreachable-address-is-kept --json planted.json",
+            ),
+            ("bursts", "sim --bursts --from 29 --seeds 12 --shard 1/1 --json bursts.json"),
             ("trace", "sim --seed 1 --nodes 2 --hours 0.01 --trace-json trace.json"),
         ],
     );

@@ -1,8 +1,9 @@
-//! Shards of a campaign in real processes: their identity, resuming, and Slurm.
+//! Shards of a campaign in real processes: their identity, resuming, GNU parallel and Slurm.
 
 use std::fs;
 use std::io::Write;
-use std::path::Path;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
@@ -66,6 +67,32 @@ fn parts_of_different_programs_are_refused() {
     assert!(String::from_utf8_lossy(&refused.stderr).contains("`program` is "), "{refused:?}");
     assert!(output(&format!("sim merge {one} {two} --any-build")).ends_with("  2 of 2 seeds\n"));
     [program, one, two].iter().for_each(|file| fs::remove_file(file).unwrap());
+}
+
+#[test]
+fn the_guides_commands_for_gnu_parallel_give_the_campaign_in_one_piece() {
+    let guide = fs::read_to_string(root().join("docs/simulator/guide.md")).unwrap();
+    let mut blocks = guide.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let commands = blocks.find(|block| block.contains("| parallel ")).expect("the guide uses GNU parallel");
+    let directory = PathBuf::from(temporary("parallel"));
+    fs::create_dir_all(&directory).unwrap();
+    symlink(SIMULATOR, directory.join("standin-sim")).unwrap();
+    // Only this machine, which needs no ssh.
+    fs::write(directory.join("machines"), ":\n").unwrap();
+    let mut shell = Command::new("bash");
+    shell.args(["-ec", commands]).current_dir(&directory).env("HOME", &directory).env("runs", "32");
+    let ran = shell.output().unwrap();
+    assert!(ran.status.success(), "it needs GNU parallel: {ran:?}");
+    let printed = String::from_utf8(ran.stdout).unwrap();
+    let (_, merged) = printed.split_once("cluster bursts 1 to 32, merged from 8 parts\n").expect(&printed);
+
+    let file = temporary("unsplit.json");
+    let whole = output(&format!("sim --bursts --seeds 32 --json {file}"));
+    let (counts, rest) = whole.split_once('\n').unwrap().1.split_once("\ntotals\n").expect(&whole);
+    assert!(counts.contains("runs with accepted limits"), "{whole}");
+    assert_eq!(merged, format!("{counts}{}", &rest[rest.find("\ncampaign hash ").expect(&whole)..]));
+    assert_eq!(fs::read_to_string(directory.join("campaign.json")).unwrap(), take(&file));
+    fs::remove_dir_all(directory).unwrap();
 }
 
 #[test]

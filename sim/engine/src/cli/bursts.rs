@@ -1,17 +1,17 @@
 //! `sim --bursts` and `sim --pairs`: one short run, or a campaign of them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::time::Duration as Wall;
 
-use super::campaign_file::Seeds;
+use super::burst_results::{self, BurstTally, as_scenario, kind};
+use super::campaign_file::{CampaignFile, RunKind, Seeds};
+use super::checkpoint::{self, Output, share};
 use super::options::Sim;
 use super::output_file::AtomicFile;
-use super::report::{Paint, facts, grouped, indented, paragraph, rate, section, spinner};
+use super::report::{Paint, grouped, indented, paragraph, rate, section, spinner};
 use super::wall_clock::{self, Stopwatch};
 use super::workers::run_seeds;
-use super::{CRASH, INTERRUPTED, Program, Refusal, print};
-use crate::bursts::{Bursts, Exception, Report, Series, Shrunk};
+use super::{Program, Refusal, print};
+use crate::bursts::{Bursts, Exception, Report, Series};
 use crate::kit::Kit;
 use crate::page;
 use crate::plan::Overrides;
@@ -19,28 +19,26 @@ use crate::run::Run;
 use crate::scenario::command::prepare;
 use crate::scenario::run::play_in;
 
-/// How many findings a campaign prints without `--verbose`.
-const FAILURES_SHOWN: usize = 5;
-
 /// A command line that asks for short runs.
 struct Request<'a> {
     args: &'a Sim,
     bursts: Bursts,
     series: Series,
     overrides: Overrides,
-    /// `burst` or `pair`.
-    noun: &'static str,
+    kind: RunKind,
+    protocol: &'static str,
     /// The command for one run, without its number.
     command: String,
 }
 
 /// Returns the exit status.
 pub(super) fn run<K: Kit>(program: Program<'_>, args: &Sim, bursts: Bursts) -> Result<u8, Refusal> {
-    let series = if args.pairs { Series::Pairs } else { Series::Random };
-    let noun = if args.pairs { "pair" } else { "burst" };
+    let (series, kind) =
+        if args.pairs { (Series::Pairs, RunKind::Pairs) } else { (Series::Random, RunKind::Bursts) };
     let plant = args.plant.as_ref().map(|plant| format!(" --plant {plant}")).unwrap_or_default();
-    let command = format!("{} sim --protocol {} --{noun}s{plant} --seed", program.name, K::NAME);
-    let request = Request { args, bursts, series, overrides: args.overrides::<K>()?, noun, command };
+    let command = format!("{} sim --protocol {} --{}s{plant} --seed", program.name, K::NAME, kind.noun());
+    let request =
+        Request { args, bursts, series, overrides: args.overrides::<K>()?, kind, protocol: K::NAME, command };
     if args.seed.is_some() || args.seeds.is_none() && !args.pairs {
         return request.single::<K>(args.seed.unwrap_or_else(wall_clock::seed));
     }
@@ -60,6 +58,15 @@ impl Request<'_> {
         Ok(())
     }
 
+    /// The command that repeats a run.
+    fn again(&self, number: u64) -> String {
+        format!("{} {number}", self.command)
+    }
+
+    fn tally(&self, from: u64) -> BurstTally {
+        BurstTally::new(self.protocol, self.args.plant.as_deref(), from, self.args.shard.is_some())
+    }
+
     fn single<K: Kit>(&self, number: u64) -> Result<u8, Refusal> {
         self.check_number(number)?;
         let report = (self.bursts.run)(self.series, number, &self.overrides)?;
@@ -70,20 +77,29 @@ impl Request<'_> {
         if let Some(path) = &self.args.html {
             self.write_page::<K>(number, &report, path)?;
         }
+        if let Some(path) = &self.args.json {
+            let mut tally = self.tally(number);
+            tally.add(number, &self.again(number), &report);
+            let single = CampaignFile::new(self.kind, Seeds::new(number, 1)?, None, vec![tally.result]);
+            checkpoint::replace(path, &single)?;
+        }
         if !self.args.shrink {
             print(&self.describe(number, &report));
         } else if let Some(finding) = report.failure().or(report.findings.first()) {
-            print(&self.as_scenario(number, finding));
+            print(&as_scenario(finding, &self.again(number)));
         } else {
-            eprintln!("{} {number} passes: there is nothing to shrink", self.noun);
+            eprintln!("{} {number} passes: there is nothing to shrink", self.kind.noun());
         }
         Ok(report.failure().map_or(0, |failure| failure.verdict.exit_status()))
     }
 
     fn describe(&self, number: u64, report: &Report) -> String {
         let paint = Paint::stdout();
-        let mut text =
-            format!("{}\n{}", paint.bold(&format!("{} {number}", self.noun)), indented(&report.scenario, 2));
+        let mut text = format!(
+            "{}\n{}",
+            paint.bold(&format!("{} {number}", self.kind.noun())),
+            indented(&report.scenario, 2)
+        );
         for finding in &report.findings {
             if let Some(Exception { is_defect, name, sentence }) = finding.exception {
                 let body = paragraph(finding.verdict.what()) + &paragraph(sentence);
@@ -94,26 +110,14 @@ impl Request<'_> {
             Some(failure) => format!(
                 "\n{}  this scenario fails in the same way:\n{}",
                 paint.bad("FAILED"),
-                self.as_scenario(number, failure)
+                as_scenario(failure, &self.again(number))
             ),
             None if report.findings.is_empty() => {
                 format!("\n{}  clients got what an ideal cluster gives\n", paint.good("PASSED"))
             }
             None => format!("\n{}  with known harm\n", paint.caution("PASSED")),
         };
-        text + &format!("\nrun again: {} {number}\n", self.command)
-    }
-
-    fn as_scenario(&self, number: u64, finding: &Shrunk) -> String {
-        let Shrunk { verdict, faults, scenario, .. } = finding;
-        let heading = format!(
-            "{}: {}\nfaults: {}\nfrom: {} {number}",
-            verdict.signature(),
-            verdict.what().trim_end(),
-            faults.join(", "),
-            self.command
-        );
-        heading.lines().flat_map(|line| ["# ", line, "\n"]).chain([scenario.as_str()]).collect()
+        text + &format!("\nrun again: {}\n", self.again(number))
     }
 
     fn write_page<K: Kit>(&self, number: u64, report: &Report, path: &Path) -> Result<(), Refusal> {
@@ -121,99 +125,50 @@ impl Request<'_> {
         let (kit, scenario) = prepare::<K>(&report.scenario).expect("a burst's scenario is valid");
         let play = |run| play_in(run, &scenario).outcome;
         let outcome = play(Run::recorded(kit, &scenario.setup));
-        let again = format!("{} {number}", self.command);
+        let again = self.again(number);
         let heading = page::Heading {
-            title: &format!("{} {number}", self.noun),
+            title: &format!("{} {number}", self.kind.noun()),
             again: &again,
             traced: &format!("{again} --plan"),
         };
         file.finish(|out| page::write_closely::<K>(heading, &outcome, None, play, out))
     }
 
-    fn campaign(&self, seeds: Seeds) -> Result<u8, Refusal> {
-        self.check_number(seeds.from)?;
-        self.check_number(seeds.from + (seeds.seeds - 1))?;
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let jobs = self.args.jobs.map_or(cores, |jobs| jobs as usize);
-        let limit = self.args.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()));
-        let Self { bursts, series, .. } = *self;
+    fn campaign(&self, campaign: Seeds) -> Result<u8, Refusal> {
+        self.check_number(campaign.from)?;
+        self.check_number(campaign.last())?;
+        let Self { args, bursts, series, kind, .. } = *self;
+        let ours = share(args, kind, campaign)?;
+        let mut tally = self.tally(ours.from);
+        let file_of =
+            |tally: &BurstTally| CampaignFile::new(kind, campaign, args.shard, vec![tally.result.clone()]);
+        let empty = file_of(&tally);
+        let mut output = Output::open(args, ours, &empty)?;
+        print(&output.opening(args, &empty));
         let overrides = self.overrides.clone();
         let run = move |number| (number, (bursts.run)(series, number, &overrides));
 
-        let watch = Stopwatch::start();
-        let spinner = spinner(String::new());
-        let mut totals = Totals::default();
+        let (left, watch, spinner) = (output.left(), Stopwatch::start(), spinner(String::new()));
         let mut result = Ok(());
-        let is_interrupted = run_seeds(seeds, jobs, limit, run, |(number, report)| {
-            result = report.map(|report| totals.add(number, report));
-            spinner.set_message(format!(
-                "{} of {} {}s, {} failed",
-                totals.runs, seeds.seeds, self.noun, totals.failed
-            ));
-            result.is_ok() && (self.args.plant.is_none() || totals.failed == 0)
+        let is_interrupted = run_seeds(left, args.threads(), args.time_limit(), run, |(number, report)| {
+            result = report.map(|report| tally.add(number, &self.again(number), &report));
+            let (runs, failed) = (tally.result.seeds, tally.result.seeds - tally.result.passed);
+            spinner.set_message(format!("{} of {}, {failed} failed", grouped(runs), kind.count(left.seeds)));
+            output.poll(|| file_of(&tally));
+            result.is_ok() && (args.plant.is_none() || failed == 0)
         });
         spinner.finish_and_clear();
         result?;
-        print(&self.summary(seeds, &totals, watch.cpu()));
-        let statuses: Vec<_> =
-            totals.failures.iter().map(|(_, failure)| failure.verdict.exit_status()).collect();
-        let worst = [CRASH, 1, 2].into_iter().find(|status| statuses.contains(status));
-        Ok(worst.unwrap_or(if is_interrupted { INTERRUPTED } else { 0 }))
-    }
-
-    fn summary(&self, seeds: Seeds, totals: &Totals, cpu: Wall) -> String {
-        let paint = Paint::stdout();
-        let Totals { runs, failed, matches, failures } = totals;
-        let speed = grouped(rate(runs * 60, cpu.as_nanos()));
-        let mut text = format!(
-            "{} {}s from {} in {} CPU seconds, {speed} per CPU minute\n",
-            grouped(*runs),
-            self.noun,
-            seeds.from,
-            cpu.as_secs()
-        );
-        for is_defect in [false, true] {
-            let rows = matches.iter().filter(|(exception, _)| exception.is_defect == is_defect);
-            let rows = rows.map(|(exception, (count, first))| {
-                (exception.name, format!("{:>6}  first: {first}", grouped(*count)))
-            });
-            text +=
-                &section(paint, &format!("runs with {}s", kind(is_defect)), &facts(&Vec::from_iter(rows)));
-        }
-        let shown = if self.args.verbose { failures.len() } else { FAILURES_SHOWN };
-        for (number, failure) in failures.iter().take(shown) {
-            text += &format!("\n{}", self.as_scenario(*number, failure));
-        }
-        if failures.len() > shown {
-            text += &format!("\n--verbose prints {} more findings\n", failures.len() - shown);
-        }
-        let verdict = if *failed == 0 { paint.good("PASSED") } else { paint.bad("FAILED") };
-        text + &format!("\n{verdict}  {} passed, {} failed\n", grouped(runs - failed), grouped(*failed))
-    }
-}
-
-const fn kind(is_defect: bool) -> &'static str {
-    if is_defect { "known defect" } else { "accepted limit" }
-}
-
-#[derive(Default)]
-struct Totals {
-    runs: u64,
-    failed: u64,
-    /// How many runs have matched each, and the first of them.
-    matches: BTreeMap<Exception, (u64, u64)>,
-    /// Each with the number of its run.
-    failures: Vec<(u64, Shrunk)>,
-}
-
-impl Totals {
-    fn add(&mut self, number: u64, report: Report) {
-        self.runs += 1;
-        self.failed += u64::from(report.failure().is_some());
-        for exception in BTreeSet::from_iter(report.findings.iter().filter_map(|finding| finding.exception)) {
-            self.matches.entry(exception).or_insert((0, number)).0 += 1;
-        }
-        let failures = report.findings.into_iter().filter(|finding| finding.exception.is_none());
-        self.failures.extend(failures.map(|failure| (number, failure)));
+        let speed = grouped(rate(tally.result.seeds * 60, watch.cpu().as_nanos()));
+        let totals = [
+            ("took", format!("{:.1}s", watch.wall().as_secs_f64())),
+            ("speed", format!("{speed} {}s per CPU minute", kind.noun())),
+        ];
+        let file = output.with_earlier(file_of(&tally), is_interrupted);
+        output.finish(&file)?;
+        // The search for a planted bug is meant to stop early.
+        let planned = if args.plant.is_some() { file.ran() } else { ours.seeds };
+        print(&burst_results::report(Paint::stdout(), &file, planned, &totals, args.verbose));
+        Ok(file.exit_status())
     }
 }

@@ -1,26 +1,24 @@
 //! A campaign: many seeds side by side, told as if they had run one after the other.
 
 use std::io::{self, IsTerminal};
-use std::num::NonZero;
-use std::thread;
 use std::time::Duration as Wall;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use standin_base::time::Duration;
 
 use super::assumptions::Assumptions;
-use super::campaign_file::{CampaignFile, ClusterSize, ProtocolResult, Runs, Seeds, turn};
-use super::checkpoint::Checkpoints;
+use super::campaign_file::{CampaignFile, ClusterSize, ProtocolResult, RunKind, Runs, Seeds, turn};
+use super::checkpoint::{Output, share};
 use super::checks::{self, Check};
-use super::option_values::Part;
 use super::options::Sim;
 use super::output_file::AtomicFile;
 use super::report::{
     FIGURES, Paint, facts, grouped, indented, long, paragraph, percentiles, rate, section, tally, worst,
     wrapped,
 };
+use super::shrunk_failures::{self, Member, ShrinkSeed, listed};
 use super::wall_clock::Stopwatch;
-use super::workers::run_seeds;
+use super::workers::{is_interrupted, run_seeds};
 use super::{Program, Refusal, print, report};
 use crate::campaign::{Totals, doubts, examine, examine_twice, failure_groups, prepare};
 use crate::explanation::{Evidence, SplitBrain};
@@ -28,9 +26,6 @@ pub use crate::fan_out::fan_out;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::Overrides;
-
-/// Seeds named of each group of failures.
-const SEEDS_SHOWN: usize = 5;
 
 type RunSeed = fn(u64, &Overrides) -> Result<(Outcome, Evidence), WrongSetting>;
 type Repeat = fn(&Outcome, &Overrides) -> Result<Option<String>, WrongSetting>;
@@ -45,6 +40,7 @@ pub(super) struct Participant {
     /// None if `run` does that.
     repeat: Option<Repeat>,
     size: fn(u64, &Overrides) -> Result<u32, WrongSetting>,
+    shrink: ShrinkSeed,
 }
 
 /// The number of nodes that a seed's cluster begins with.
@@ -69,6 +65,7 @@ impl Participant {
             run,
             repeat,
             size,
+            shrink: shrunk_failures::shrink_seed::<K>,
         })
     }
 }
@@ -92,12 +89,7 @@ pub(super) fn run(
     participants: &[Participant],
 ) -> Result<u8, Refusal> {
     let campaign = Seeds::new(args.from, seeds)?;
-    let ours = match args.shard {
-        Some(part) => campaign.part(part).ok_or_else(|| {
-            Refusal::usage(format!("--shard: {} are not enough for {} parts", report::seeds(seeds), part.of))
-        })?,
-        None => campaign,
-    };
+    let ours = share(args, RunKind::Seeds, campaign)?;
     let mut tallies = vec![Tally::default(); participants.len()];
     let file_of = |tallies: &[Tally]| {
         let results = participants.iter().zip(tallies).map(
@@ -113,27 +105,12 @@ pub(super) fn run(
                 ProtocolResult { sizes: sizes.clone(), assumptions: assumptions.clone(), ..result }
             },
         );
-        CampaignFile::new(campaign, args.shard, results.collect())
+        CampaignFile::new(RunKind::Seeds, campaign, args.shard, results.collect())
     };
-    let mut checkpoints = match args.json.as_deref().filter(|_| args.shard.is_some()) {
-        Some(path) => Checkpoints::open(path, &file_of(&tallies))?,
-        None => None,
-    };
-    let json = args.json.as_deref().filter(|_| checkpoints.is_none()).map(AtomicFile::begin).transpose()?;
-    let cores = thread::available_parallelism().map_or(1, NonZero::get);
-    let jobs = args.jobs.map_or(cores, |jobs| jobs as usize);
-    let paint = Paint::stdout();
-    let mut crowd = if jobs == 1 { "one at a time".to_owned() } else { format!("{jobs} at a time") };
-    if let Some(Part { number, of }) = args.shard {
-        crowd += &format!(", part {number} of {of}");
-    }
-    let names: Vec<_> = participants.iter().map(|participant| participant.name).collect();
-    print(&header(paint, &names, ours, &crowd));
-    let done = checkpoints.as_ref().map_or(0, Checkpoints::resumed_after);
-    if done > 0 {
-        print(&format!("resuming after {} of {}\n", grouped(done), report::seeds(ours.seeds)));
-    }
-    let left = Seeds { from: ours.from.saturating_add(done), seeds: ours.seeds - done };
+    let empty = file_of(&tallies);
+    let mut output = Output::open(args, ours, &empty)?;
+    print(&output.opening(args, &empty));
+    let (done, left) = (output.resumed_after(), output.left());
 
     let runs: Vec<_> =
         participants.iter().map(|it| (it.run, it.repeat, it.size, it.overrides.clone())).collect();
@@ -153,10 +130,9 @@ pub(super) fn run(
         (at, ended)
     };
     let watch = Stopwatch::start();
-    let until = args.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()));
     let (mut wrong, mut first_difference) = (None, None);
     let mut progress = Progress::new(left.seeds, watch);
-    let interrupted = run_seeds(left, jobs, until, run, |(at, ended)| match ended {
+    let interrupted = run_seeds(left, args.threads(), args.time_limit(), run, |(at, ended)| match ended {
         Ok((outcome, evidence, nodes, difference)) => {
             first_difference = first_difference.take().or(difference);
             let Tally { totals, hashes, sizes, assumptions } = &mut tallies[at];
@@ -174,9 +150,7 @@ pub(super) fn run(
                 progress.tell(&format!("seed {} failed: {}: {}", new.seed, new.signature, new.what));
             }
             progress.show(&tallies);
-            if let Some(checkpoints) = &mut checkpoints {
-                checkpoints.poll(|| file_of(&tallies));
-            }
+            output.poll(|| file_of(&tallies));
             args.plant.is_none() || tallies[at].totals.failures.is_empty()
         }
         Err(refused) => {
@@ -188,20 +162,24 @@ pub(super) fn run(
     if let Some(wrong) = wrong {
         return Err(wrong.into());
     }
-    let mut file = file_of(&tallies);
-    if let Some(checkpoints) = &checkpoints {
-        file = checkpoints.with_earlier(file);
+    let mut file = output.with_earlier(file_of(&tallies), interrupted);
+    // Before shrinking, which would lower the speed.
+    let alone = participants.len() == 1 && done == 0;
+    let times: Vec<_> = file.protocols.iter().map(|result| time_taken(args, result, &watch, alone)).collect();
+    if args.json.is_some() && args.plant.is_none() && file.protocols.iter().any(|it| !it.failures.is_empty())
+    {
+        output.save_unfinished(file.clone());
+        for (Participant { shrink, overrides, .. }, result) in participants.iter().zip(&mut file.protocols) {
+            shrunk_failures::shrink_first(&mut result.failures, args.threads(), |entry| {
+                shrink(program, entry, overrides)
+            });
+        }
+        file.interrupted |= is_interrupted();
     }
-    file.interrupted = interrupted && file.ran() < ours.seeds;
-    if let Some(checkpoints) = &checkpoints {
-        checkpoints.save(&file)?;
-    } else if let Some(json) = json {
-        json.finish(|out| file.write(out))?;
-    }
-    let report = Report { program, paint, file: &file, verbose: args.verbose };
-    for (participant, result) in participants.iter().zip(&file.protocols) {
-        let took = time_taken(args, result, &watch, participants.len() == 1 && done == 0);
-        print(&report.protocol(result, &took));
+    output.finish(&file)?;
+    let report = Report { program, paint: Paint::stdout(), file: &file, verbose: args.verbose };
+    for ((participant, result), took) in participants.iter().zip(&file.protocols).zip(&times) {
+        print(&report.protocol(result, took));
         if let Some(plant) = &args.plant {
             print(&found(plant, participant, result));
         }
@@ -236,19 +214,8 @@ pub(super) fn write_single<K: Kit>(
     totals.add(outcome);
     let runs = Runs { program, args, protocol: K::NAME, checks: &checks::of::<K>()?, overrides };
     let result = ProtocolResult { sizes, assumptions, ..ProtocolResult::new(&runs, from, &totals, None) };
-    let single = CampaignFile::new(Seeds::new(from, 1)?, None, vec![result]);
+    let single = CampaignFile::new(RunKind::Seeds, Seeds::new(from, 1)?, None, vec![result]);
     file.finish(|out| single.write(out))
-}
-
-/// A campaign's first line.
-pub(super) fn header(paint: Paint, protocols: &[&str], seeds: Seeds, how: &str) -> String {
-    let what = format!(
-        "{} seeds {} to {}",
-        protocols.join(" and ").replacen(" and ", ", ", protocols.len().saturating_sub(2)),
-        seeds.from,
-        seeds.last()
-    );
-    format!("{}, {how}\n", paint.bold(&what))
 }
 
 /// How far a campaign is: a bar on a terminal, else a line now and then.
@@ -346,6 +313,7 @@ impl Report<'_> {
             text += &format!("\n{}\n", paint.bold(&format!("== {}", result.protocol)));
         }
         text += &failures(paint, result);
+        text += &self.shrunk_failures(result);
         text += &section(paint, "what clients saw", &worst(&result.addresses));
         if self.verbose || result.addresses.watched == 0 {
             text += &section(paint, FIGURES, &percentiles(&result.figures_us));
@@ -380,17 +348,28 @@ impl Report<'_> {
 
     /// The end of the report, whose last line is the verdict on all seeds. There were to be `planned` of them.
     pub(super) fn total(&self, planned: u64) -> String {
-        let (all, ran) = (&self.file.protocols, self.file.ran());
-        let mut text = if all.len() > 1 {
+        let all = &self.file.protocols;
+        let text = if all.len() > 1 {
             format!("\n{}\n", self.paint.bold("== all protocols"))
         } else {
             String::new()
         };
-        text += &self.verdict(all);
-        if ran < planned {
-            text += &format!(" (stopped after {} of {})", grouped(ran), report::seeds(planned));
+        text + &self.verdict(all) + &self.file.shortfall(planned) + "\n"
+    }
+
+    /// The failures again, by the faults that they need.
+    fn shrunk_failures(&self, result: &ProtocolResult) -> String {
+        let members = result.failures.iter().filter_map(|entry| {
+            let (seed, signature) = (entry.failure.seed, &entry.failure.signature);
+            Some(Member { seed, signature, again: &entry.again, shrunk: entry.shrunk.as_ref()? })
+        });
+        let members: Vec<_> = members.collect();
+        let mut text = shrunk_failures::groups(self.paint, RunKind::Seeds, &members, self.verbose);
+        if !members.is_empty() && members.len() < result.failures.len() {
+            let others = report::seeds((result.failures.len() - members.len()) as u64);
+            text += &format!("\nfailed, but not shrunk: {others}\n");
         }
-        text + "\n"
+        text
     }
 
     /// When a protocol permits split brain.
@@ -443,9 +422,7 @@ fn failures(paint: Paint, result: &ProtocolResult) -> String {
         let first = group.first;
         text += &format!("\n{}  {}\n", paint.bad("FAILED"), first.signature);
         text += &indented(&first.what, 2);
-        let shown: Vec<_> = group.seeds.iter().take(SEEDS_SHOWN).map(u64::to_string).collect();
-        let more = if group.seeds.len() > SEEDS_SHOWN { " ..." } else { "" };
-        text += &format!("  {}: {}{more}\n", report::seeds(group.seeds.len() as u64), shown.join(" "));
+        text += &format!("  {}\n", listed(RunKind::Seeds, &group.seeds));
         if let Some(entry) = result.failures.iter().find(|entry| entry.failure.seed == first.seed) {
             text += &format!("  run again: {}\n  shrink:    {}\n", entry.again, entry.cut_down);
         }

@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use std::{env, fs};
 
 use rustc_hash::FxBuildHasher;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use standin_base::time::Duration;
@@ -16,7 +17,8 @@ use super::assumptions::Assumptions;
 use super::checks::Check;
 use super::option_values::Part;
 use super::options::Sim;
-use super::report::as_shown;
+use super::report::{as_shown, grouped};
+use super::shrunk_failures::ShrunkFailure;
 use super::{INTERRUPTED, Program, Refusal};
 use crate::campaign::{Addresses, Failure, Percentiles, Totals, worst_status};
 use crate::plan::Overrides;
@@ -27,18 +29,72 @@ pub(super) const FORMAT: u32 = 1;
 
 /// A whole campaign, or a part of one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct CampaignFile {
+pub(super) struct CampaignFile<R = ProtocolResult> {
     pub(super) format: u32,
     pub(super) version: String,
     pub(super) commit: Option<String>,
     /// A hash of the executable; earlier releases wrote none.
     #[serde(default)]
     pub(super) program: Option<String>,
+    #[serde(default, skip_serializing_if = "RunKind::is_seeds")]
+    pub(super) series: RunKind,
     pub(super) campaign: Seeds,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) part: Option<Part>,
     pub(super) interrupted: bool,
-    pub(super) protocols: Vec<ProtocolResult>,
+    pub(super) protocols: Vec<R>,
+}
+
+/// What a campaign runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum RunKind {
+    #[default]
+    Seeds,
+    Bursts,
+    Pairs,
+}
+
+impl RunKind {
+    fn is_seeds(&self) -> bool {
+        *self == Self::Seeds
+    }
+
+    /// The name of one run.
+    pub(super) const fn noun(self) -> &'static str {
+        match self {
+            Self::Seeds => "seed",
+            Self::Bursts => "burst",
+            Self::Pairs => "pair",
+        }
+    }
+
+    /// A number of runs: `1 burst`, `1,000 bursts`.
+    pub(super) fn count(self, runs: u64) -> String {
+        format!("{} {}{}", grouped(runs), self.noun(), if runs == 1 { "" } else { "s" })
+    }
+}
+
+/// One protocol's results in a campaign: of seeds, or of bursts or pairs.
+pub(super) trait Results: Clone + Serialize + DeserializeOwned {
+    fn summary(&self) -> Summary<'_>;
+
+    /// Adds up consecutive results, one at least. The sum gets the trace `hashes` if it is to be merged again.
+    fn join(results: &[&Self], from: u64, hash: String, hashes: Option<String>) -> Self;
+}
+
+/// What all [`Results`] have.
+pub(super) struct Summary<'a> {
+    pub(super) protocol: &'a str,
+    pub(super) options: &'a Value,
+    pub(super) runs: u64,
+    pub(super) passed: u64,
+    /// How many runs are listed as failures.
+    pub(super) failed: u64,
+    pub(super) status: u8,
+    pub(super) hash: &'a str,
+    /// Only of a part: the hash of each run, in 16 digits.
+    pub(super) hashes: Option<&'a str>,
 }
 
 /// Seeds in a row, one at least.
@@ -136,6 +192,8 @@ pub(super) struct FailureEntry {
     pub(super) failure: Failure,
     pub(super) again: String,
     pub(super) cut_down: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) shrunk: Option<ShrunkFailure>,
 }
 
 /// What `sim merge` needs besides. Its size hardly grows with the number of samples.
@@ -182,6 +240,7 @@ impl ProtocolResult {
             failure: failure.clone(),
             again: args.again_with(program, protocol, failure.seed),
             cut_down: args.less_with(program, protocol, failure.seed),
+            shrunk: None,
         };
         let named = |all: &[(&'static str, u64)]| -> BTreeMap<String, u64> {
             all.iter().map(|&(name, times)| (name.to_owned(), times)).collect()
@@ -263,22 +322,42 @@ fn commit() -> Option<String> {
     named.or_else(|| PROGRAM.as_ref().map(|program| format!("{UNKNOWN_COMMIT}{program}")))
 }
 
-impl CampaignFile {
+impl<R: Results> CampaignFile<R> {
     /// Of this program's runs.
-    pub(super) fn new(campaign: Seeds, part: Option<Part>, protocols: Vec<ProtocolResult>) -> Self {
+    pub(super) fn new(series: RunKind, campaign: Seeds, part: Option<Part>, protocols: Vec<R>) -> Self {
         let version = env!("CARGO_PKG_VERSION").to_owned();
         let (commit, program) = (commit(), PROGRAM.clone());
-        Self { format: FORMAT, version, commit, program, campaign, part, interrupted: false, protocols }
+        Self {
+            format: FORMAT,
+            version,
+            commit,
+            program,
+            series,
+            campaign,
+            part,
+            interrupted: false,
+            protocols,
+        }
     }
 
     /// How many seeds were run.
     pub(super) fn ran(&self) -> u64 {
-        self.protocols.iter().fold(0, |sum, protocol| sum.saturating_add(protocol.seeds))
+        self.protocols.iter().fold(0, |sum, protocol| sum.saturating_add(protocol.summary().runs))
+    }
+
+    /// What a verdict ends with if fewer runs were made than `planned`.
+    pub(super) fn shortfall(&self, planned: u64) -> String {
+        match self.ran() {
+            ran if ran < planned => {
+                format!(" (stopped after {} of {})", grouped(ran), self.series.count(planned))
+            }
+            _ => String::new(),
+        }
     }
 
     /// The worst failure's; without one, whether the campaign was interrupted.
     pub(super) fn exit_status(&self) -> u8 {
-        let worst = worst_status(self.protocols.iter().map(|protocol| protocol.status));
+        let worst = worst_status(self.protocols.iter().map(|protocol| protocol.summary().status));
         if worst == 0 && self.interrupted { INTERRUPTED } else { worst }
     }
 
@@ -286,10 +365,9 @@ impl CampaignFile {
     pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         let mut told = serde_json::to_value(self)?;
         if let [only] = &self.protocols[..]
-            && let Value::Object(fields) =
-                serde_json::to_value(ProtocolResult { merge: None, ..only.clone() })?
+            && let Value::Object(fields) = serde_json::to_value(only)?
         {
-            for (name, value) in fields {
+            for (name, value) in fields.into_iter().filter(|(name, _)| name != "merge") {
                 told[name] = value;
             }
         }

@@ -9,15 +9,20 @@ use serde_json::{Value, json};
 use standin_base::text::decode;
 
 use super::assumptions::Assumptions;
-use super::campaign::{Report, header};
-use super::campaign_file::{CampaignFile, FORMAT, MergeData, ProtocolResult, Seeds, UNKNOWN_COMMIT, turn};
+use super::burst_results::{self, BurstResult};
+use super::campaign::Report;
+use super::campaign_file::{
+    CampaignFile, FORMAT, MergeData, ProtocolResult, Results, RunKind, Seeds, Summary, UNKNOWN_COMMIT, turn,
+};
+use super::checkpoint::{self, header};
 use super::option_values::Part;
-use super::output_file::AtomicFile;
 use super::report::Paint;
-use super::{BAD_FILE, Program, Refusal, print};
+use super::{BAD_FILE, Program, Refusal, print, shrunk_failures};
 use crate::campaign::{CampaignHash, Percentiles, add_counts, add_up, worst_status};
 
 /// Merge the shards of a campaign into the report and hash of an unsharded run.
+///
+/// The shards may be of seeds, of bursts or of pairs. Failures are grouped by the faults that remain after shrinking.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Merge {
     /// The files written by `sim --seeds N --shard I/N --json FILE`: each shard once, in any order.
@@ -29,29 +34,25 @@ pub(crate) struct Merge {
     /// Accept shards of different executables, such as builds of the same source for different processors.
     #[arg(long)]
     any_build: bool,
-    /// Also print measured times, and the counts of checks, faults and events.
+    /// Also print every group's scenario, measured times, and the counts of checks, faults and events.
     #[arg(long, short)]
     verbose: bool,
 }
 
 /// Merges and reports; the answer is the worst failure's exit status.
 pub(super) fn run(program: Program<'_>, args: &Merge) -> Result<u8, Refusal> {
-    let mut parts = Vec::new();
+    let mut texts = Vec::new();
     for file in &args.files {
         let text = fs::read(file).map_err(|why| Refusal::file(file, &why.to_string()))?;
-        parts.push(PartFile::read(&file.display().to_string(), decode(&text).as_bytes())?);
-    }
-    if args.any_build {
-        parts.iter_mut().for_each(|part| part.file.program = None);
-    }
-    let count = parts.len();
-    let whole = merge(parts)?;
-    if let Some(json) = &args.json {
-        AtomicFile::begin(json)?.finish(|out| whole.write(out))?;
+        texts.push((file.display().to_string(), decode(&text).as_bytes().to_vec()));
     }
     let paint = Paint::stdout();
-    let names: Vec<_> = whole.protocols.iter().map(|protocol| protocol.protocol.as_str()).collect();
-    print(&header(paint, &names, whole.campaign, &format!("merged from {count} parts")));
+    if common_series(&texts)? != RunKind::Seeds {
+        let whole = merge_files::<BurstResult>(args, &texts)?;
+        print(&burst_results::report(paint, &whole, whole.campaign.seeds, &[], args.verbose));
+        return Ok(whole.exit_status());
+    }
+    let whole = merge_files(args, &texts)?;
     let report = Report { program, paint, file: &whole, verbose: args.verbose };
     for protocol in &whole.protocols {
         print(&report.protocol(protocol, &[]));
@@ -60,12 +61,43 @@ pub(super) fn run(program: Program<'_>, args: &Merge) -> Result<u8, Refusal> {
     Ok(whole.exit_status())
 }
 
+/// What the named files are parts of.
+fn common_series(texts: &[(String, Vec<u8>)]) -> Result<RunKind, Refusal> {
+    let mut first = None;
+    for (name, text) in texts {
+        let here = series(name, text)?;
+        let (first_name, there) = *first.get_or_insert((name, here));
+        if here != there {
+            let (here, there) = (here.noun(), there.noun());
+            let why =
+                format!("this is a shard of {here}s, but {first_name} is one of {there}s\n  {ONE_CAMPAIGN}");
+            return Err(refuse(name, &why));
+        }
+    }
+    Ok(first.map(|(_, series)| series).unwrap_or_default())
+}
+
+/// Merges the named files, writes the result if asked to, and prints the report's first line.
+fn merge_files<R: Results>(args: &Merge, texts: &[(String, Vec<u8>)]) -> Result<CampaignFile<R>, Refusal> {
+    let parts = texts.iter().map(|(name, text)| PartFile::read(name, text));
+    let mut parts = parts.collect::<Result<Vec<_>, _>>()?;
+    if args.any_build {
+        parts.iter_mut().for_each(|part| part.file.program = None);
+    }
+    let whole = merge(parts)?;
+    if let Some(json) = &args.json {
+        checkpoint::replace(json, &whole)?;
+    }
+    print(&header(Paint::stdout(), &whole, whole.campaign, &format!("merged from {} parts", texts.len())));
+    Ok(whole)
+}
+
 /// A part, and the name of its file.
 #[derive(Clone, Debug)]
-pub(super) struct PartFile {
+pub(super) struct PartFile<R = ProtocolResult> {
     name: String,
     part: Part,
-    file: CampaignFile,
+    file: CampaignFile<R>,
     /// Each protocol's seeds and their trace hashes.
     runs: Vec<Vec<(u64, u64)>>,
 }
@@ -77,34 +109,41 @@ fn refuse(name: &str, why: &str) -> Refusal {
 /// Missing parts that are named.
 const SHOWN: usize = 10;
 const A_PART: &str = "expected a part of a campaign, as `sim --seeds N --shard I/N --json FILE` writes it";
+const ONE_CAMPAIGN: &str = "expected parts of one campaign: the same program, seeds and options";
 
-impl PartFile {
-    /// Reads a file and checks that it agrees with itself.
+fn not_json(name: &str, why: &serde_json::Error) -> Refusal {
+    let said = if why.is_eof() {
+        format!(
+            "the file is cut short: {why}\n  expected the rest of it: copy it again, or run the part again"
+        )
+    } else {
+        format!("{why}\n  {A_PART}")
+    };
+    refuse(name, &said)
+}
+
+/// What a file is a part of; refused if it is no part.
+fn series(name: &str, text: &[u8]) -> Result<RunKind, Refusal> {
+    #[derive(Deserialize)]
+    struct Head {
+        format: Option<u32>,
+        part: Option<Value>,
+        #[serde(default)]
+        series: RunKind,
+    }
+    match serde_json::from_slice(text).map_err(|why| not_json(name, &why))? {
+        Head { format: Some(format), .. } if format != FORMAT => {
+            Err(refuse(name, &format!("format is {format}; this program reads {FORMAT}")))
+        }
+        Head { format: Some(_), part: Some(_), series } => Ok(series),
+        _ => Err(refuse(name, &format!("this is not a shard\n  {A_PART}"))),
+    }
+}
+
+impl<R: Results> PartFile<R> {
+    /// Reads a file whose [`series`] is known, and checks that it agrees with itself.
     fn read(name: &str, text: &[u8]) -> Result<Self, Refusal> {
-        #[derive(Deserialize)]
-        struct Head {
-            format: Option<u32>,
-            part: Option<Value>,
-        }
-        let not_json = |why: serde_json::Error| {
-            let said = if why.is_eof() {
-                format!(
-                    "the file is cut short: {why}\n  expected the rest of it: copy it again, or run the part again"
-                )
-            } else {
-                format!("{why}\n  {A_PART}")
-            };
-            refuse(name, &said)
-        };
-        let head: Head = serde_json::from_slice(text).map_err(not_json)?;
-        match head {
-            Head { format: Some(format), .. } if format != FORMAT => {
-                return Err(refuse(name, &format!("format is {format}; this program reads {FORMAT}")));
-            }
-            Head { format: Some(_), part: Some(_) } => {}
-            _ => return Err(refuse(name, &format!("this is not a shard\n  {A_PART}"))),
-        }
-        let file: CampaignFile = serde_json::from_slice(text).map_err(not_json)?;
+        let file: CampaignFile<R> = serde_json::from_slice(text).map_err(|why| not_json(name, &why))?;
         let damaged = |what: String| refuse(name, &format!("the file is damaged: {what}\n  {A_PART}"));
         let Some(part) = file.part.filter(|part| (1..=part.of).contains(&part.number)) else {
             return Err(damaged("there is no such part".to_owned()));
@@ -113,20 +152,27 @@ impl PartFile {
         let share = share.ok_or_else(|| damaged("there are no such seeds".to_owned()))?;
         let ran = file.ran();
         if file.protocols.is_empty() || ran > share.seeds {
-            return Err(damaged(format!("it has {ran} of {} seeds", share.seeds)));
+            return Err(damaged(format!("it has {ran} of {}", file.series.count(share.seeds))));
         }
         let mut runs = Vec::new();
-        for (place, protocol) in file.protocols.iter().enumerate() {
+        for (place, result) in file.protocols.iter().enumerate() {
+            let Summary { protocol, runs: told, passed, failed, hash, hashes, .. } = result.summary();
             let seeds = (share.from..=share.last()).take(usize::try_from(ran).unwrap_or(usize::MAX));
             let seeds = seeds.filter(|&seed| turn(seed, file.protocols.len()) == place);
-            let hashes = protocol.merge.as_ref().and_then(|merge| trace_hashes(&merge.hashes));
+            let hashes = hashes.and_then(trace_hashes);
             let hashes = hashes.ok_or_else(|| damaged("a trace hash is not one".to_owned()))?;
             let of_protocol: Vec<_> = seeds.clone().zip(hashes.iter().copied()).collect();
-            let (found, told) = (hash_of([&of_protocol]), &protocol.hash);
-            let count = hashes.len() as u64;
-            if count != protocol.seeds || count != seeds.count() as u64 || found != *told {
-                let which = &protocol.protocol;
-                return Err(damaged(format!("{which}'s {count} trace hashes make {found}, and not {told}")));
+            let (found, count) = (hash_of([&of_protocol]), hashes.len() as u64);
+            if count != told || count != seeds.count() as u64 || found != hash {
+                return Err(damaged(format!(
+                    "{protocol}'s {count} trace hashes make {found}, and not {hash}"
+                )));
+            }
+            if passed.checked_add(failed) != Some(count) {
+                let all = file.series.count(count);
+                return Err(damaged(format!(
+                    "of {protocol}'s {all}, {passed} have passed and {failed} failed"
+                )));
             }
             runs.push(of_protocol);
         }
@@ -134,9 +180,13 @@ impl PartFile {
     }
 
     /// Reads a file that the shard which `later` describes may continue.
-    pub(super) fn resumable(name: &str, text: &[u8], later: &CampaignFile) -> Result<Self, Refusal> {
+    pub(super) fn resumable(name: &str, text: &[u8], later: &CampaignFile<R>) -> Result<Self, Refusal> {
+        let there = series(name, text)?;
+        if there != later.series {
+            return Err(refuse(name, &format!("it has {}s, not {}s", there.noun(), later.series.noun())));
+        }
         let earlier = Self::read(name, text)?;
-        let number = |file: &CampaignFile| json!(file.part.map(|part| part.number));
+        let number = |file: &CampaignFile<R>| json!(file.part.map(|part| part.number));
         let places = [
             ("", common(&earlier.file), common(later)),
             ("part.number", number(&earlier.file), number(later)),
@@ -153,21 +203,15 @@ impl PartFile {
     }
 
     /// This part, followed by the results of its next seeds.
-    pub(super) fn continued(&self, later: CampaignFile) -> CampaignFile {
+    pub(super) fn continued(&self, later: CampaignFile<R>) -> CampaignFile<R> {
         let share = self.file.campaign.part(self.part).expect("it was checked when it was read");
         let both = self.file.protocols.iter().zip(&later.protocols).enumerate();
         let protocols = both.map(|(place, (earlier, next))| {
-            let (results, mut joined) = ([earlier, next], join(&[earlier, next]));
-            let hashes: String =
-                results.iter().flat_map(|it| &it.merge).map(|it| it.hashes.as_str()).collect();
+            let hashes: String = [earlier, next].into_iter().filter_map(|it| it.summary().hashes).collect();
             let seeds =
                 (share.from..=share.last()).filter(|&seed| turn(seed, later.protocols.len()) == place);
-            joined.hash = hash_of([&seeds.zip(trace_hashes(&hashes).unwrap_or_default()).collect()]);
-            let samples = samples(&results).into_iter();
-            let samples_us =
-                samples.map(|(what, counted)| (what.to_owned(), counted.into_iter().collect())).collect();
-            joined.merge = Some(MergeData { hashes, check_order: joined.check_order.clone(), samples_us });
-            joined
+            let hash = hash_of([&seeds.zip(trace_hashes(&hashes).unwrap_or_default()).collect()]);
+            R::join(&[earlier, next], share.from, hash, Some(hashes))
         });
         let protocols = protocols.collect();
         CampaignFile { protocols, ..later }
@@ -175,11 +219,12 @@ impl PartFile {
 }
 
 /// What parts of one campaign have in common.
-fn common(file: &CampaignFile) -> Value {
+fn common<R: Results>(file: &CampaignFile<R>) -> Value {
     let CampaignFile { version, commit, program, campaign, part, protocols, .. } = file;
     let protocols: Vec<_> = protocols
         .iter()
-        .map(|protocol| json!({ "protocol": protocol.protocol, "options": protocol.options }))
+        .map(R::summary)
+        .map(|Summary { protocol, options, .. }| json!({ "protocol": protocol, "options": options }))
         .collect();
     json!({
         "version": version,
@@ -221,7 +266,7 @@ fn difference<'a>(place: &str, one: &'a Value, other: &'a Value) -> Option<(Stri
 }
 
 /// The campaign in one piece.
-fn merge(mut parts: Vec<PartFile>) -> Result<CampaignFile, Refusal> {
+fn merge<R: Results>(mut parts: Vec<PartFile<R>>) -> Result<CampaignFile<R>, Refusal> {
     let Some(first) = parts.first() else {
         return Err(Refusal::usage(format!("there is no file\n  {A_PART}")));
     };
@@ -230,11 +275,7 @@ fn merge(mut parts: Vec<PartFile>) -> Result<CampaignFile, Refusal> {
         if let Some((place, here, there)) = difference("", &common(&other.file), &expected) {
             let hint =
                 if place == "program" { "; for builds of the same source, pass --any-build" } else { "" };
-            let why = format!(
-                "`{place}` is {here}, but {there} in {}\n  expected parts of one campaign: the same program, \
-                 seeds and options{hint}",
-                first.name
-            );
+            let why = format!("`{place}` is {here}, but {there} in {}\n  {ONE_CAMPAIGN}{hint}", first.name);
             return Err(refuse(&other.name, &why));
         }
     }
@@ -255,20 +296,45 @@ fn merge(mut parts: Vec<PartFile>) -> Result<CampaignFile, Refusal> {
         let said = format!("parts are missing: {shown}{more}\n  expected all {of}, found {}", parts.len());
         return Err(Refusal { status: BAD_FILE, said });
     }
-    let CampaignFile { format, version, commit, program, campaign, ref protocols, .. } =
-        parts[0].file.clone();
+    let first = &parts[0].file;
     let joined = |place: usize| {
         let results: Vec<_> = parts.iter().map(|part| &part.file.protocols[place]).collect();
         let hash = hash_of(parts.iter().map(|part| &part.runs[place]));
-        ProtocolResult { from: campaign.from, hash, ..join(&results) }
+        R::join(&results, first.campaign.from, hash, None)
     };
-    let protocols = (0..protocols.len()).map(joined).collect();
+    let protocols = (0..first.protocols.len()).map(joined).collect();
     let interrupted = parts.iter().any(|part| part.file.interrupted);
-    Ok(CampaignFile { format, version, commit, program, campaign, part: None, interrupted, protocols })
+    Ok(CampaignFile { part: None, interrupted, protocols, ..parts.swap_remove(0).file })
+}
+
+impl Results for ProtocolResult {
+    fn summary(&self) -> Summary<'_> {
+        Summary {
+            protocol: &self.protocol,
+            options: &self.options,
+            runs: self.seeds,
+            passed: self.passed,
+            failed: self.failures.len() as u64,
+            status: self.status,
+            hash: &self.hash,
+            hashes: self.merge.as_ref().map(|merge| merge.hashes.as_str()),
+        }
+    }
+
+    fn join(results: &[&Self], from: u64, hash: String, hashes: Option<String>) -> Self {
+        let all = sum(results);
+        let merge = hashes.map(|hashes| {
+            let samples = samples(results).into_iter();
+            let samples_us =
+                samples.map(|(what, counted)| (what.to_owned(), counted.into_iter().collect())).collect();
+            MergeData { hashes, check_order: all.check_order.clone(), samples_us }
+        });
+        Self { from, hash, merge, ..all }
+    }
 }
 
 /// One protocol's results in a row, added up.
-fn join(results: &[&ProtocolResult]) -> ProtocolResult {
+fn sum(results: &[&ProtocolResult]) -> ProtocolResult {
     let names = |of: fn(&ProtocolResult) -> &[String]| {
         let mut all: Vec<String> = Vec::new();
         for name in results.iter().flat_map(|result| of(result)) {
@@ -293,6 +359,7 @@ fn join(results: &[&ProtocolResult]) -> ProtocolResult {
         Assumptions::append(&mut all.assumptions, later.assumptions.as_ref());
         all.failures.extend_from_slice(&later.failures);
     }
+    shrunk_failures::keep_first(&mut all.failures);
     all.status = worst_status(all.failures.iter().map(|entry| entry.failure.status));
     all.never_noticed = names(|result| &result.never_noticed);
     all.never_noticed.retain(|kind| all.kinds.get(kind) == Some(&0));
@@ -324,5 +391,7 @@ fn figures(results: &[&ProtocolResult]) -> BTreeMap<String, Percentiles> {
     merged.collect()
 }
 
+#[cfg(test)]
+mod burst_tests;
 #[cfg(test)]
 mod tests;

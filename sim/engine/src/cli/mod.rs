@@ -1,8 +1,8 @@
 //! The command line of a simulator: [`main`] is all that a program for your own protocol needs.
 //!
 //! Reading order: [`program`] (what is typed, and for which protocols), `options` (what can be asked for),
-//! `sim` (whose work it is), `single_run` and `story` (a seed), [`campaign`] (many seeds), `merge` and `checkpoint` (its
-//! parts), `plant_bench` (how soon bugs are found), `scenario`, `shrink`. [`report`],
+//! `sim` (whose work it is), `single_run` and `story` (a seed), [`campaign`] (many seeds), `bursts` (short runs),
+//! `merge` and `checkpoint` (the parts of both), `plant_bench` (how soon bugs are found), `scenario`, `shrink`. [`report`],
 //! [`option_values`], [`output_file`] and [`wall_clock`] serve them, and the commands that a program has
 //! besides.
 
@@ -16,6 +16,7 @@ use crate::kit::WrongSetting;
 use crate::scenario::command::REFUSED;
 
 mod assumptions;
+mod burst_results;
 mod bursts;
 pub mod campaign;
 mod campaign_file;
@@ -31,6 +32,7 @@ pub mod program;
 pub mod report;
 mod scenario;
 mod shrink;
+mod shrunk_failures;
 mod sim;
 mod single_run;
 mod story;

@@ -1,6 +1,8 @@
 //! What `sim` can be asked for.
 
 use std::path::PathBuf;
+use std::thread;
+use std::time::Duration as Wall;
 
 use clap::{ArgGroup, Command};
 
@@ -142,16 +144,17 @@ pub struct Sim {
     pub(crate) minutes: Option<Span>,
     /// Run shard I of N of the campaign, for example one per machine; `sim merge` combines the results.
     /// Progress is saved in the --json file, and the same command resumes an interrupted shard.
-    #[arg(long, value_name = "I/N", value_parser = part, requires_all = ["seeds", "json"],
-          conflicts_with = "plant", help_heading = "Campaigns")]
+    #[arg(long, value_name = "I/N", value_parser = part, requires_all = ["campaign", "json"],
+          conflicts_with_all = ["plant", "seed"], help_heading = "Campaigns")]
     pub(crate) shard: Option<Part>,
-    /// Write the totals and every failure as one JSON object, for a campaign or a single seed.
+    /// Write the totals and every failure as one JSON object, for a campaign or a single seed. A campaign then also
+    /// shrinks its failures, and groups them by the faults that remain.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["plan", "shrink", "state", "checks"])]
     pub(crate) json: Option<PathBuf>,
 }
 
 /// A burst chooses its own cluster and faults. For its trace, run the scenario that `--plan` prints.
-const NOT_FOR_BURSTS: [&str; 17] = [
+const NOT_FOR_BURSTS: [&str; 15] = [
     "nodes",
     "nodes_file",
     "tunables_file",
@@ -167,8 +170,6 @@ const NOT_FOR_BURSTS: [&str; 17] = [
     "state",
     "check_determinism",
     "strict",
-    "shard",
-    "json",
 ];
 
 /// The command as a program tells it, whose protocols read these configuration files.
@@ -219,6 +220,16 @@ impl Sim {
     /// Whether the names of the fault families are asked for, and no run.
     pub(crate) fn lists_families(&self) -> bool {
         self.faults.as_ref().is_some_and(|faults| faults.text == "list")
+    }
+
+    /// How many runs are made in parallel.
+    pub(super) fn threads(&self) -> usize {
+        self.jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), |jobs| jobs as usize)
+    }
+
+    /// The real time after which no run is begun.
+    pub(super) fn time_limit(&self) -> Option<Wall> {
+        self.minutes.as_ref().map(|minutes| Wall::from_micros(minutes.span.as_micros()))
     }
 
     /// The configuration files that are named, each with its kind and its option.

@@ -76,7 +76,7 @@ fn show<A>(spinner: &ProgressBar, plan: &Plan<A>, steps: usize) {
 }
 
 /// Comments on how the result fails, and on the command whose run had so many `steps`.
-fn heading<A>(Shrunk { plan, verdict, runs }: &Shrunk<A>, steps: usize, command: &str) -> String {
+pub(super) fn heading<A>(Shrunk { plan, verdict, runs }: &Shrunk<A>, steps: usize, command: &str) -> String {
     let (signature, what, left) = (verdict.signature(), verdict.what(), plan.steps.len());
     let text = format!(
         "{signature}: {}\n\n{left} of {steps} steps are left after {runs} runs of\n{command}",

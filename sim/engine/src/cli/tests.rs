@@ -1,9 +1,14 @@
 //! Command lines, as a program takes them.
 
+use std::collections::BTreeSet;
+
 use clap::CommandFactory;
 use clap::error::ErrorKind;
 
+use super::campaign::Report;
+use super::campaign_file::CampaignFile;
 use super::program::Verbs;
+use super::report::Paint;
 use super::{Program, Protocol, Sim};
 use crate::test_protocol::TickerKit;
 
@@ -71,6 +76,7 @@ fn conflicting_options_are_refused() {
         "--state n1@5 --trace-json f",
         "--state n1@5 --check-determinism",
         "--seeds 4 --shard 1/2 --json f --plant panics",
+        "--pairs --seed 4 --shard 1/2 --json f",
     ] {
         let why = parse(&format!("sim {line}")).expect_err(line);
         assert_eq!(why.kind(), ErrorKind::ArgumentConflict, "{line}: {why}");
@@ -81,6 +87,7 @@ fn conflicting_options_are_refused() {
         "--minutes 2",
         "--shard 1/2",
         "--seeds 4 --shard 1/2",
+        "--bursts --shard 1/2 --json f",
         "--trace-from 1s",
         "--only n1",
         "--hide input",
@@ -219,6 +226,48 @@ fn a_campaign_in_parts_leaves_the_same_file_as_in_one_piece() {
     let failure = &read("1")["failures"][0];
     assert_eq!(failure["again"], "cargo xtask sim --seed 7 --protocol ticker --plant stalls");
     assert!(failure["failed_at_us"].is_u64(), "{failure}");
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[test]
+fn shards_shrink_their_failures_as_a_campaign_in_one_piece_does() {
+    let folder = std::env::temp_dir().join(format!("standin-shrunk-{}", std::process::id()));
+    std::fs::create_dir_all(&folder).unwrap();
+    let [whole, one, two, merged] =
+        ["whole", "1", "2", "merged"].map(|name| folder.join(name).display().to_string());
+    let seeds = "--protocol ticker --set Panics=1 --nodes 2 --hours 0.2 --faults power --seeds 50";
+    for line in [
+        format!("{seeds} --json {whole}"),
+        format!("{seeds} --shard 1/2 --json {one}"),
+        format!("{seeds} --shard 2/2 --json {two}"),
+        format!("merge {two} {one} --json {merged}"),
+    ] {
+        assert_eq!(PROGRAM.sim(&sim(&line)), Ok(3), "{line}");
+    }
+    let read =
+        |path: &str| -> CampaignFile { serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap() };
+    let (whole, merged) = (read(&whole), read(&merged));
+    let failures = &merged.protocols[0].failures;
+    assert_eq!(*failures, whole.protocols[0].failures);
+    let shrunk: Vec<_> = failures.iter().map_while(|entry| entry.shrunk.as_ref()).collect();
+    assert!(shrunk.len() == 25 && failures.len() > 25, "{} of {}", shrunk.len(), failures.len());
+
+    // A machine panics after its first start, or only after a later one.
+    let report = Report { program: PROGRAM, paint: Paint::PLAIN, file: &merged, verbose: true };
+    let report = report.protocol(&merged.protocols[0], &[]);
+    let groups: BTreeSet<_> = shrunk.iter().map(|shrunk| &shrunk.faults).collect();
+    assert!(groups.len() > 1 && report.contains(", shrunk to: no fault\n"), "{report}");
+    assert_eq!(report.matches("\n  example: ").count(), groups.len(), "{report}");
+    for faults in groups {
+        let example = &shrunk.iter().find(|shrunk| shrunk.faults == *faults).unwrap().scenario;
+        assert!(report.contains(example) && faults.iter().all(|verb| example.contains(verb)), "{report}");
+        let file = folder.join("example.scn");
+        std::fs::write(&file, example).unwrap();
+        let Ok(Verbs::Scenario(args)) = parse(&format!("scenario run --no-trace {}", file.display())) else {
+            panic!("{example}")
+        };
+        assert_eq!(PROGRAM.scenario(&args), Ok(3), "{example}");
+    }
     std::fs::remove_dir_all(&folder).unwrap();
 }
 

@@ -17,6 +17,11 @@ const SLOW: Wall = Wall::from_secs(10);
 /// Whether Ctrl-C, or SIGTERM, has asked for an end. Asked again, the program ends without its report.
 static INTERRUPT: AtomicBool = AtomicBool::new(false);
 
+/// Whether Ctrl-C or SIGTERM has arrived since a campaign began.
+pub(super) fn is_interrupted() -> bool {
+    INTERRUPT.load(Ordering::Relaxed)
+}
+
 /// What workers report.
 enum Report<T> {
     Began(u64),
@@ -53,7 +58,7 @@ pub(super) fn run_seeds<T: Send + 'static>(
         fan_out(seeds.seeds, jobs, over, work, |done| send.send(Report::InOrder(done)).is_ok());
     });
     let mut under_way = BTreeMap::new();
-    while !INTERRUPT.load(Ordering::Relaxed) {
+    while !is_interrupted() {
         match reports.recv_timeout(Wall::from_millis(50)) {
             Ok(Report::Began(seed)) => drop(under_way.insert(seed, (watch.wall(), SLOW))),
             Ok(Report::Ended(seed)) => drop(under_way.remove(&seed)),

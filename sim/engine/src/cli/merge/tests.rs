@@ -87,7 +87,7 @@ fn file(campaign: Seeds, protocols: &[&'static str], part: Option<Part>, ran: u6
             ..ProtocolResult::new(&runs, seeds.from, &totals, part.is_some().then_some(&hashes[..]))
         }
     };
-    CampaignFile::new(campaign, part, protocols.iter().enumerate().map(result).collect())
+    CampaignFile::new(RunKind::Seeds, campaign, part, protocols.iter().enumerate().map(result).collect())
 }
 
 fn written(file: &CampaignFile) -> Vec<u8> {
@@ -107,8 +107,10 @@ fn parts(campaign: Seeds, of: u32) -> Vec<Vec<u8>> {
 }
 
 fn merged(texts: &[Vec<u8>]) -> Result<CampaignFile, Refusal> {
-    let read = |(place, text): (usize, &Vec<u8>)| PartFile::read(&format!("{place}.json"), text);
-    merge(texts.iter().enumerate().map(read).collect::<Result<_, _>>()?)
+    let texts: Vec<_> =
+        texts.iter().enumerate().map(|(place, text)| (format!("{place}.json"), text.clone())).collect();
+    common_series(&texts)?;
+    merge(texts.iter().map(|(name, text)| PartFile::read(name, text)).collect::<Result<_, _>>()?)
 }
 
 proptest! {
@@ -142,7 +144,7 @@ proptest! {
         let at = at.index(parts[1].len());
         let cut = parts[1][..at].to_vec();
         if at < parts[1].len() - 1 {
-            let refused = PartFile::read("cut.json", &cut).unwrap_err();
+            let refused = PartFile::<ProtocolResult>::read("cut.json", &cut).unwrap_err();
             prop_assert!(refused.status == 65 && refused.said.starts_with("cut.json: "), "{}", refused);
         }
         parts[1][at] = byte;
