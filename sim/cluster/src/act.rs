@@ -349,6 +349,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         if options.or(starting).is_some_and(|options| options != (original.fence, original.port)) {
             world.inject(&Fault::Restart(Target::One(host)));
         }
+        undo_open_requests(world, host);
         // It may be in the middle of a graceful shutdown.
         world.restart_after_exit(host, true);
         // A check that has not recovered yet must not keep the original file out.
@@ -369,5 +370,23 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
                 &Verb::Undrain { whom: Whom::Hosts(Target::One(host)), state, on: None },
             );
         }
+    }
+}
+
+/// A drain or pause that still waits in a daemon would take effect after the heal. Its undoing takes the same way, behind it.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the heal undoes no other request")]
+fn undo_open_requests(world: &mut World<impl Simulated>, host: HostId) {
+    let requests = host::activity(world, host).into_iter().flat_map(|activity| &activity.requests);
+    let undoing = |request: &Request| match *request {
+        Request::Drain { node, state, .. } => Some(Request::Undrain { node, state }),
+        Request::DrainPersistently { node, .. } => {
+            Some(Request::Undrain { node, state: Maintenance::Drained })
+        }
+        Request::Pause { .. } => Some(Request::Resume),
+        _ => None,
+    };
+    let open = requests.filter(|(_, done)| done.is_none());
+    for request in open.filter_map(|(request, _)| undoing(request)).collect::<Vec<_>>() {
+        ask(world, host, request);
     }
 }
