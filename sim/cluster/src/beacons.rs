@@ -9,8 +9,8 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::{HostId, Net};
 
-use self::capture::{Mark, Round};
-use crate::daemon::{RunsCluster as _, Simulated};
+use self::capture::{FOLLOWED, Mark, Round};
+use crate::daemon::{RunsCluster as _, Simulated, reported_leases};
 use crate::host::{self, Faults};
 use crate::reach::{link_routes, reaches_gateway};
 use crate::settings::Layout;
@@ -98,6 +98,12 @@ fn record(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, beac
         return host::activity_mut(world, host).beacons.malformed = Some(beacon.payload.clone());
     };
     round.has_left = source(world, host, beacon).is_some();
+    if !round.sections.is_empty()
+        && let Some(daemon) = world.host(host).cluster().filter(|it| reported_leases(it).is_some())
+    {
+        let followed = world.watched().iter().take(FOLLOWED);
+        round.states = followed.map(|address| (*address, daemon.address_state(*address))).collect();
+    }
     if round.marked(Mark::Wanted).next().is_some()
         && let Some(leases) = world.host(host).cluster().and_then(Cluster::leases)
     {

@@ -3,6 +3,7 @@
 use standin_base::machine::Machine;
 use standin_base::time::Instant;
 use standin_cluster::{Cluster, Done, Fact, Job, Notice, Order};
+use standin_leases::Leases;
 use standin_sim_engine::kit_helpers;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::host::Host;
@@ -37,4 +38,9 @@ impl<M: Simulated> RunsCluster for Host<M> {
 /// A host's cluster machine, and the time on its clock.
 pub(crate) fn daemon(world: &World<impl Simulated>, host: HostId) -> Option<(&Cluster, Instant)> {
     kit_helpers::daemon(world, host).map(|(daemon, now)| (daemon.cluster(), now))
+}
+
+/// A daemon's leases, unless its next heartbeat is yet to report their last change.
+pub(crate) fn reported_leases(daemon: &Cluster) -> Option<&Leases> {
+    daemon.leases().filter(|leases| leases.lists_revision().0 == leases.changes())
 }

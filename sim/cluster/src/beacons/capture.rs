@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use standin_base::bytes::Reader;
 use standin_base::time::Duration;
-use standin_cluster::Beacon;
+use standin_cluster::{AddressState, Beacon};
 use standin_leases::lists::{Addresses, take_addresses};
 use standin_sim_engine::world::time::Moment;
 
@@ -18,6 +18,8 @@ pub(crate) const MAJORITY: u8 = 32;
 
 /// For how long a capture keeps a round.
 pub(crate) const KEPT: Duration = Duration::from_secs(6);
+/// The life cycle of so many addresses is followed. With all of a thousand, each change would cost as much as a failover.
+pub(crate) const FOLLOWED: usize = 6;
 const BYTES_MAX: usize = 1_200;
 const ADDRESSES_MAX: usize = 1_024;
 /// A section with one block of addresses takes no more, together with the room for echoes and gateways.
@@ -47,6 +49,8 @@ pub(crate) struct Round {
     pub(crate) sections: Vec<(Mark, Duration, Addresses)>,
     /// The wanted addresses that the sender's heartbeats do not name.
     pub(crate) unassigned: Vec<IpAddr>,
+    /// The states of the [followed](FOLLOWED) addresses when it was sent; none while the sender's lists were outdated.
+    pub(crate) states: Vec<(IpAddr, AddressState)>,
     /// It has got past the sender's port.
     pub(crate) has_left: bool,
     /// Its last frame has no room left.
@@ -70,6 +74,7 @@ impl Round {
             version: (from.u64_le().ok()?, from.u32_le().ok()?),
             sections: Vec::new(),
             unassigned: Vec::new(),
+            states: Vec::new(),
             has_left: false,
             is_full: false,
         };

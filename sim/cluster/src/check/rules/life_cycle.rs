@@ -8,21 +8,18 @@ use std::net::IpAddr;
 
 use standin_base::time::Duration;
 use standin_cluster::{AddressState, Cluster, Fence, Notice};
-use standin_leases::Leases;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
-use crate::beacons::capture::{Mark, PAIRED, REPLY};
+use crate::beacons::capture::{FOLLOWED, Mark, PAIRED, REPLY};
 use crate::check::observe::observer::{Daemon, Observer};
 use crate::check::observe::timeline::{Since, before};
 use crate::check::{Rule, Verdict};
-use crate::daemon::{Simulated, daemon};
+use crate::daemon::{Simulated, daemon, reported_leases};
 use crate::host;
 
-/// So many addresses are followed. With all of a thousand, each change would cost as much as a failover.
-const FOLLOWED: usize = 6;
 /// The time in which a daemon that runs has finished the job that was under way.
 const JOB_ENDS: Duration = Duration::from_secs(1);
 /// The longest interval between heartbeats.
@@ -98,7 +95,7 @@ impl<M: Simulated> Case<'_, M> {
     }
 
     fn heartbeat(&self) -> Option<&'static str> {
-        let lists = self.reported_leases()?.lists();
+        let lists = reported_leases(self.machine)?.lists();
         let [holds, coming, leaving] =
             [&lists.holds, &lists.coming, &lists.leaving].map(|list| list.contains(&self.address));
         let it = self.seen.hosts.get(self.host);
@@ -118,12 +115,16 @@ impl<M: Simulated> Case<'_, M> {
     }
 
     fn beacon(&self) -> Option<&'static str> {
-        let leases = self.reported_leases()?;
+        let leases = reported_leases(self.machine)?;
         let rounds = &host::activity(self.world, self.host)?.beacons.rounds;
         // Pings and replies do not list the sender's addresses.
         let round = rounds.iter().find(|it| it.port == 0 && !it.has(REPLY) && !it.sections.is_empty())?;
         // Beacons follow the lists, which the next heartbeat brings up to date.
         if round.at <= self.known.state.since + HEARTBEAT {
+            return None;
+        }
+        // An assignment can come and go without any news for the checkers. A beacon in between describes that other state.
+        if !round.states.contains(&(self.address, self.known.state.value)) {
             return None;
         }
         let is_held = round.marks(Mark::Held, self.address);
@@ -149,11 +150,6 @@ impl<M: Simulated> Case<'_, M> {
                 (is_held && !is_admitted_again).then_some("its beacons hold it")
             }
         }
-    }
-
-    /// The leases, unless the next heartbeat is yet to report their last change.
-    fn reported_leases(&self) -> Option<&Leases> {
-        self.machine.leases().filter(|leases| leases.lists_revision().0 == leases.changes())
     }
 
     fn lifetime(&self) -> Option<&'static str> {
