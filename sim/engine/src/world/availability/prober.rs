@@ -101,6 +101,13 @@ impl<M: Machine> World<M> {
         self.prober.lan.holders(address)
     }
 
+    /// Whether the service behind an address would answer on a host.
+    #[doc(hidden, alias = "internal")]
+    pub fn has_service(&self, host: HostId, address: IpAddr) -> bool {
+        let stopped = self.prober.client.without_service.get(&host);
+        !self.host(host).service_down && stopped.is_none_or(|all| !all.contains(&address))
+    }
+
     /// The client gets no answers from a host at these addresses, because the service behind them has stopped.
     #[doc(hidden, alias = "internal")]
     pub fn set_addresses_without_service(&mut self, host: HostId, addresses: Vec<IpAddr>) {
