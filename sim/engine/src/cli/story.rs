@@ -16,6 +16,10 @@ use crate::world::time::Moment;
 
 /// With so many lines, the report fits on a screen.
 const LINES_MAX: usize = 12;
+/// So many of the faults that still last are shown with an episode, the latest first.
+const ACTIVE_MAX: usize = 3;
+/// A step that has ended may be the cause of an episode that begins within this time, even beside faults that last.
+const AFTERMATH: Duration = Duration::from_secs(1);
 /// Addresses share a line if the same happens to them within this time.
 const TOGETHER: Duration = Duration::from_millis(10);
 
@@ -42,6 +46,8 @@ struct Line {
     at: Moment,
     /// How much it matters to clients; none for a fault.
     weight: Option<(Change, Duration)>,
+    /// When a fault ended. A step without a duration ends when it begins.
+    until: Moment,
     text: String,
 }
 
@@ -58,7 +64,7 @@ pub(super) fn tell(outcome: &Outcome, in_full: bool) -> String {
         _ if in_full => ((0..lines.len()).collect(), "all"),
         Some(failure) => {
             let end = lines.partition_point(|line| line.at <= failure);
-            ((end.saturating_sub(LINES_MAX)..end).collect(), "the last before the failure")
+            (last_lines(&lines[..end], failure), "the last before the failure")
         }
         None if lines.iter().all(|line| line.weight.is_none()) => (most_important(&lines), "the first"),
         None => (most_important(&lines), "the worst for clients"),
@@ -78,15 +84,44 @@ fn in_millis(at: Moment) -> String {
     format!("{}.{:03}", at.0 / 1_000_000, at.0 / 1_000 % 1_000)
 }
 
-/// The places of the worst episodes, each with the last fault before it. Other faults fill the rest.
+/// The places of the faults that were active at a moment, the latest first.
+fn active_faults(lines: &[Line], at: Moment) -> impl Iterator<Item = usize> {
+    let is_active = move |line: &Line| line.weight.is_none() && line.at <= at && at < line.until;
+    (0..lines.len()).rev().filter(move |index| is_active(&lines[*index])).take(ACTIVE_MAX)
+}
+
+/// The places of the last lines before a failure, and of earlier faults that were still active then.
+fn last_lines(lines: &[Line], failure: Moment) -> BTreeSet<usize> {
+    let mut chosen = BTreeSet::from_iter(active_faults(lines, failure));
+    let others: Vec<_> = (0..lines.len()).rev().filter(|index| !chosen.contains(index)).collect();
+    chosen.extend(others.into_iter().take(LINES_MAX - chosen.len()));
+    chosen
+}
+
+/// The places of the faults that may have caused an episode which begins at a moment.
+fn likely_causes(lines: &[Line], at: Moment) -> Vec<usize> {
+    let mut causes = Vec::from_iter(active_faults(lines, at));
+    let faults = lines.iter().enumerate().filter(|(_, line)| line.weight.is_none());
+    let last_ended = faults.filter(|(_, line)| line.until <= at).max_by_key(|(_, line)| line.until);
+    if let Some((index, line)) = last_ended
+        && (causes.is_empty() || at.since(line.until) <= AFTERMATH)
+    {
+        causes.push(index);
+    }
+    causes
+}
+
+/// The places of the worst episodes, each with its likely causes. Other faults fill the rest.
 fn most_important(lines: &[Line]) -> BTreeSet<usize> {
     let mut worst_first: Vec<_> = (0..lines.len()).collect();
     worst_first.sort_by_key(|index| Reverse(lines[*index].weight));
     let mut chosen = BTreeSet::new();
     for index in worst_first {
-        let fault = lines[..=index].iter().rposition(|line| line.weight.is_none());
         let mut more = chosen.clone();
-        more.extend(fault.into_iter().chain([index]));
+        more.insert(index);
+        if lines[index].weight.is_some() {
+            more.extend(likely_causes(lines, lines[index].at));
+        }
         if more.len() > LINES_MAX {
             break;
         }
@@ -100,7 +135,8 @@ fn fault_line(fault: &FaultSpan) -> Line {
         Some(until) => format!("{} (for {})", fault.text, span(until.since(fault.at))),
         None => fault.text.clone(),
     };
-    Line { at: fault.at, weight: None, text }
+    let until = fault.until.unwrap_or(if fault.lasts { Moment::NEVER } else { fault.at });
+    Line { at: fault.at, weight: None, until, text }
 }
 
 fn span(time: Duration) -> String {
@@ -170,7 +206,7 @@ impl Episode {
             Change::Outage => format!("{addresses}: down for {length}, then on {hosts}"),
             Change::SplitBrain => format!("{addresses}: split brain for {length}, on {hosts}"),
         };
-        Line { at: self.at, weight: Some((self.change, self.length)), text }
+        Line { at: self.at, weight: Some((self.change, self.length)), until: self.at + self.length, text }
     }
 }
 
@@ -210,10 +246,34 @@ mod tests {
     fn a_long_story_keeps_the_longest_outages_with_their_faults() {
         let line = |index: u64| {
             let weight = (index % 2 == 1).then_some((Change::Outage, Duration(index)));
-            Line { at: Moment(index), weight, text: String::new() }
+            Line { at: Moment(index), weight, until: Moment(index), text: String::new() }
         };
         let lines: Vec<_> = (0..100).map(line).collect();
         assert_eq!(most_important(&lines), (100 - LINES_MAX / 2 * 2..100).collect());
         assert_eq!(most_important(&lines[..LINES_MAX]).len(), LINES_MAX);
+    }
+
+    /// A pulled cable, harmless steps once a second, and at 30.5 s a split brain.
+    fn cable_among_pings(pings: u64) -> Vec<Line> {
+        let second = |number: u64| Moment(number * 1_000_000);
+        let fault = |at, until| Line { at, weight: None, until, text: String::new() };
+        let mut lines = vec![fault(second(0), second(0)), fault(second(1), second(60))];
+        lines.extend((2..=pings).map(|number| fault(second(number), second(number))));
+        let weight = Some((Change::SplitBrain, Duration::from_secs(1)));
+        lines.push(Line { weight, ..fault(Moment(30_500_000), second(32)) });
+        lines
+    }
+
+    #[test]
+    fn an_episode_is_shown_with_the_active_fault_and_only_a_recent_step() {
+        let causes = |pings| likely_causes(&cable_among_pings(pings), Moment(30_500_000));
+        assert_eq!(causes(20), [1]);
+        assert_eq!(causes(30), [1, 30]);
+    }
+
+    #[test]
+    fn a_failure_is_shown_with_an_early_fault_that_is_still_active() {
+        let shown = last_lines(&cable_among_pings(30), Moment(30_500_000));
+        assert_eq!(shown, [1].into_iter().chain(21..32).collect());
     }
 }
