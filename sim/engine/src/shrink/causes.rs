@@ -28,6 +28,10 @@ pub(crate) fn comments<K: Kit>(shrunk: &Shrunk<K::Action>, play: Play<'_, K>) ->
             }
             None => {
                 let [with, without] = reruns.failures_with_and_without(plan, place);
+                if with + without == 0 {
+                    // The failure needs the exact delays after this step, so its reruns say nothing about it.
+                    continue;
+                }
                 format!(
                     "# Step: {step}. From there, {with} of {RERUNS} reruns fail with it, {without} without.\n"
                 )
