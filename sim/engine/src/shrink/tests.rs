@@ -64,7 +64,6 @@ fn a_step_that_only_shifts_random_draws_is_no_cause() {
     assert_eq!(
         causes::comments::<TickerKit>(&Shrunk { plan, verdict: verdict.clone(), runs: 1 }, &play),
         "# With other delays it fails in 0 of 8 reruns, so the timing matters.\n\
-         # Step: `poke n0` at 1s. From there, 0 of 8 reruns fail with it, 0 without.\n\
          # Cause: `crash n1` at 2s. From there, 8 of 8 reruns fail with it, none without.\n"
     );
 }
