@@ -60,8 +60,10 @@ impl Leader {
         // The lease of a pair's node needs no grants, so an exclusion does not end it.
         let pair_timeout = view.timeout.filter(|_| !view.plants.has(Plant::PartnerStaysExcluded));
         let is_pair = pair_timeout.is_some();
-        let blocks =
-            !is_expired && if is_reachable { self.nodes.get(&voter).is_none_or(behind) } else { !is_pair };
+        // No exclusion ends such a lease after the pair has grown either, so the leader's wait for it does not count.
+        let has_own_lease = is_pair || view.grants.may_have_own_lease(now, voter);
+        let blocks = !is_expired
+            && if is_reachable { self.nodes.get(&voter).is_none_or(behind) } else { !has_own_lease };
         // A stall that the lease would survive is no reason for an exclusion. Nor is a partner's silence, and that counts
         // as reachable until the timeout.
         let blocked_max = BLOCKED_MAX.max(view.timing.lease).max(pair_timeout.unwrap_or_default());

@@ -86,7 +86,9 @@ impl Membership {
         let missing = || self.list.iter().map(|(_, entry)| entry.address).filter(|node| !has(*node));
         let mut promoted = list.voter_addresses().filter(|node| !self.list.is_voter(*node));
         let is_waiting = || missing().any(|node| self.list.is_voter(node) && self.can_store(now, node));
+        let delays_takeover = list.voters().count() > 2 && self.awaits_takeover(now, leases);
         if self.has_both_majorities(list, leases, has)
+            && !delays_takeover
             && promoted.all(has)
             && (now.since(*since) >= SLOW_DISK_WAIT || !is_waiting())
         {

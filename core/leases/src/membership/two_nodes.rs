@@ -24,7 +24,7 @@ use standin_base::time::Instant;
 use super::Membership;
 use crate::node_list::NodeList;
 use crate::timing::with_drift;
-use crate::{Leases, Plant};
+use crate::{Leases, Member, Plant};
 
 /// Whether the node `me` follows the two-node rule under a list. Earlier releases leave that to the configuration.
 pub(super) fn is_in_pair(list: &NodeList, me: IpAddr, configured: &[IpAddr]) -> bool {
@@ -104,6 +104,14 @@ impl Membership {
         }
         let mut new_nodes = self.list.iter().filter(|(_, entry)| entry.stays && !entry.votes);
         self.list.voter_addresses().all(&counts) || new_nodes.all(|(_, entry)| counts(entry.address))
+    }
+
+    /// Whether this node is about to take over from a partner that has fallen silent. That takes longer than a proposal waits
+    /// for the partner if the timing is long, and rule 2 would begin the wait again.
+    pub(super) fn awaits_takeover(&self, now: Instant, leases: &Leases) -> bool {
+        let is_silent =
+            |partner: &Member| self.list.get(*partner).is_some_and(|it| self.peer(now, it.address).is_none());
+        self.is_pair && leases.others().filter(is_silent).any(|partner| !leases.is_expired(partner))
     }
 
     /// Applies rule 2 if `next` gives a pair more voters.
