@@ -22,6 +22,7 @@ const PRODUCED: &[(&str, &str, &[&str])] = &[
     ("GuardMissing", "guard missing", &["kill-guard"]),
     ("CannotRestart", "could not start again", &[" broken"]),
     ("BeaconInterfaces", "open beacons on eth1: ", &[]),
+    ("InterfacesChosen", "interfaces chosen", &["omit-interface", "address-del", "readdress", " stop "]),
     ("Beacons", " (eth1)", &[]),
     ("Host", "the kernel has ", &[]),
 ];
@@ -34,7 +35,6 @@ const NOT_PRODUCED: &[(&str, &str)] = &[
         "the driver probes its state directory outside the machine, and only the status depends on this",
     ),
     ("OtherVrfs", "the simulated kernel has no VRFs"),
-    ("InterfacesChosen", "a simulated file always names the interfaces"),
     ("MacChanged", "the simulated client's neighbour entries name hosts, not MAC addresses"),
     ("StateCleanedUp", "the launcher process, which runs that hook for a hung daemon, is not modelled"),
     ("AddressCleanedUp", "the launcher process, which runs that hook for a hung daemon, is not modelled"),

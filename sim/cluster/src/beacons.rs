@@ -5,8 +5,8 @@ pub(crate) mod capture;
 use standin_base::machine::JobId;
 use standin_base::time::Duration;
 use standin_cluster::{Beacon, Cluster, Done, Fact, GatewayProbe, Job};
+use standin_sim_engine::kit_helpers::SECOND_INTERFACE;
 use standin_sim_engine::world::World;
-use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::{HostId, Net};
 
 use self::capture::{FOLLOWED, Mark, Round};
@@ -49,7 +49,7 @@ impl Faults {
     fn passes_beacons(&self, interface: &str, direction: Dropped) -> bool {
         !self.lacks_uplink
             && ![direction, Dropped::All].contains(&self.dropped_beacons)
-            && (self.dropped_beacons != Dropped::FirstInterface || interface != interface_name(Net::Public))
+            && (self.dropped_beacons != Dropped::FirstInterface || interface == SECOND_INTERFACE)
     }
 }
 
@@ -93,7 +93,10 @@ pub(crate) fn mac_of(world: &World<impl Simulated>, host: HostId, name: &str) ->
 }
 
 fn record(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, beacon: &Beacon) {
-    let Some(port) = layout.interfaces.iter().position(|name| *name == beacon.interface) else { return };
+    let Some(port) = host::interfaces(layout, world, host).iter().position(|name| *name == beacon.interface)
+    else {
+        return;
+    };
     let Some(mut round) = Round::decode(world.now(), port, beacon) else {
         return host::activity_mut(world, host).beacons.malformed = Some(beacon.payload.clone());
     };

@@ -4,6 +4,7 @@ mod announcements;
 mod commands;
 mod driver;
 mod history;
+mod loading;
 mod routes;
 pub(super) mod systemd;
 mod wiring;
@@ -31,6 +32,7 @@ use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, Translator, World};
 
 use self::commands::{run_check, run_hook};
+pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces};
 use self::routes::sync_routes;
 use self::systemd::Systemd;
 pub(super) use self::wiring::world;
@@ -100,6 +102,8 @@ pub(super) struct Files {
     pub(super) moves: Vec<MoveRecord>,
     /// The host and the boot in which a daemon has seen the end of the cluster's start-up.
     started_in: Option<(HostId, u32)>,
+    /// When a daemon that has started without its addresses' network looks for it again.
+    next_search: Option<Moment>,
 }
 
 /// What is wrong with a host; it survives a reboot.
@@ -298,8 +302,8 @@ pub(super) fn has_routes(world: &World<impl Simulated>, host: HostId, address: I
 impl Translator<Cluster> for Layout {
     fn boot(&self, host: HostId, disk: &Disk, _: u64) -> Cluster {
         let files: &Files = disk.typed.get();
-        let mut startup =
-            Startup::new(self.address(files.copied_from.unwrap_or(host)), Config::clone(&files.config));
+        let config = loading::first_config(self, host, files);
+        let mut startup = Startup::new(self.address(files.copied_from.unwrap_or(host)), config);
         (startup.drained, startup.plants) = (files.drained, self.plants);
         startup.keeps_permits = self.keeps_permits;
         startup.drain_persists = has_stored_drain(disk);
@@ -389,6 +393,10 @@ impl<M: Simulated> HostModel<M> for Layout {
         disk.typed.get::<Files>().broken.then_some(BAD_CONFIG)
     }
 
+    fn before_start(&self, world: &mut World<M>, host: HostId) {
+        loading::before_start(self, world, host);
+    }
+
     fn start_job(&self, world: &mut World<M>, host: HostId, job: JobId, what: Job) -> Option<Job> {
         let result = match what {
             Job::Check { name, probe, timeout } => Some(run_check(world, host, &name, &probe, timeout)),
@@ -430,7 +438,7 @@ impl<M: Simulated> HostModel<M> for Layout {
                 return announcements::start(world, host, job, what);
             }
             Job::LoadConfig => {
-                let (takes, done) = (world.draw_effort(QUICK), load_config(world, host));
+                let (takes, done) = (world.draw_effort(QUICK), loading::reload(self, world, host));
                 world.finish_read_after(host, job, takes, done);
                 None
             }
@@ -513,7 +521,7 @@ impl<M: Simulated> HostModel<M> for Layout {
                 files_mut(world, host).kept_connections.clear();
                 files_mut(world, host).served_until = None;
                 if faults(world, host).lacks_uplink {
-                    world.report_soon(host, interface_problems(self, true));
+                    world.report_soon(host, interface_problems(interfaces(self, world, host), true));
                 }
                 return Some(what);
             }
@@ -538,11 +546,13 @@ impl<M: Simulated> HostModel<M> for Layout {
         provider::apply_calls(world, world.now());
         world.members().for_each(|host| systemd::poll_guard(world, host));
         world.members().for_each(|host| driver::wake(world, host));
+        world.members().for_each(|host| loading::search(self, world, host));
     }
 
     fn turned(&self, world: &mut World<M>, host: HostId, now: Instant) {
         driver::turned(world, host, now, self.plants);
         systemd::show_to_client(world, host);
+        loading::turned(world, host);
     }
 
     fn announced(&self, world: &mut World<M>, host: HostId, address: IpAddr) {
@@ -574,8 +584,8 @@ pub(super) fn packet_fence_state(
 }
 
 /// What a daemon finds when it looks at its bridges.
-pub(super) fn interface_problems(layout: &Layout, lacks_uplink: bool) -> Fact {
-    let bridges = layout.interfaces.iter().filter(|_| lacks_uplink);
+pub(super) fn interface_problems(interfaces: &[String], lacks_uplink: bool) -> Fact {
+    let bridges = interfaces.iter().filter(|_| lacks_uplink);
     Fact::InterfaceProblems(bridges.map(|name| (name.clone(), "has no working uplink".to_owned())).collect())
 }
 
@@ -587,14 +597,4 @@ fn find_holders(world: &mut World<impl Simulated>, host: HostId, places: &[host:
     let holders: Vec<_> = places.iter().filter_map(holder).collect();
     activity_mut(world, host).unanswered_probes += u32::from(holders.is_empty());
     Done::Holders(Ok(holders))
-}
-
-fn load_config(world: &World<impl Simulated>, host: HostId) -> Done {
-    let files = files(world, host);
-    if files.broken {
-        return Done::Config(Err(vec![format!("{}:1:1: this is not TOML", files.config.file)]));
-    }
-    let mut config = Config::clone(&files.config);
-    config.host.node = config.nodes.iter().copied().find(|node| world.host(host).kernel.holds(*node));
-    Done::Config(Ok(config.into()))
 }

@@ -63,7 +63,7 @@ pub(crate) fn has_default_route(layout: &Layout, world: &World<impl Simulated>, 
 /// Whether it would have that route as a holder.
 pub(crate) fn can_have_default_route(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
     let has_source = layout.routed_elsewhere.contains(&host)
-        || layout.interfaces.iter().any(|name| has_own_address(world, host, name));
+        || host::interfaces(layout, world, host).iter().any(|name| has_own_address(world, host, name));
     !layout.lacks_gateway && !host::faults(world, host).lacks_default_route && has_source
 }
 
@@ -121,7 +121,7 @@ pub(crate) fn set_port(layout: &Layout, world: &mut World<impl Simulated>, behin
 pub(crate) fn set_uplink(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, works: bool) {
     if std::mem::replace(&mut host::faults_mut(world, host).lacks_uplink, !works) == works {
         set_connected(world, Net::Public, &[host], works);
-        world.report(host, host::interface_problems(layout, !works));
+        world.report(host, host::interface_problems(host::interfaces(layout, world, host), !works));
     }
 }
 

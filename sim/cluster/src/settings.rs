@@ -43,6 +43,11 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ),
     ("provider-latency", "how long a call of a claim takes: from `10ms` to `60s`"),
     ("interfaces", "1 or 2: the interfaces of a host on the clients' network"),
+    (
+        "interface-names",
+        "with `interfaces 1`: what each host calls eth1, with commas between them, and neither eth0 nor eth2",
+    ),
+    ("omit-interface", "true or false, with `interfaces 1`: the addresses have no `interface`"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
     ("forget-failed-starts", "hosts that treat failed services as 0.5.0 does, as `n1` or `n1,n3`, or `none`"),
     ("first-leader", "a host: `n1`"),
@@ -73,8 +78,12 @@ pub struct Layout {
     pub hosts: Vec<IpAddr>,
     /// Each host's `standin.toml`. Equal files are shared.
     pub files: Vec<Arc<Config>>,
-    /// The interfaces on the clients' network.
+    /// The interfaces on the clients' network, as `files` name them.
     pub interfaces: Vec<String>,
+    /// What the first hosts call their only one instead.
+    interface_names: Vec<String>,
+    /// Each daemon chooses that interface by its network.
+    pub(super) omits_interface: bool,
     /// Heartbeats and clients share a host's cable.
     pub one_cable: bool,
     /// How long each call of a claim takes; drawn if none.
@@ -221,6 +230,19 @@ impl Layout {
                 self.interfaces.truncate(1);
                 self.interfaces.extend(choice(value, "1", "2")?.then(|| SECOND_INTERFACE.to_owned()));
             }
+            "interface-names" => {
+                self.interface_names = value.split(',').map(str::to_owned).collect();
+                let is_valid = |name: &String| {
+                    (1..=15).contains(&name.len())
+                        && name.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
+                        && ![interface_name(Net::Private), SECOND_INTERFACE].contains(&name.as_str())
+                };
+                let fits = self.interfaces.len() == 1 && self.interface_names.len() <= count;
+                (fits && self.interface_names.iter().all(is_valid)).then_some(())?;
+            }
+            "omit-interface" => {
+                self.omits_interface = switch(value).filter(|omits| !omits || self.interfaces.len() == 1)?;
+            }
             "no-packet-fence" => self.no_packet_fence = options::host_list(value, count)?,
             "forget-failed-starts" => self.forget_failed_starts = options::host_list(value, count)?,
             "first-leader" => self.first_leader = Some(options::host(value, count)?),
@@ -234,6 +256,16 @@ impl Layout {
     /// Whether the heartbeats of a node with this file have a path on the clients' link.
     pub(super) fn has_path_on_client_link(&self, file: &Config) -> bool {
         self.one_network || !file.additional_addresses.is_empty()
+    }
+
+    /// Whether `interface` is omitted, or is a table by node.
+    pub(super) const fn interfaces_differ(&self) -> bool {
+        self.omits_interface || !self.interface_names.is_empty()
+    }
+
+    /// What a host calls [`interfaces`](Self::interfaces), unless it is a clone.
+    pub(super) fn interfaces_of(&self, host: HostId) -> &[String] {
+        self.interface_names.get(host.index()).map_or(&self.interfaces, std::slice::from_ref)
     }
 
     /// For editing the file of a host.

@@ -511,9 +511,11 @@ impl Verb {
             Self::Removals(who, false) => Self::Removals(who, true),
             Self::Routes(who, false) => Self::Routes(who, true),
             Self::Provider(who, Some(_)) => Self::Provider(who, None),
-            Self::Unit(who, name, UnitEvent::Broken | UnitEvent::Slow(_)) => {
-                Self::Unit(who, name, UnitEvent::Fine)
-            }
+            Self::Unit(
+                who,
+                name,
+                UnitEvent::Broken | UnitEvent::Missing | UnitEvent::Slow(_) | UnitEvent::SlowStop(_),
+            ) => Self::Unit(who, name, UnitEvent::Fine),
             Self::Log(who, false) => Self::Log(who, true),
             Self::Fence(who, false) => Self::Fence(who, true),
             Self::Announcements(who, false) => Self::Announcements(who, true),

@@ -1,28 +1,35 @@
 //! A simulated host's systemd, and the launcher process that stops units for a daemon that has died or hangs.
 
+mod properties;
+
 use std::fmt;
 
 use standin_base::sorted::SortedMap;
 use standin_base::text::Problem;
 use standin_base::time::Duration;
-use standin_cluster::{CommandEnd, Done, Fact, UnitState};
+use standin_cluster::{CommandEnd, Done, Fact};
 use standin_sim_engine::scenario::words::{Words, word_of};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use self::properties::Known;
 use super::{COMMAND, State, active_config, faults, faults_mut, orders_mut};
 use crate::daemon::{Simulated, daemon};
 
 const GUARD_EVERY: Duration = Duration::from_millis(100);
 /// How long a start or a stop goes on after an interrupted `systemctl` has returned.
 const UNATTENDED: Duration = Duration::from_millis(700);
-const EVENTS: [(UnitEvent, &str); 7] = [
+/// For how long a daemon waits for a unit that someone else restarts.
+const RESTART_MAX: Duration = Duration::from_secs(10);
+const EVENTS: [(UnitEvent, &str); 9] = [
     (UnitEvent::Kill, "kill"),
     (UnitEvent::KillPart, "kill-part"),
+    (UnitEvent::KillHelper, "kill-helper"),
     (UnitEvent::Start, "start"),
     (UnitEvent::Restart, "restart"),
     (UnitEvent::Broken, "broken"),
+    (UnitEvent::Missing, "missing"),
     (UnitEvent::Interrupted, "interrupted"),
     (UnitEvent::Fine, "fine"),
 ];
@@ -33,18 +40,28 @@ pub(crate) enum UnitEvent {
     Kill,
     /// A unit that it wraps crashes. It stays active itself, and a start brings that part back.
     KillPart,
+    /// An optional unit that it wants crashes.
+    KillHelper,
+    /// It crashes, and systemd has restarted it after so long, as with `Restart=`.
+    Respawn(Duration),
     /// Someone else starts it.
     Start,
     /// Someone else restarts it.
     Restart,
+    /// The same if it is active, and that takes so long.
+    SlowRestart(Duration),
     /// Its starts fail.
     Broken,
+    /// Its unit file is not installed.
+    Missing,
     /// It crashes whenever it has been active for so long.
     DiesAfter(Duration),
     /// Its starts and stops take so much longer.
     Slow(Duration),
     /// Only its starts do.
     SlowStart(Duration),
+    /// Only its stops do.
+    SlowStop(Duration),
     /// `systemctl` fails at once, and systemd goes on.
     Interrupted,
     Fine,
@@ -56,6 +73,12 @@ impl UnitEvent {
             words.span().map(Self::Slow)
         } else if words.take_if("slow-start") {
             words.span().map(Self::SlowStart)
+        } else if words.take_if("slow-stop") {
+            words.span().map(Self::SlowStop)
+        } else if words.take_if("slow-restart") {
+            words.span().map(Self::SlowRestart)
+        } else if words.take_if("respawn") {
+            words.span().map(Self::Respawn)
         } else if words.take_if("dies-after") {
             words.span().map(Self::DiesAfter)
         } else {
@@ -68,9 +91,14 @@ impl UnitEvent {
         match self {
             Self::Slow(longer) => [longer; 2],
             Self::SlowStart(longer) => [longer, Duration::ZERO],
+            Self::SlowStop(longer) => [Duration::ZERO, longer],
             Self::Interrupted => [UNATTENDED; 2],
             Self::Kill
             | Self::KillPart
+            | Self::KillHelper
+            | Self::Respawn(_)
+            | Self::SlowRestart(_)
+            | Self::Missing
             | Self::Start
             | Self::Restart
             | Self::Broken
@@ -86,6 +114,12 @@ impl fmt::Display for UnitEvent {
             write!(f, "slow {longer}")
         } else if let Self::SlowStart(longer) = self {
             write!(f, "slow-start {longer}")
+        } else if let Self::SlowStop(longer) = self {
+            write!(f, "slow-stop {longer}")
+        } else if let Self::SlowRestart(span) = self {
+            write!(f, "slow-restart {span}")
+        } else if let Self::Respawn(span) = self {
+            write!(f, "respawn {span}")
         } else if let Self::DiesAfter(span) = self {
             write!(f, "dies-after {span}")
         } else {
@@ -101,8 +135,20 @@ pub(crate) struct Run {
     up: Moment,
     pub(crate) down: Option<Moment>,
     pub(crate) by_hand: bool,
-    has_lost_part: bool,
+    /// Someone else has restarted it, and its start is that restart's.
+    is_restart: bool,
+    /// How often systemd has restarted it.
+    respawns: u32,
+    lost_part: Option<Failure>,
+    lost_helper: Option<Failure>,
     power_losses: u32,
+}
+
+/// A crash, or without `active_since` a start that has failed.
+#[derive(Clone, Copy, Debug)]
+struct Failure {
+    active_since: Option<Moment>,
+    at: Moment,
 }
 
 impl Run {
@@ -111,9 +157,16 @@ impl Run {
             up,
             down: None,
             by_hand: false,
-            has_lost_part: false,
+            is_restart: false,
+            respawns: 0,
+            lost_part: None,
+            lost_helper: None,
             power_losses: world.host(host).power_losses,
         }
+    }
+
+    fn crash(self, at: Moment) -> Failure {
+        Failure { active_since: Some(self.up).filter(|up| *up <= at), at }
     }
 }
 
@@ -122,6 +175,8 @@ pub(super) struct Systemd {
     runs: SortedMap<String, Run>,
     /// The units whose last start has failed, and when.
     failed_starts: SortedMap<String, Moment>,
+    /// The units that have crashed since their last start, each with the host's power losses until then.
+    crashes: SortedMap<String, (Failure, u32)>,
     guarded: Vec<(String, Duration)>,
     /// The daemon that they are guarded for, and when its lease was last seen.
     life: u32,
@@ -160,7 +215,17 @@ pub(crate) fn run_of(world: &World<impl Simulated>, host: HostId, unit: &str) ->
 
 pub(crate) fn is_active(world: &World<impl Simulated>, host: HostId, unit: &str) -> bool {
     run_of(world, host, unit)
-        .is_some_and(|run| run.up <= world.now() && run.down.is_none() && !run.has_lost_part)
+        .is_some_and(|run| run.up <= world.now() && run.down.is_none() && run.lost_part.is_none())
+}
+
+/// For how long the daemon may still wait for the units that someone else is restarting.
+pub(crate) fn restart_wait(world: &World<impl Simulated>, host: HostId) -> Duration {
+    let restarting = runs(world, host).filter(|(_, run)| run.is_restart && run.up > world.now());
+    restarting.map(|(_, run)| run.up.since(world.now()).min(RESTART_MAX)).max().unwrap_or_default()
+}
+
+fn is_installed(world: &World<impl Simulated>, host: HostId, unit: &str) -> bool {
+    faults(world, host).units.get(unit) != Some(&UnitEvent::Missing)
 }
 
 /// When the last start of a unit has failed, if it has.
@@ -168,8 +233,9 @@ pub(crate) fn failed_start(world: &World<impl Simulated>, host: HostId, unit: &s
     world.host(host).attachment.get::<State>().systemd.failed_starts.get(unit).copied()
 }
 
-/// Fails a start if the unit is broken, and returns whether it was.
+/// Fails a start if the unit is broken or missing, and returns whether it was.
 fn fails_to_start(world: &mut World<impl Simulated>, host: HostId, unit: &str) -> bool {
+    systemd_mut(world, host).crashes.remove(unit);
     let is_broken = faults(world, host).units.get(unit) == Some(&UnitEvent::Broken);
     let (now, failed_starts) = (world.now(), &mut systemd_mut(world, host).failed_starts);
     if is_broken {
@@ -178,7 +244,7 @@ fn fails_to_start(world: &mut World<impl Simulated>, host: HostId, unit: &str) -
     } else {
         failed_starts.remove(unit);
     }
-    is_broken
+    is_broken || !is_installed(world, host, unit)
 }
 
 /// How long a start takes, and how long a stop.
@@ -214,7 +280,7 @@ pub(super) fn expect_address(world: &mut World<impl Simulated>, host: HostId) {
 pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, unit: String) -> (Duration, Done) {
     poll_guard(world, host);
     let (now, [takes, _], before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
-    let before = before.filter(|run| !run.has_lost_part || run.down.is_some());
+    let before = before.filter(|run| run.lost_part.is_none() || run.down.is_some());
     if fails_to_start(world, host, &unit) {
         return (takes, Done::Command(CommandEnd::Exited(1), String::new()));
     }
@@ -244,16 +310,13 @@ pub(super) fn stop(
 
 pub(super) fn query(world: &mut World<impl Simulated>, host: HostId, units: Vec<String>) -> (Duration, Done) {
     poll_guard(world, host);
-    let state = |unit: &str| match run_of(world, host, unit) {
-        None if failed_start(world, host, unit).is_some() => {
-            UnitState::StartFailed { why: "it has exited".to_owned(), is_down: true }
-        }
-        None => UnitState::Inactive("it has exited".to_owned()),
-        Some(run) if run.has_lost_part && run.down.is_none() => {
-            UnitState::Failing("a part is down".to_owned())
-        }
-        Some(_) if is_active(world, host, unit) => UnitState::Active(0),
-        Some(_) => UnitState::Changing,
+    let state = |unit: &str| {
+        let there = world.host(host);
+        let crash = there.attachment.get::<State>().systemd.crashes.get(unit);
+        let crash = crash.filter(|(_, power_losses)| *power_losses == there.power_losses).map(|(it, _)| *it);
+        let failure = failed_start(world, host, unit).map(|at| Failure { active_since: None, at }).or(crash);
+        let (now, run) = (world.now(), run_of(world, host, unit));
+        properties::state(unit, Known { now, run, failure, is_installed: is_installed(world, host, unit) })
     };
     let states = units.into_iter().map(|unit| (unit.clone(), state(&unit))).collect();
     (world.draw_effort(COMMAND), Done::Units(states))
@@ -321,22 +384,32 @@ pub(crate) fn follow_service(world: &mut World<impl Simulated>, host: HostId, na
 }
 
 pub(crate) fn act(world: &mut World<impl Simulated>, host: HostId, unit: &str, event: UnitEvent) {
+    let now = world.now();
     match event {
-        UnitEvent::Kill => {
-            orders_mut(world, host).unit_crashes += u32::from(run_of(world, host, unit).is_some());
-            systemd_mut(world, host).runs.remove(unit);
+        UnitEvent::Kill => crash(world, host, unit),
+        UnitEvent::Respawn(after) => respawn(world, host, unit, after),
+        UnitEvent::KillHelper => {
+            if let Some(run) = systemd_mut(world, host).runs.get_mut(unit) {
+                run.lost_helper = Some(run.crash(now));
+            }
         }
         UnitEvent::KillPart => {
             orders_mut(world, host).unit_crashes += u32::from(run_of(world, host, unit).is_some());
             if let Some(run) = systemd_mut(world, host).runs.get_mut(unit) {
-                run.has_lost_part = true;
+                run.lost_part = Some(run.crash(now));
             }
         }
         UnitEvent::Start if run_of(world, host, unit).is_some() => {}
-        UnitEvent::Restart if fails_to_start(world, host, unit) => act(world, host, unit, UnitEvent::Kill),
-        UnitEvent::Start | UnitEvent::Restart => {
+        UnitEvent::Start if !is_installed(world, host, unit) => {}
+        UnitEvent::SlowRestart(_) if !is_active(world, host, unit) => {}
+        UnitEvent::Restart | UnitEvent::SlowRestart(_) if fails_to_start(world, host, unit) => {
+            crash(world, host, unit);
+        }
+        UnitEvent::Start | UnitEvent::Restart | UnitEvent::SlowRestart(_) => {
+            let takes = if let UnitEvent::SlowRestart(takes) = event { takes } else { Duration::ZERO };
             let by_hand = run_of(world, host, unit).is_none_or(|run| run.by_hand);
-            let run = Run { by_hand, ..Run::new(world, host, world.now()) };
+            let run = Run { by_hand, is_restart: true, ..Run::new(world, host, now + takes) };
+            systemd_mut(world, host).crashes.remove(unit);
             systemd_mut(world, host).failed_starts.remove(unit);
             systemd_mut(world, host).runs.insert(unit.to_owned(), run);
         }
@@ -348,10 +421,32 @@ pub(crate) fn act(world: &mut World<impl Simulated>, host: HostId, unit: &str, e
         | UnitEvent::DiesAfter(_)
         | UnitEvent::Slow(_)
         | UnitEvent::SlowStart(_)
+        | UnitEvent::SlowStop(_)
+        | UnitEvent::Missing
         | UnitEvent::Interrupted => {
             _ = faults_mut(world, host).units.insert(unit.to_owned(), event);
         }
         UnitEvent::Fine => _ = faults_mut(world, host).units.remove(unit),
     }
     show_to_client(world, host);
+}
+
+fn crash(world: &mut World<impl Simulated>, host: HostId, unit: &str) {
+    if let Some(run) = run_of(world, host, unit) {
+        orders_mut(world, host).unit_crashes += 1;
+        let failure = run.crash(world.now());
+        systemd_mut(world, host).crashes.insert(unit.to_owned(), (failure, run.power_losses));
+    }
+    systemd_mut(world, host).runs.remove(unit);
+}
+
+/// systemd does not restart a unit that it is stopping.
+fn respawn(world: &mut World<impl Simulated>, host: HostId, unit: &str, after: Duration) {
+    let before = run_of(world, host, unit).filter(|run| run.down.is_none());
+    let Some(Run { by_hand, respawns, .. }) = before.filter(|_| !fails_to_start(world, host, unit)) else {
+        return crash(world, host, unit);
+    };
+    crash(world, host, unit);
+    let run = Run { by_hand, respawns: respawns + 1, ..Run::new(world, host, world.now() + after) };
+    systemd_mut(world, host).runs.insert(unit.to_owned(), run);
 }

@@ -7,7 +7,7 @@ use standin_base::host::Placed;
 use standin_base::time::Duration;
 use standin_sim_engine::kit_helpers::{STRANGER, second_address, usual_address};
 use standin_sim_engine::world::fault::interface_name;
-use standin_sim_engine::world::ids::Net;
+use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::{Translator, World};
 
@@ -58,15 +58,16 @@ pub(crate) fn world<M: Simulated>(
 fn kernel(layout: &Layout, own: IpAddr, host: u32) -> Kernel {
     let prefix = if own.is_ipv4() { 16 } else { 64 };
     let public = usual_address(Net::Public, false, host);
+    let name = &layout.interfaces_of(HostId(host))[0];
     let mut kernel = Kernel::new();
     if !layout.one_network {
         kernel = kernel.plugged(interface_name(Net::Private), Net::Private, own, prefix);
     }
-    kernel = kernel.plugged(interface_name(Net::Public), Net::Public, public, 16);
+    kernel = kernel.plugged(name, Net::Public, public, 16);
     let ipv6 = layout.dual_stack.then(|| (reach::own_ipv6_address(host), 64));
     for (address, prefix) in [(own, prefix)].into_iter().chain(ipv6) {
         if !kernel.holds(address) {
-            let placed = Placed { interface: interface_name(Net::Public).to_owned(), address, prefix };
+            let placed = Placed { interface: name.clone(), address, prefix };
             kernel.add_address(&placed).expect("the interface exists, and lacks the address");
         }
     }

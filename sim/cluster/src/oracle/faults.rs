@@ -157,8 +157,9 @@ impl Faults {
 fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trouble {
     let there = world.host(host);
     let faults = host::faults(world, host);
+    let interfaces = host::interfaces(layout, world, host);
     let has_carrier = |name: &String| mac_of(world, host, name).is_some();
-    let has_link = layout.interfaces.iter().any(has_carrier) && !faults.lacks_uplink;
+    let has_link = interfaces.iter().any(has_carrier) && !faults.lacks_uplink;
     let weather = [Net::Private, Net::Public].map(|net| world.network().weather(net, host, host));
     let blocks = |protocol| world.firewall(host).is_some_and(|rule| rule.only == Some(protocol));
     let has_route = layout.lacks_gateway || reach::can_have_default_route(layout, world, host);
@@ -174,16 +175,19 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
     let mut trouble = Trouble::empty();
     trouble.set(Trouble::DAEMON, !there.brisk() || host::orders(world, host).stopped == there.lives);
     trouble.set(Trouble::LINK, !has_link);
-    trouble.set(Trouble::FIRST_LINK, has_link && !has_carrier(&layout.interfaces[0]));
+    trouble.set(Trouble::FIRST_LINK, has_link && !has_carrier(&interfaces[0]));
     trouble.set(Trouble::PORT, has_link && !reach::reaches_client(world, host));
     trouble.set(Trouble::ROUTE, has_link && !has_route);
     // The default route may remain on another interface.
-    let lacks_own_address = has_route && !reach::has_own_address(world, host, &layout.interfaces[0]);
+    let lacks_own_address = has_route && !reach::has_own_address(world, host, &interfaces[0]);
     trouble.set(Trouble::WORSE | Trouble::OWN_ADDRESS, lacks_own_address);
     trouble.set(Trouble::SERVICE, lacks_service || !faults.checks.is_empty());
     trouble.set(
         Trouble::UNIT,
-        faults.units.values().any(|fault| matches!(fault, UnitEvent::Broken | UnitEvent::DiesAfter(_))),
+        faults
+            .units
+            .values()
+            .any(|fault| matches!(fault, UnitEvent::Broken | UnitEvent::Missing | UnitEvent::DiesAfter(_))),
     );
     trouble.set(Trouble::REFUSAL, there.kernel.refuses_addresses);
     trouble.set(Trouble::DRAINED, is_drained(world, host) || host::has_stored_drain(&there.disk));

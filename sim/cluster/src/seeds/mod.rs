@@ -18,6 +18,7 @@ mod green_light;
 mod growing_pair;
 mod harmless_addresses;
 mod lasting;
+mod late_network;
 mod leaders;
 mod lost_lists;
 mod maintenance;
@@ -29,6 +30,7 @@ mod overload;
 mod pair_changes;
 mod paths;
 mod reloads;
+mod requests;
 mod restraint;
 mod script;
 mod serials;
@@ -39,6 +41,7 @@ mod stalls;
 mod tests;
 mod timings;
 mod tolerances;
+mod unit_faults;
 
 use std::ops::Range;
 
@@ -75,7 +78,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 78] = [
+const SEQUENCES: [Sequence; 81] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -202,6 +205,9 @@ const SEQUENCES: [Sequence; 78] = [
     sequence(harmless_addresses::NAME, |_| 0, harmless_addresses::harmless_addresses),
     sequence(drill::NAME, |_| 0, drill::drill),
     sequence(growing_pair::NAME, |_| 0, growing_pair::grow_pair),
+    sequence(late_network::NAME, |_| 0, late_network::late_network),
+    sequence(requests::NAME, |_| 0, requests::awkward_requests),
+    sequence(unit_faults::NAME, |_| 0, unit_faults::unit_faults),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -252,6 +258,9 @@ pub(super) fn draw_sequences(
     harmless_addresses::draw(&mut script, rng.clone().bits(), &allowed);
     drill::draw(&mut script, rng.clone().bits(), &allowed);
     growing_pair::draw(&mut script, rng.clone().bits(), &allowed);
+    late_network::draw(&mut script, rng.clone().bits(), &allowed);
+    requests::draw(&mut script, rng.clone().bits(), &allowed);
+    unit_faults::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

@@ -91,6 +91,10 @@ const STAGES: [&[Row]; 5] = [
     &[
         ("claims", 25, |rng, it| Some(claims::addresses(rng, &it.layout.files[0]))),
         ("address-nodes", 6, |rng, it| address_nodes::limits(rng, &it.layout.files[0], &it.servers())),
+        ("interface-names", 15, |rng, it| {
+            let names = it.layout.hosts.iter().map(|_| pick(rng, &["eth1", "ens3", "bond0", "vlan7"]));
+            (it.layout.interfaces.len() == 1).then(|| joined(names, ","))
+        }),
     ],
     // Mostly shorter than the defaults, since a run lasts until all of them have passed.
     &[
@@ -128,6 +132,7 @@ const STAGES: [&[Row]; 5] = [
             Some((it.layout.vips().len().max(1) as u64 * pick(rng, &[12, 25, 50])).min(10_000).to_string())
         }),
         ("state-hooks", 5, |_, it| word("all").filter(|_| it.layout.files[0].addresses.len() < 20)),
+        ("omit-interface", 25, |_, it| word("true").filter(|_| it.layout.interfaces.len() == 1)),
     ],
 ];
 

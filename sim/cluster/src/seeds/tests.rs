@@ -39,6 +39,7 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
         let rare_verb = match name {
             "replace-disk" => Some("copy-node-list"),
             "change-pair" => Some("removals-refuse"),
+            "awkward-requests" => Some("list-connections"),
             "lasting-fault" => Some("default-route-del"),
             _ => None,
         };
@@ -56,7 +57,7 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
     assert_eq!(families.len(), FAMILIES.len() + SEQUENCES.len(), "{families:?}");
     let missing: Vec<_> = verbs::VERBS.iter().filter(|verb| !words.contains(**verb)).collect();
     // To a daemon, `service-hang` is `check-hang` or nothing.
-    assert_eq!(missing, [&"list-connections", &"service-hang"]);
+    assert_eq!(missing, [&"service-hang"]);
 }
 
 #[test]

@@ -386,6 +386,9 @@ impl<M: Machine> World<M> {
             return self.news.push(News::Exited(host, status));
         }
         self.replace_guard(host);
+        if let Some(model) = self.model.clone() {
+            model.before_start(self, host);
+        }
         let there = &mut self.hosts[host.index()];
         there.lives += 1;
         let seed = Rng::new(self.seed, (u64::from(host.0) << 32) | (1 << 31) | u64::from(there.lives)).bits();

@@ -23,6 +23,9 @@ pub trait HostModel<M: Machine>: Debug {
     /// The exit status of a daemon that gives up before it has built its machine.
     fn refuses_start(&self, disk: &Disk) -> Option<u8>;
 
+    /// A daemon's machine is about to be built from the host's disk. It must not deliver an input itself.
+    fn before_start(&self, _world: &mut World<M>, _host: HostId) {}
+
     /// Starts a job, or returns it to be translated. It must not deliver an input itself.
     fn start_job(&self, world: &mut World<M>, host: HostId, job: JobId, what: M::Job) -> Option<M::Job>;
 

@@ -101,22 +101,23 @@ impl ClientLink {
         }
         for (host, known) in world.members().zip(&mut self.ports) {
             let (it, faults) = (hosts.get(host), host::faults(world, host));
-            let is_on = it.file.beacons && !it.file.addresses.is_empty();
-            for (name, carrier) in layout.interfaces.iter().zip(&mut self.carriers[host.index()]) {
+            let interfaces = host::interfaces(layout, world, host);
+            let is_on =
+                it.file.beacons && !it.file.addresses.is_empty() && host::has_interface(layout, world, host);
+            for (name, carrier) in interfaces.iter().zip(&mut self.carriers[host.index()]) {
                 carrier.set(now, beacons::mac_of(world, host, name).is_some());
             }
             self.faults[host.index()].set(now, (faults.dropped_beacons, faults.lacks_uplink));
             let passes = |name: &String| faults.sends_beacons(name) && faults.receives_beacons(name);
             let port = Port {
                 dropped: faults.dropped_beacons,
-                has_beacons: is_on && layout.interfaces.iter().any(passes),
+                has_beacons: is_on && interfaces.iter().any(passes),
                 is_present: hosts.running.contains(host) && !it.eligibility.has_no_link(now),
                 reaches_gateway: reach::reaches_gateway(layout, world, host),
                 lacks_default_route: faults.lacks_default_route,
                 is_routed_differently: layout.holder_route || layout.routed_elsewhere.contains(&host),
                 lacks_own_ipv6_address: reach::lacks_own_ipv6_address(layout, world, host),
-                lacks_own_address: layout
-                    .interfaces
+                lacks_own_address: interfaces
                     .iter()
                     .zip(&self.carriers[host.index()])
                     .any(|(name, carrier)| carrier.value && !reach::has_own_address(world, host, name)),

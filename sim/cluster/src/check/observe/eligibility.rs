@@ -41,6 +41,8 @@ pub(crate) struct Eligibility {
     checks: SortedMap<String, Check>,
     /// A bit for each interface on the clients' network that has a link.
     links: Since<u8>,
+    /// Its daemon has not found the interface of its addresses yet.
+    pub(crate) awaits_network: Since<bool>,
     /// A check that keeps it from serving may be down, or a check may lack its first result.
     may_be_unhealthy: Lingering,
     /// Any check of the host may be down.
@@ -185,6 +187,7 @@ impl Eligibility {
     pub(crate) fn can_serve(&self, from: Moment) -> bool {
         self.links.value != 0
             && self.links.since.max(self.checked) <= from
+            && self.awaits_network.was(false, from)
             && !self.may_be_unhealthy.applies(from)
             && !self.refuses.applies(from)
     }
@@ -216,6 +219,7 @@ impl Eligibility {
     pub(crate) fn may_withhold(&self, from: Moment) -> bool {
         self.withholds.applies(from)
             || self.claim_refused.applies(from)
+            || !self.awaits_network.was(false, from)
             || self.service_failed
             || from < self.service_removed
             || !self.reach.is_flawless(from)

@@ -279,7 +279,8 @@ impl Observer {
         (self.stepped, self.steps) = (world.now(), steps);
         for (host, it) in world.members().zip(&mut self.hosts.all) {
             let delays = host::faults(world, host).units.values().flat_map(|fault| fault.delays());
-            self.hosts.unit_delay = self.hosts.unit_delay.max(Duration(delays.map(|time| time.0).sum()));
+            let delay = Duration(delays.map(|time| time.0).sum()) + host::systemd::restart_wait(world, host);
+            self.hosts.unit_delay = self.hosts.unit_delay.max(delay);
             it.disk_fails.set(world.now(), !world.host(host).disk.works());
             it.eligibility.follow_faults(world, host, &it.file.checks_for(self.layout.address(host)));
         }
@@ -412,7 +413,9 @@ impl Observer {
         }
         let ports = paths::ports(&self.layout, world, host, host::active_config(world, host), port);
         let port_differs = std::mem::replace(&mut it.ports, ports) != ports;
-        it.eligibility.follow_kernel(now, &there.kernel, &self.layout.interfaces);
+        let interfaces = host::interfaces(&self.layout, world, host);
+        it.eligibility.follow_kernel(now, &there.kernel, interfaces);
+        it.eligibility.awaits_network.set(now, host::awaits_network(world, host));
         it.eligibility.reach.follow(world, host, &it.file);
         if has_started {
             (it.started, it.stopping, it.longest_grant) = (now, None, Duration::ZERO);
@@ -429,13 +432,12 @@ impl Observer {
 
     /// A daemon has loaded its file.
     fn load(&mut self, world: &World<impl Simulated>, host: HostId) {
-        let (now, active) = (world.now(), host::active_config(world, host));
+        let (now, active) = (world.now(), host::as_written(&self.layout, host::active_config(world, host)));
         let nodes = self.numbering.set_of(active.nodes.iter().copied());
-        self.hosts.long_timing = self.hosts.long_timing.max(long_timing(active));
+        self.hosts.long_timing = self.hosts.long_timing.max(long_timing(&active));
         // Equal files are shared, so that they can be compared by their pointers.
-        let known = self.hosts.all.iter().map(|it| &it.file).find(|file| ***file == *active).cloned();
-        let (file, it) =
-            (known.unwrap_or_else(|| Rc::new(active.clone())), &mut self.hosts.all[host.index()]);
+        let known = self.hosts.all.iter().map(|it| &it.file).find(|file| ***file == active).cloned();
+        let (file, it) = (known.unwrap_or_else(|| Rc::new(active)), &mut self.hosts.all[host.index()]);
         if !Rc::ptr_eq(&it.file, &file) || it.started == now {
             (it.file, it.loaded, self.changed) = (file, now, now);
             let fence = if it.has_kernel_fence { Fence::Kernel } else { Fence::Guard };

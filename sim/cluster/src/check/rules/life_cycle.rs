@@ -128,7 +128,7 @@ impl<M: Simulated> Case<'_, M> {
             return None;
         }
         let is_held = round.marks(Mark::Held, self.address);
-        let interface = &self.seen.layout.interfaces[0];
+        let interface = &host::interfaces(&self.seen.layout, self.world, self.host)[0];
         let is_on_link = || {
             self.world
                 .host(self.host)

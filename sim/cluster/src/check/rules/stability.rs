@@ -160,7 +160,20 @@ impl Stability {
         }
         self.looked += 1;
         for (address, holders) in seen.addresses(world) {
-            let is_out = holders.value == Holders::None && world.now().since(holders.since) > HANDOVER;
+            // What no other node can serve is released at once, and the exit then waits for the units of other addresses.
+            let has_successor = || {
+                let demands = Demands::of(seen, &it.file, address);
+                let mut others = seen.hosts.running.without(host).iter();
+                others.any(|other| {
+                    it.nodes.value.contains(other)
+                        && seen.can_serve(other, from)
+                        && demands.permit(other, from)
+                })
+            };
+            let down = world.now().since(holders.since);
+            let is_out = holders.value == Holders::None
+                && down > HANDOVER
+                && (down > HANDOVER + seen.hosts.unit_delay || has_successor());
             if is_out && self.hosts[host.index()].last_served.contains(&address) {
                 let what = format!(
                     "{host} is still stopping, and {address} has been on no host since {}",

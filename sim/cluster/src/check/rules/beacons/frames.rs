@@ -44,7 +44,7 @@ impl<M: Simulated> Wire<'_, M> {
         let is_true = if it.has(HEARS_PARTNER) {
             let from = earlier(at, at_most(it.grant));
             let is_deaf = seen.hosts.get(other).daemon.was(Daemon::Down, from)
-                || !faults::receives_beacons(self.world, host, &seen.layout.interfaces[it.port]);
+                || !faults::receives_beacons(self.world, host, self.interface(host, it.port));
             !(is_deaf && self.is_steady(host, from) && seen.client_link.is_prompt(from))
         } else {
             let from = earlier(at, at_least(it.grant));

@@ -46,7 +46,7 @@ impl<M: Simulated> Wire<'_, M> {
     fn check_reaches(&self, host: HostId, status: &Status, reached: &mut Reached) -> Verdict {
         let (seen, from) = (self.seen, self.ago(PERIOD + NOTICE.times(5)));
         for port in self.ports(host).filter(|_| !self.only_votes(host)) {
-            let name = &seen.layout.interfaces[port];
+            let name = self.interface(host, port);
             let Some(shown) = status.beacons.iter().find(|it| it.interface == *name && it.problem.is_none())
             else {
                 return shows(false, host, format_args!("omits the beacons on {name}"));
@@ -125,7 +125,7 @@ impl<M: Simulated> Wire<'_, M> {
             }
             let is_exact = |it: &Warning| {
                 matches!(it, Warning::LinkSilent { node, interface }
-                    if node.address == seen.layout.address(other) && *interface == seen.layout.interfaces[port])
+                    if node.address == seen.layout.address(other) && interface == self.interface(host, port))
             };
             let warns = if one == host { status.warnings.iter().any(is_exact) } else { warns };
             shows(warns, host, format_args!("does not warn that {one} has lost the beacons of {other}"))?;

@@ -117,9 +117,15 @@ impl<M: Simulated> Wire<'_, M> {
         let (file, names) = (&self.seen.hosts.get(host).file, &self.seen.layout.interfaces);
         (0..names.len()).filter(move |port| {
             file.beacons
+                && host::has_interface(&self.seen.layout, self.world, host)
                 && self.seen.client_link.has_carrier(host, *port)
                 && file.addresses.first().is_some_and(|one| one.interfaces.contains(&names[*port]))
         })
+    }
+
+    /// What a host calls one of its ports.
+    pub(super) fn interface(&self, host: HostId, port: usize) -> &String {
+        &host::interfaces(&self.seen.layout, self.world, host)[port]
     }
 
     pub(super) fn only_votes(&self, host: HostId) -> bool {
@@ -129,7 +135,7 @@ impl<M: Simulated> Wire<'_, M> {
     /// Whether a port has a carrier, and passes beacons in both directions.
     pub(super) fn works(&self, host: HostId, port: usize) -> bool {
         self.seen.client_link.has_carrier(host, port)
-            && faults::passes_beacons(self.world, host, &self.seen.layout.interfaces[port])
+            && faults::passes_beacons(self.world, host, self.interface(host, port))
     }
 
     /// By when a steady daemon has surely read a round on one of its ports.
@@ -138,7 +144,7 @@ impl<M: Simulated> Wire<'_, M> {
         let arrives = link.passage(from, to).value == Passage::Clear
             && link.passage(from, to).since.max(link.delays_since) < round.at
             && self.is_steady(to, round.at)
-            && (round.to.is_none() || round.to == mac_of(self.world, to, &self.seen.layout.interfaces[port]))
+            && (round.to.is_none() || round.to == mac_of(self.world, to, self.interface(to, port)))
             && round.has_left
             && self.works(to, port);
         arrives.then(|| round.at + delay(self.world, from, to) + SLACK)
