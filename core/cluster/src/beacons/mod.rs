@@ -24,6 +24,7 @@ mod receiving;
 mod rivals;
 mod senders;
 mod status;
+mod witnesses;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -160,7 +161,8 @@ impl Beacons {
             }
             (self.followed.config, self.followed.places) = (None, None);
         }
-        if differs(&mut self.followed.config, Some(parts.local.guarded_revision())) {
+        if differs(&mut self.followed.config, Some(parts.local.guarded_revision())) || self.misses_link(parts)
+        {
             self.configure(cx, parts);
         }
         if differs(&mut self.followed.links, Some(parts.local.link_revision())) {
@@ -253,9 +255,7 @@ impl Beacons {
         let mut names: BTreeSet<String> = local.interfaces().into_iter().map(|one| one.name).collect();
         if only_votes {
             names.extend(config.addresses.iter().flat_map(|one| &one.interfaces).cloned());
-            // A witness on the clients' link can tell which of two servers is cut off, whatever its interface is called.
-            let all = config.additional_addresses.get(&own).into_iter().flatten().chain([&own]);
-            names.extend(all.filter_map(|address| local.interface_of(*address)).map(String::from));
+            names.extend(witnesses::node_interfaces(parts).map(String::from));
         }
         if differs(&mut self.requested, names.into_iter().filter(|_| config.beacons).collect()) {
             cx.run(Job::OpenBeacons { interfaces: self.requested.clone() });
