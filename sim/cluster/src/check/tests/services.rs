@@ -63,7 +63,7 @@ fn daemon_runs_another_unit(host: u32, unit: Option<&str>, action: Option<&str>)
         systemd::act(&mut cluster.0.world, host, unit, UnitEvent::SlowStart(Duration::from_secs(60)));
     }
     cluster.configure_secretly(host, |config| {
-        config.addresses[0].units = unit.into_iter().map(String::from).collect()
+        config.addresses[0].units = unit.into_iter().map(String::from).collect();
     });
     if let Some(action) = action {
         cluster.act(action);
