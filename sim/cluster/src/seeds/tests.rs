@@ -87,6 +87,7 @@ fn seeds_draw_the_options_that_the_table_lists() {
         .expect("the file has the table");
     let rows: Vec<_> = manual.lines().skip(2).take_while(|line| line.starts_with('|')).collect();
     assert!(!rows.is_empty());
+    assert!(drawn.contains("set omit-interface") && drawn.contains("set interface-names"));
     for row in rows.into_iter().filter(|row| !row.contains("| not drawn: ")) {
         let cells = row.split('|').skip(1).take(2);
         let cells: Vec<Vec<_>> = cells.map(|cell| cell.split('`').skip(1).step_by(2).collect()).collect();
