@@ -113,7 +113,10 @@ impl<M: Simulated> Wire<'_, M> {
         for (&(one, port, other), &at) in reached {
             let has_run = |host: HostId| {
                 let it = seen.hosts.get(host);
-                nodes.contains(host) && it.daemon.since.max(it.loaded).max(seen.lists.get(host).since) < at
+                // While a daemon has no interface, only its predecessor can have been reached.
+                nodes.contains(host)
+                    && it.daemon.since.max(it.loaded).max(seen.lists.get(host).since) < at
+                    && it.eligibility.awaits_network.was(false, at)
             };
             if seen.hosts.link(one, other).since + PERIOD > at
                 || !self.is_silent(one, port, other)
