@@ -453,8 +453,10 @@ impl PairRule {
             };
             slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
             slot.still_answers |= was_held && !holds;
-            // Another holder might yield to it, and then nobody would serve.
-            let is_contested = slot.is_barred || now < slot.partner_held.1;
+            // Another holder might yield to it, and then nobody would serve. A partner that has handed the address over
+            // sends no beacon to withdraw its last one, but its heartbeats show that.
+            let is_believed = self.believes_conflict(*address, is_apart);
+            let is_contested = slot.is_barred || is_believed && now < slot.partner_held.1;
             slot.is_defended = slot.still_answers && !holds && !is_contested;
             if holds != was_held {
                 if holds { &mut steps.acquire } else { &mut steps.release }.push(*address);
@@ -467,7 +469,6 @@ impl PairRule {
                 self.wake_at(now, [free_at]);
             }
             steps.changed |= before != (slot.mark, slot.is_free, slot.is_defended);
-            let is_believed = self.believes_conflict(*address, is_apart);
             self.wake_at(now, [slot.follow_partner(now, *address, is_apart, steps)]);
             self.wake_at(now, [slot.follow_conflict(now, *address, is_believed, steps)]);
         }
