@@ -16,6 +16,7 @@ use crate::check::observe::observer::{Holders, Observer};
 use crate::check::observe::timeline::before;
 use crate::check::{Rule, Verdict};
 use crate::daemon::Simulated;
+use crate::{host, provider};
 
 /// The manual's second, less the drift of clocks.
 const WAIT: Duration = Duration::from_millis(950);
@@ -61,7 +62,11 @@ impl Rule for LastHolder {
                 && servers.iter().all(|host| seen.is_eligible(host, calm.from));
             if self.calm.is_none_or(|last| last.until < calm.from) {
                 let holders = seen.addresses(world).filter_map(|(address, holders)| {
-                    if let Holders::One(host) = holders.value { Some((address, host)) } else { None }
+                    let Holders::One(host) = holders.value else { return None };
+                    // A host to which the provider has not routed the address has no connections to keep.
+                    let awaits_claim = provider::has_claim(&seen.hosts.get(host).file, address)
+                        && host::provider(world).routes_to(address) != Some(host);
+                    (!awaits_claim).then_some((address, host))
                 });
                 self.holders = holders.collect();
             }

@@ -34,7 +34,11 @@ impl<M: Simulated> Wire<'_, M> {
     /// Whether no ping on a port has had a reply from another host for as long as the status may lag.
     fn is_silent(&self, host: HostId, port: usize, other: HostId) -> bool {
         let (link, from) = (&self.seen.client_link, self.ago(STATUS_LAG));
+        // A host without floating addresses counts as closed, but still replies if a node address of its own is on the link.
+        let its_file = &self.seen.hosts.get(other).file;
+        let may_reply = its_file.beacons && its_file.addresses.is_empty();
         let is_closed = link.passage(host, other).was(Passage::Closed, from)
+            && !may_reply
             && self.seen.hosts.get(other).daemon.since <= from;
         (is_closed || !self.works(host, port) || self.seen.hosts.get(other).daemon.was(Daemon::Down, from))
             && self.is_steady(host, from)
