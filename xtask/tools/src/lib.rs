@@ -5,6 +5,7 @@ use xtask::{USAGE, build, cargo, cargo_with_flags, failure, shell_status, simula
 
 pub mod api;
 pub mod ci;
+pub mod coverage;
 pub mod fuzz;
 pub mod madsim;
 pub mod mutants;

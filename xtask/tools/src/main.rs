@@ -6,7 +6,7 @@ use std::process::exit;
 use clap::Parser;
 use xtask::USAGE;
 use xtask::failure::Failure;
-use xtask_tools::{api, ci, fuzz, madsim, mutants, outcomes, package, releases, root, tidy};
+use xtask_tools::{api, ci, coverage, fuzz, madsim, mutants, outcomes, package, releases, root, tidy};
 
 /// Build, test and simulate Standin.
 #[derive(Parser)]
@@ -40,6 +40,8 @@ enum Command {
     Fuzz(fuzz::Args),
     /// Measure how many random mutations of the failover code the simulator finds.
     Mutants(mutants::Args),
+    /// Measure what seeds, bursts and scenarios reach of the failover code; fail for a function that nothing enters.
+    Coverage(coverage::Args),
     /// Compare what simulated clients lose in ordinary failures with the committed table.
     Outcomes(outcomes::Args),
     /// Check what the compiler does not: layers, packages, names, lengths, snapshots.
@@ -70,7 +72,7 @@ struct PassedOn {
 const EXIT_STATUS: &str = "\
 Exit status:
   0   success
-  1   tidy, api, outcomes, fuzz or chaos found a problem, or ci, madsim, mutants or cluster failed
+  1   tidy, api, coverage, outcomes, fuzz or chaos found a problem, or ci, madsim, mutants or cluster failed
   64  invalid command line
   70  the simulator, the daemon or the fuzzer could not be built or started
 sim, scenario, bench and allocate otherwise exit with the simulator's status; cluster ctdb,
@@ -96,6 +98,7 @@ fn main() {
         Command::Madsim(args) => madsim::run(&root, &args),
         Command::Fuzz(args) => fuzz::run(&root, &args),
         Command::Mutants(args) => mutants::run(&root, &args),
+        Command::Coverage(args) => coverage::run(&root, &args),
         Command::Outcomes(args) => outcomes::run(&root, &args),
         Command::Tidy(args) => tidy::run(&root, &args),
         Command::Api(args) => api::run(&root, &args),

@@ -197,6 +197,7 @@ pub(super) const STEPS: &[Step] = &[
         work: Work::Cargo(&["check", "-p", "standin-node", "--no-default-features"]),
         ..SLOW
     },
+    Step { name: "coverage", work: Work::Cargo(&["xtask", "coverage"]), ..SLOW },
     Step { name: "crates", work: Work::Tool(".ci/crates"), ..SLOW },
     Step { name: "raft", work: Work::Tool("sim/examples/raft/check"), ..SLOW },
     Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), ..SLOW },
