@@ -322,7 +322,9 @@ impl<M: Simulated, R: Rule + 'static> Checker<M> for RuleChecker<R> {
     }
 
     fn looked(&self) -> u64 {
-        self.rule.borrow().looked()
+        // A report must not say that invariants have held whose violations were dropped.
+        let is_dropped = self.observer.borrow().layout.only_invariant.is_some();
+        if is_dropped { 0 } else { self.rule.borrow().looked() }
     }
 
     fn exceptions(&self) -> Vec<&'static str> {

@@ -98,3 +98,15 @@ fn each_lasting_fault_is_named_whatever_has_happened_before() {
         assert_eq!(last, [(usual_vip4(0), cause)], "{text}");
     }
 }
+
+#[test]
+fn the_wait_for_a_lost_holder_is_a_failover_while_a_standby_is_eligible() {
+    let text = "nodes 3; set vips 1; set prefer 10.1.0.10@n2; set first-leader n0; set invariants false\n\
+                at 3s restart n0\nat 7.8s power-off n2\nat 8s look\nend 8s";
+    let scenario = parse::<ClusterKit>(text).unwrap_or_else(|why| panic!("{}", why.render("test", text)));
+    let mut last = (Vec::new(), 0);
+    play(&scenario.setup, &scenario.steps, |world| {
+        last = (causes(world), world.public_holders(usual_vip4(0)).count());
+    });
+    assert_eq!(last, (vec![(usual_vip4(0), FAILOVER)], 0));
+}

@@ -158,7 +158,8 @@ impl Results for BurstResult {
             later.exceptions.iter().for_each(|(name, matches)| all.count(name, *matches));
             all.failures.extend_from_slice(&later.failures);
         }
-        all.status = worst_status(all.failures.iter().map(|failure| failure.status));
+        // A listed failure fails the campaign, whatever status a damaged file gives it.
+        all.status = worst_status(all.failures.iter().map(|failure| failure.status.clamp(1, 3)));
         all
     }
 }

@@ -166,8 +166,9 @@ pub(super) fn run(
     // Before shrinking, which would lower the speed.
     let alone = participants.len() == 1 && done == 0;
     let times: Vec<_> = file.protocols.iter().map(|result| time_taken(args, result, &watch, alone)).collect();
-    if args.json.is_some() && args.plant.is_none() && file.protocols.iter().any(|it| !it.failures.is_empty())
-    {
+    // Shrinking can take minutes, which a campaign with a time limit does not have.
+    let shrinks = args.json.is_some() && args.plant.is_none() && args.minutes.is_none();
+    if shrinks && file.protocols.iter().any(|it| !it.failures.is_empty()) {
         output.save_unfinished(file.clone());
         for (Participant { shrink, overrides, .. }, result) in participants.iter().zip(&mut file.protocols) {
             shrunk_failures::shrink_first(&mut result.failures, args.threads(), |entry| {

@@ -360,7 +360,8 @@ fn sum(results: &[&ProtocolResult]) -> ProtocolResult {
         all.failures.extend_from_slice(&later.failures);
     }
     shrunk_failures::keep_first(&mut all.failures);
-    all.status = worst_status(all.failures.iter().map(|entry| entry.failure.status));
+    // A listed failure fails the campaign, whatever status a damaged file gives it.
+    all.status = worst_status(all.failures.iter().map(|entry| entry.failure.status.clamp(1, 3)));
     all.never_noticed = names(|result| &result.never_noticed);
     all.never_noticed.retain(|kind| all.kinds.get(kind) == Some(&0));
     all.check_order = names(|result| result.merge.as_ref().map_or(&[], |merge| &merge.check_order));

@@ -16,6 +16,7 @@ pub(super) const PROOFS: &[Proof] = &[
             it.rounds.push_front(last);
         })
     }),
+    ("life-cycle-holds", beacons_omit_a_served_address),
     ("beacons-are-regular", daemon_sends_no_beacons),
     ("beacon-is-answered", || node_reads_no_beacons("beacon-is-answered")),
     ("status-follows-beacons", || node_reads_no_beacons("status-follows-beacons")),
@@ -32,7 +33,16 @@ pub(super) const PROOFS: &[Proof] = &[
 
 /// Edits the record of what n0 has sent, before each of the checkers' ticks.
 fn capture_is_edited(edit: fn(&mut Capture)) -> Option<&'static str> {
-    let mut cluster = CalmCluster::new(&[]);
+    edit_capture(CalmCluster::new(&[]), edit)
+}
+
+fn beacons_omit_a_served_address() -> Option<&'static str> {
+    edit_capture(CalmCluster::new(&[("invariants", "life-cycle-holds")]), |capture| {
+        capture.rounds.iter_mut().flat_map(|round| &mut round.sections).for_each(|section| section.2.clear());
+    })
+}
+
+fn edit_capture(mut cluster: CalmCluster, edit: fn(&mut Capture)) -> Option<&'static str> {
     (0..12).find_map(|_| {
         edit(&mut host::activity_mut(&mut cluster.0.world, HostId(0)).beacons);
         cluster.0.until(cluster.0.world.now() + TICK, |_| true);
