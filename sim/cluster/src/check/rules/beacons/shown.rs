@@ -13,6 +13,7 @@ use crate::check::Verdict;
 use crate::check::observe::client_link::{NOTICE, Passage};
 use crate::check::observe::observer::{Daemon, Holders, Link};
 use crate::daemon::Simulated;
+use crate::host;
 use crate::options::limits_nodes;
 
 /// When the status of a host last showed that one of its ports reaches another host.
@@ -121,6 +122,7 @@ impl<M: Simulated> Wire<'_, M> {
                 nodes.contains(host)
                     && it.daemon.since.max(it.loaded).max(seen.lists.get(host).since) < at
                     && it.eligibility.awaits_network.was(false, at)
+                    && host::has_interface(&seen.layout, self.world, host)
             };
             if seen.hosts.link(one, other).since + PERIOD > at
                 || !self.is_silent(one, port, other)
