@@ -88,7 +88,8 @@ fn quorum_by_list(seen: &Observer, server: HostId, steady: HostSet, from: Moment
         state.voters_since <= from
             && !state.has_left
             && seen.lists.of(host).is_some_and(|its| {
-                its.voters == own.voters && its.continues(own) && (its.list.is_committed() || founds())
+                let has_joined = its.list.is_committed() && state.blank_until <= from;
+                its.voters == own.voters && its.continues(own) && (has_joined || founds())
             })
     };
     quorum_of(seen, server, (steady.filter(takes_part), from), Some(own.voters), |hosts| {

@@ -149,12 +149,14 @@ impl<M: Simulated> Wire<'_, M> {
             (Link::Severed, _) => link.since + PERIOD,
             _ => return None,
         };
+        // Until it stopped, any third daemon may have been serving under another node list.
+        let was_down = |third: HostId| seen.hosts.get(third).daemon.was(Daemon::Down, from);
         let applies = self.is_steady(host, from)
             && here.nodes.value.contains(host)
             && self.has_lease(host, from)
             && seen.is_eligible(host, from)
             && seen.membership.is_one_cluster(from)
-            && seen.hosts.running.without(other).len() == 1
+            && seen.hosts.everyone().without(host).without(other).iter().all(was_down)
             && seen.client_link.is_prompt(from)
             && !seen.may_be_paused(seen.hosts.everyone(), from)
             && Rc::ptr_eq(&here.file, &there.file)
