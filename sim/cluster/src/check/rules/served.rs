@@ -84,7 +84,7 @@ fn quorum_by_list(seen: &Observer, server: HostId, steady: HostSet, from: Moment
     own.list.get(own.list.find(seen.layout.address(server))?).filter(|entry| entry.votes && entry.stays)?;
     let takes_part = |host: HostId| {
         let (it, state) = (seen.hosts.get(host), seen.lists.get(host));
-        let founds = || it.file.new_cluster && it.loaded <= from;
+        let founds = || it.file.new_cluster && it.loaded <= from && it.nodes.value.contains(host);
         state.voters_since <= from
             && !state.has_left
             && seen.lists.of(host).is_some_and(|its| {
