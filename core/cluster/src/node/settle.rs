@@ -14,6 +14,7 @@ use crate::api::notice::Notice;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::hooks::NodeEvent;
+use crate::placement::assignment;
 use crate::placement::offers::OfferInputs;
 use crate::shutdown::{Shutdown, warn_if_quorum_ends};
 
@@ -111,14 +112,15 @@ impl Node {
     /// Places the addresses if this node leads. Permits follow, because an assignment alone admits no address.
     #[inline]
     fn assign_and_admit(&mut self, cx: &mut Context<'_>) {
-        self.assignment.poll(
-            cx.now,
-            &self.settings.config,
-            self.health.criteria(),
-            (&self.beacons, self.addresses.preferred_holders(&self.settings)),
-            (&self.peers, self.own.details().0),
-            &mut self.quorum,
-        );
+        let inputs = assignment::Inputs {
+            config: &self.settings.config,
+            criteria: self.health.criteria(),
+            beacons: &self.beacons,
+            last_holders: self.addresses.preferred_holders(&self.settings),
+            peers: &self.peers,
+            own: self.own.details().0,
+        };
+        self.assignment.poll(cx.now, &inputs, &mut self.quorum);
         self.apply_lease_effects(cx);
         self.lease_changes(cx);
         self.poll_permits(cx);

@@ -1,24 +1,21 @@
-//! The leader's part: when addresses are placed again, and by which policy.
+//! The leader's part: when addresses are placed again, and the stages of a placement.
 
-use alloc::collections::BTreeMap;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
+use standin_leases::Member;
 use standin_leases::addresses::failback::Failback;
-use standin_leases::addresses::placement::{Policy, Preference, manual_moves};
-use standin_leases::addresses::spread::Algorithm;
+use standin_leases::addresses::placement::Preference;
 use standin_leases::message::Report;
-use standin_leases::ranks::Rank;
-use standin_leases::{Leases, Member, Mode};
+use standin_leases::node_list::NodeList;
 
 use super::handovers::{self, Handovers};
+use super::holdings::Holdings;
 use super::outages::Outages;
 use super::paused_placement::PausedPlacement;
 use super::recent_offers::RecentOffers;
 use super::rollout::Rollout;
-use super::stages::{forget_holders, place_in_stages};
+use super::rules::{Candidates, Goal, Rules};
 use super::stranded::Stranded;
 use crate::addresses::last_holders::LastHolders;
 use crate::api::config::Config;
@@ -26,7 +23,7 @@ use crate::api::host::Job;
 use crate::api::startup::Startup;
 use crate::beacons::Beacons;
 use crate::context::Context;
-use crate::health::criteria::{Criteria, Ranking};
+use crate::health::criteria::Criteria;
 use crate::quorum::Quorum;
 use crate::transport::heartbeat::NodeState;
 use crate::transport::peers::Peers;
@@ -60,6 +57,19 @@ pub(crate) struct Assignment {
     /// When this node first came to place the addresses.
     #[cfg_attr(feature = "serde", serde(default))]
     first_led: Option<Instant>,
+}
+
+/// The other parts of a node that its placement reads.
+#[derive(Clone, Copy)]
+pub(crate) struct Inputs<'a> {
+    pub(crate) config: &'a Config,
+    pub(crate) criteria: &'a Criteria,
+    pub(crate) beacons: &'a Beacons,
+    /// None if they are not to be preferred.
+    pub(crate) last_holders: Option<&'a LastHolders>,
+    pub(crate) peers: &'a Peers,
+    /// This node's details.
+    pub(crate) own: &'a Details,
 }
 
 /// How long the first placement of a cluster waits for the leases of nodes that are heard already.
@@ -138,16 +148,8 @@ impl Assignment {
     }
 
     /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
-    /// `last_holders` is none if they are not to be preferred. `nodes` are the peers, and this node's own details.
-    pub(crate) fn poll(
-        &mut self,
-        now: Instant,
-        config: &Config,
-        criteria: &Criteria,
-        (beacons, last_holders): (&Beacons, Option<&LastHolders>),
-        nodes: (&Peers, &Details),
-        quorum: &mut Quorum,
-    ) {
+    pub(crate) fn poll(&mut self, now: Instant, inputs: &Inputs<'_>, quorum: &mut Quorum) {
+        let Inputs { config, criteria, beacons, last_holders, peers, own } = *inputs;
         self.stranded.poll(now, quorum);
         let leases = quorum.leases();
         let mut delay = config.return_home_after;
@@ -160,7 +162,7 @@ impl Assignment {
             }
         }
         let has_wait_ended = self.recent.poll(now, delay, leases, quorum.me());
-        if has_wait_ended | self.outages.poll(now, config, leases, last_holders, nodes) {
+        if has_wait_ended | self.outages.poll(now, config, leases, last_holders, (peers, own)) {
             self.invalidate();
         }
         if !leases.leads() {
@@ -174,10 +176,10 @@ impl Assignment {
         if !leases.all_use_leases(now) || self.placed_revision.replace(revision) == Some(revision) {
             return;
         }
-        if self.awaits_leases(now, criteria, nodes.0, quorum) {
+        if self.awaits_leases(now, criteria, peers, quorum) {
             return self.invalidate();
         }
-        self.place(now, config, criteria, (beacons, last_holders), quorum);
+        self.place(now, inputs, quorum);
     }
 
     /// The node that completes a cluster's first majority has its lease before the others, which need its vote. It would
@@ -198,88 +200,68 @@ impl Assignment {
             && reports.iter().all(|(_, report)| report.lists().holds.is_empty())
     }
 
+    /// Runs the stages of a placement: [`Holdings`], [`Candidates`], a [`Goal`], and the moves of that which must wait.
     #[inline(never)]
-    fn place(
-        &mut self,
-        now: Instant,
-        config: &Config,
-        criteria: &Criteria,
-        (beacons, last_holders): (&Beacons, Option<&LastHolders>),
-        quorum: &mut Quorum,
-    ) {
+    fn place(&mut self, now: Instant, inputs: &Inputs<'_>, quorum: &mut Quorum) {
+        let Inputs { config, criteria, beacons, .. } = *inputs;
         let (leases, membership, effects) = quorum.for_placement();
-        let (mut reports, list) = (leases.reports(now), membership.list());
-        // The end of a split brain must not wait.
-        let may_wait = beacons.doubts_partner(now) && !is_split(&reports);
-        claim_kept_addresses(&mut reports, leases);
-        for (member, report) in &mut reports {
-            if list.get(*member).is_some_and(|entry| !entry.stays) {
-                report.impair_offers(|_, _| true);
-            }
-            withdraw_superseded_moves(report);
-        }
-        if leases.mode() == Mode::Pair {
-            demote_isolated_partner(&mut reports, beacons);
-            resolve_claims(&mut reports, |address| {
-                beacons.partner_keeps(address).unwrap_or_else(|| leases.partner_keeps(address))
-            });
-        }
-        let manual = manual_moves(&reports);
-        let holding = reports.clone();
-        self.outages.prefer_last_holders(now, &mut reports, |address| {
-            let member = list.find(last_holders?.of(address)?)?;
-            list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
-        });
-        let offered = reports.clone();
-        if self.failback.has_started() {
-            self.recent.hold_back(&self.preferences, &mut reports);
-        }
-        let ranking = Ranking {
-            offered: &offered,
-            manual: &manual,
-            address_of: &|member| list.get(member).map(|entry| entry.address),
+        let list = membership.list();
+        let holdings = Holdings::of(leases.reports(now), leases, list, beacons);
+        let candidates = self.candidates(now, &holdings, inputs, list);
+        let rules = Rules {
+            preferences: &self.preferences,
+            criteria,
+            manual: &holdings.manual,
+            nodes: list.iter().map(|(member, entry)| (member, entry.address)).collect(),
+            failback: config.return_home || !self.failback.has_started(),
             starting: !self.failback.has_started(),
         };
-        let policy = Policy {
-            preferences: &self.preferences,
-            manual: &manual,
-            numbers: list.iter().last().map_or(0, |(Member(last), _)| last as usize + 1),
-            number_of: &|address| list.find(address),
-            algorithm: Algorithm::Lcp2,
-            takeover: true,
-            failback: config.return_home || !self.failback.has_started(),
+        let mut goal = match &mut self.paused {
+            Some(paused) => paused.place(config, &candidates, &rules, list),
+            None => self.rollout.place(&candidates, &rules),
         };
-        let new = self.rollout.new_addresses(&offered);
-        let mut goal = if new.is_empty() || self.paused.is_some() {
-            criteria.rank(&mut reports, &ranking);
-            if let Some(paused) = &mut self.paused {
-                let stays = |member| list.get(member).is_some_and(|entry| entry.stays);
-                paused.pin_to_holders(config, &mut reports, &ranking, stays);
-            }
-            policy.place(&reports)
-        } else {
-            if let Some(added) = self.rollout.placed_anew() {
-                forget_holders(added, &mut reports, &offered);
-            }
-            place_in_stages(&reports, &new, criteria, &ranking, &policy)
-        };
+
         if leases.partner().is_some_and(|partner| !leases.is_live(now, partner)) {
             goal.retain(|address, _| beacons.may_hold_alone(*address));
         }
         // A new cluster spreads its addresses while its nodes are still in their start-up silence.
         if self.failback.has_started() {
-            let preferences = &self.preferences;
-            let inputs =
-                handovers::Inputs { reports: &holding, manual: &manual, preferences, criteria, leases };
-            self.handovers.postpone(now, &mut goal, &inputs);
+            self.handovers.postpone(
+                now,
+                &mut goal,
+                &handovers::Inputs { holdings: &holdings, rules: &rules, leases },
+            );
         }
-        self.awaits_echo = may_wait && hands_over_by_choice(&goal, &offered);
+        // The end of a split brain must not wait.
+        let may_wait = beacons.doubts_partner(now) && !holdings.was_split;
+        self.awaits_echo = may_wait && hands_over_by_choice(&goal, &candidates.offered);
         if self.awaits_echo {
             return;
         }
-        self.paused.iter_mut().for_each(|paused| paused.placed(&goal, &offered));
-        self.stranded.placed(now, (&goal, &offered), config, leases, list);
+
+        self.paused.iter_mut().for_each(|paused| paused.placed(&goal, &candidates.offered));
+        self.stranded.placed(now, (&goal, &candidates.offered), config, leases, list);
         leases.assign(now, goal, effects);
+    }
+
+    /// The second stage: lowers the offers that have to wait.
+    fn candidates(
+        &mut self,
+        now: Instant,
+        holdings: &Holdings,
+        inputs: &Inputs<'_>,
+        list: &NodeList,
+    ) -> Candidates {
+        let mut offered = holdings.reports.clone();
+        self.outages.prefer_last_holders(now, &mut offered, |address| {
+            let member = list.find(inputs.last_holders?.of(address)?)?;
+            list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
+        });
+        let mut candidates = Candidates::without_delay(offered);
+        if self.failback.has_started() {
+            self.recent.hold_back(&self.preferences, &mut candidates.ready);
+        }
+        candidates
     }
 }
 
@@ -291,68 +273,9 @@ fn has_arrived(report: &Report) -> bool {
     report.leased && (state.witness || is_standby || !lists.offers.is_empty())
 }
 
-/// Whether both nodes of a pair hold some address.
-fn is_split(reports: &[(Member, Report)]) -> bool {
-    let [(_, partner), (_, own)] = reports else { return false };
-    partner.lists().holds.iter().any(|address| own.lists().holds.contains(address))
-}
-
 /// Whether a pair's leader, whose report is the last, would give up an address that it can still serve.
-fn hands_over_by_choice(goal: &BTreeMap<IpAddr, Member>, reports: &[(Member, Report)]) -> bool {
+fn hands_over_by_choice(goal: &Goal, reports: &[(Member, Report)]) -> bool {
     let [(partner, _), (_, own)] = reports else { return false };
     let own = own.lists();
     own.holds.iter().any(|address| own.offers.contains(address) && goal.get(address) == Some(partner))
-}
-
-/// A node that has kept addresses during a lapse counts as their holder, unless another has got them since.
-fn claim_kept_addresses(reports: &mut [(Member, Report)], leases: &Leases) {
-    if !reports.iter().any(|(_, report)| report.is_resuming()) {
-        return;
-    }
-    let reported = reports.iter().map(|(member, report)| (*member, &report.lists().holds));
-    let all = reported.chain(leases.holders());
-    let mut holders: BTreeMap<IpAddr, Member> =
-        all.flat_map(|(member, held)| held.iter().map(move |address| (*address, member))).collect();
-    for (member, report) in reports.iter_mut().filter(|(_, report)| report.is_resuming()) {
-        if let Some(lists) = report.lists.as_mut().map(Arc::make_mut) {
-            let is_free = |address: &IpAddr| *holders.entry(*address).or_insert(*member) == *member;
-            lists.holds = lists.leaving.iter().copied().filter(is_free).collect();
-        }
-    }
-}
-
-/// A partner that was cut off from the gateway is impaired for what both hold. Its first report may still offer
-/// that, since its probation begins only when it learns of the other holder.
-fn demote_isolated_partner(reports: &mut [(Member, Report)], beacons: &Beacons) {
-    if is_split(reports)
-        && let [(_, partner), (_, own)] = reports
-    {
-        partner.impair_offers(|lists, address| {
-            let is_contested = lists.holds.contains(&address) && own.lists().rank(address) == Rank::Full;
-            is_contested && beacons.partner_keeps(address) == Some(false)
-        });
-    }
-}
-
-/// Where both nodes of a pair hold an address after a partition, only one claim counts: the partner's if
-/// `partner_keeps` it, else that of the leader, whose report is the last.
-fn resolve_claims(reports: &mut [(Member, Report)], partner_keeps: impl Fn(IpAddr) -> bool) {
-    if let [(_, Report { lists: Some(partner), .. }), (_, Report { lists: Some(own), .. })] = reports
-        && partner.holds.iter().any(|address| own.holds.contains(address))
-    {
-        Arc::make_mut(own)
-            .holds
-            .retain(|address| !(partner.holds.contains(address) && partner_keeps(*address)));
-        Arc::make_mut(partner).holds.retain(|address| !own.holds.contains(address));
-    }
-}
-
-/// A node that is releasing an address may still report the manual move that once brought it there.
-fn withdraw_superseded_moves(report: &mut Report) {
-    if let Some(lists) =
-        report.lists.as_mut().filter(|lists| !lists.wants.is_empty() && !lists.leaving.is_empty())
-    {
-        let lists = Arc::make_mut(lists);
-        lists.wants.retain(|address| !lists.leaving.contains(address));
-    }
 }

@@ -11,7 +11,8 @@ use standin_leases::addresses::placement::Preference;
 use standin_leases::message::Report;
 use standin_leases::{Leases, Member, Members};
 
-use crate::health::criteria::Criteria;
+use super::holdings::Holdings;
+use super::rules::{Goal, Rules};
 
 /// The failbacks and other moves by choice that the last placement has postponed.
 #[derive(Clone, Debug, Default)]
@@ -23,9 +24,9 @@ pub(super) struct Handovers {
 
 impl Handovers {
     /// Leaves addresses with their holders in the `goal` until those are linked with their successors.
-    pub(super) fn postpone(&mut self, now: Instant, goal: &mut BTreeMap<IpAddr, Member>, it: &Inputs<'_>) {
+    pub(super) fn postpone(&mut self, now: Instant, goal: &mut Goal, it: &Inputs<'_>) {
         let mut waiting = BTreeMap::new();
-        for (holder, report) in it.reports {
+        for (holder, report) in &it.holdings.reports {
             for address in &report.lists().holds {
                 let Some(&successor) = goal.get(address).filter(|successor| *successor != holder) else {
                     continue;
@@ -46,8 +47,8 @@ impl Handovers {
         let goes_ahead =
             |one: &&Preference| goal.contains_key(&one.address) && !waiting.contains_key(&one.address);
         let moving: BTreeSet<_> =
-            it.preferences.iter().filter(goes_ahead).filter_map(|one| one.group.as_ref()).collect();
-        for one in it.preferences {
+            it.rules.preferences.iter().filter(goes_ahead).filter_map(|one| one.group.as_ref()).collect();
+        for one in it.rules.preferences {
             if one.group.as_ref().is_some_and(|group| moving.contains(group)) {
                 waiting.remove(&one.address);
             }
@@ -65,24 +66,22 @@ impl Handovers {
 
 /// What decides whether a move may wait.
 pub(super) struct Inputs<'a> {
-    pub(super) reports: &'a [(Member, Report)],
-    pub(super) manual: &'a BTreeMap<IpAddr, Member>,
-    pub(super) preferences: &'a [Preference],
-    pub(super) criteria: &'a Criteria,
+    pub(super) holdings: &'a Holdings,
+    pub(super) rules: &'a Rules<'a>,
     pub(super) leases: &'a Leases,
 }
 
 impl Inputs<'_> {
     /// Whether neither an operator nor a fault of the `holder` is the reason for a move.
     fn is_by_choice(&self, address: IpAddr, holder: &Report, successor: Member) -> bool {
-        let Some((_, next)) = self.reports.iter().find(|(member, _)| *member == successor) else {
+        let Some((_, next)) = self.holdings.reports.iter().find(|(member, _)| *member == successor) else {
             return false;
         };
-        let checks = self.criteria.group_of(address);
+        let checks = self.rules.criteria.group_of(address);
         let weighs_less =
             checks.is_some_and(|it| it.has_fallen(&next.lists().checks, &holder.lists().checks));
         let works = holder.leased && holder.lists().offers.contains(&address) && !weighs_less;
-        works && self.manual.get(&address) != Some(&successor)
+        works && self.holdings.manual.get(&address) != Some(&successor)
     }
 }
 

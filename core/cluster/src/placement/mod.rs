@@ -2,12 +2,14 @@
 
 pub(crate) mod assignment;
 mod handovers;
+mod holdings;
+mod new_addresses;
 pub(crate) mod offers;
 mod outages;
 mod paused_placement;
 pub(crate) mod plan;
 mod recent_offers;
 mod rollout;
-mod stages;
+mod rules;
 mod stranded;
 mod waits;

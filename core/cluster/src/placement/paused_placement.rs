@@ -8,11 +8,11 @@ use core::net::IpAddr;
 
 use standin_leases::Member;
 use standin_leases::message::{Lists, Report};
+use standin_leases::node_list::NodeList;
 use standin_leases::ranks::Rank;
 
-use super::stages::placed_on;
+use super::rules::{Candidates, Goal, Rules, placed_on};
 use crate::api::config::Config;
-use crate::health::criteria::Ranking;
 
 /// The moves that are under way.
 #[derive(Clone, Debug, Default)]
@@ -29,24 +29,27 @@ impl PausedPlacement {
         self.leaving.clear();
     }
 
-    /// Leaves each address that stays in the offers of its holder only.
-    pub(super) fn pin_to_holders(
+    /// Places all addresses. One that stays is left in the offers of its holder only.
+    pub(super) fn place(
         &mut self,
         config: &Config,
-        reports: &mut [(Member, Report)],
-        ranking: &Ranking<'_>,
-        stays: impl Fn(Member) -> bool,
-    ) {
-        let keepers = self.keepers(config, ranking, stays);
-        for (member, report) in reports {
+        candidates: &Candidates,
+        rules: &Rules<'_>,
+        list: &NodeList,
+    ) -> Goal {
+        let stays = |member| list.get(member).is_some_and(|entry| entry.stays);
+        let keepers = self.keepers(config, &candidates.offered, rules.manual, stays);
+        let mut ranked = rules.rank(candidates);
+        for (member, report) in &mut ranked {
             let Some(lists) = report.lists.as_mut().map(Arc::make_mut) else { continue };
             lists.lower(Rank::None, |_, address| keepers.contains_key(&address));
             lists.set_rank(Rank::Full, &placed_on(&keepers, *member));
         }
+        rules.place(&ranked)
     }
 
     /// Forgets the moves that have arrived, or that the new `goal` has called off.
-    pub(super) fn placed(&mut self, goal: &BTreeMap<IpAddr, Member>, reports: &[(Member, Report)]) {
+    pub(super) fn placed(&mut self, goal: &Goal, reports: &[(Member, Report)]) {
         let holds = |node: &Member, address: &IpAddr| {
             lists_of(reports, *node).is_some_and(|lists| lists.holds.contains(address))
         };
@@ -58,9 +61,10 @@ impl PausedPlacement {
     fn keepers(
         &mut self,
         config: &Config,
-        Ranking { offered, manual, .. }: &Ranking<'_>,
+        offered: &[(Member, Report)],
+        manual: &Goal,
         stays: impl Fn(Member) -> bool,
-    ) -> BTreeMap<IpAddr, Member> {
+    ) -> Goal {
         let can_keep = |lists: &Lists, address: &IpAddr| lists.rank(*address) >= Rank::LastResort;
         // Every address that is held; with none if it may move.
         let mut held: BTreeMap<IpAddr, Option<Member>> = BTreeMap::new();

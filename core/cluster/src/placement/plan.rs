@@ -7,15 +7,15 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_leases::Member;
-use standin_leases::addresses::placement::{Policy, manual_moves};
-use standin_leases::addresses::spread::Algorithm;
+use standin_leases::addresses::placement::manual_moves;
 use standin_leases::message::{Lists, Report};
 use standin_leases::ranks::Rank;
 
-use super::stages::{place_in_stages, placed_on};
+use super::new_addresses::place_around_others;
+use super::rules::{Candidates, Rules, placed_on};
 use crate::api::config::Config;
 use crate::api::status::{AddressStatus, CheckStatus, NodeStatus, Problem, Status, Warning};
-use crate::health::criteria::{Criteria, Ranking};
+use crate::health::criteria::Criteria;
 
 /// The node that would serve each address of `config` if all nodes of a cluster in this state switched to it at once.
 ///
@@ -27,32 +27,28 @@ pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>
     let criteria = Criteria::of(config);
     // The nodes' numbers break ties, and need not follow the order of the file.
     let nodes = config.nodes.iter().filter_map(running);
-    let mut reports: Vec<_> =
-        nodes.map(|node| (Member(node.number), report(config, &criteria, status, node))).collect();
-    let (offered, manual) = (reports.clone(), manual_moves(&reports));
-    let address_of = |Member(number)| status.node(number).map(|node| node.address);
-    let ranking = Ranking { offered: &offered, manual: &manual, address_of: &address_of, starting: false };
-    let policy = Policy {
+    let reports: Vec<_> =
+        nodes.clone().map(|node| (Member(node.number), report(config, &criteria, status, node))).collect();
+    let rules = Rules {
         preferences: &config.preferences(),
-        manual: &manual,
-        numbers: reports.iter().map(|(Member(number), _)| *number as usize + 1).max().unwrap_or(0),
-        number_of: &|address| running(&address).map(|node| Member(node.number)),
-        algorithm: Algorithm::Lcp2,
-        takeover: true,
+        criteria: &criteria,
+        manual: &manual_moves(&reports),
+        nodes: nodes.map(|node| (Member(node.number), node.address)).collect(),
         failback: config.return_home,
+        starting: false,
     };
     let addresses = config.addresses.iter().map(|one| one.address);
     let new = addresses.filter(|address| status.address(*address).is_none()).collect();
-    let first = place_in_stages(&reports, &new, &criteria, &ranking, &policy);
+    let mut candidates = Candidates::without_delay(reports);
+    let first = place_around_others(&new, &candidates, &rules);
     // Afterwards the new addresses count like any other.
-    for (member, report) in &mut reports {
+    for (member, report) in &mut candidates.ready {
         if let Some(lists) = report.lists.as_mut().map(Arc::make_mut) {
             lists.holds = placed_on(&first, *member);
         }
     }
-    criteria.rank(&mut reports, &ranking);
-    let placed = policy.place(&reports);
-    let holder = |address| address_of(*placed.get(&address)?);
+    let placed = rules.place(&rules.rank(&candidates));
+    let holder = |address| rules.nodes.get(placed.get(&address)?).copied();
     config.addresses.iter().map(|one| (one.address, holder(one.address))).collect()
 }
 

@@ -5,10 +5,10 @@
 
 use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
-use standin_leases::Member;
 use standin_leases::lists::Addresses;
-use standin_leases::message::Report;
 
+use super::new_addresses::{place_around_others, without_holders};
+use super::rules::{Candidates, Goal, Rules};
 use crate::api::config::Config;
 use crate::transport::peers::{Peer, Peers};
 
@@ -100,16 +100,18 @@ impl Rollout {
         matches!(self.phase, Phase::Agreed { .. } | Phase::Placing { .. })
     }
 
-    /// The addresses whose present holders do not count.
-    pub(super) fn placed_anew(&self) -> Option<&Addresses> {
-        matches!(self.phase, Phase::Placing { .. }).then_some(&self.added)
-    }
-
-    /// The added addresses, and those that only other nodes' files have.
-    pub(super) fn new_addresses(&self, reports: &[(Member, Report)]) -> Addresses {
-        let offered =
-            reports.iter().flat_map(|(_, report)| difference(&report.lists().offers, &self.configured));
-        offered.chain(&self.added).copied().collect()
+    /// Places all addresses. The added ones, and those that only other nodes' files have, displace no other.
+    pub(super) fn place(&self, candidates: &Candidates, rules: &Rules<'_>) -> Goal {
+        let all = candidates.offered.iter();
+        let unknown = all.flat_map(|(_, report)| difference(&report.lists().offers, &self.configured));
+        let new: Addresses = unknown.chain(&self.added).copied().collect();
+        if new.is_empty() {
+            rules.place(&rules.rank(candidates))
+        } else if matches!(self.phase, Phase::Placing { .. }) {
+            place_around_others(&new, &without_holders(&self.added, candidates), rules)
+        } else {
+            place_around_others(&new, candidates, rules)
+        }
     }
 }
 

@@ -6,16 +6,16 @@ use core::net::IpAddr;
 
 use standin_base::time::Instant;
 use standin_leases::Member;
-use standin_leases::addresses::placement::{Policy, manual_moves};
-use standin_leases::addresses::spread::Algorithm;
+use standin_leases::addresses::placement::manual_moves;
 use standin_leases::message::Report;
 use standin_leases::ranks::Rank;
 
 use super::assignment::Assignment;
 use super::recent_offers::Wait;
+use super::rules::{Candidates, Rules};
 use crate::api::config::Config;
 use crate::api::status::{AddressStatus, HeldBack, Status};
-use crate::health::criteria::{Criteria, Ranking};
+use crate::health::criteria::Criteria;
 
 impl Assignment {
     pub(crate) fn add_waits(
@@ -57,23 +57,16 @@ impl Assignment {
         criteria: &Criteria,
     ) -> BTreeMap<IpAddr, u32> {
         let manual = manual_moves(offered);
-        let address_of = |Member(number)| status.node(number).map(|node| node.address);
-        let number_of = |address| Some(Member(status.nodes.iter().find(|it| it.address == address)?.number));
-        let mut reports = offered.to_vec();
-        criteria.rank(
-            &mut reports,
-            &Ranking { offered, manual: &manual, address_of: &address_of, starting: false },
-        );
-        let policy = Policy {
+        let rules = Rules {
             preferences: &self.preferences,
+            criteria,
             manual: &manual,
-            numbers: 0,
-            number_of: &number_of,
-            algorithm: Algorithm::Lcp2,
-            takeover: true,
+            nodes: status.nodes.iter().map(|node| (Member(node.number), node.address)).collect(),
             failback: config.return_home,
+            starting: false,
         };
-        let pinned = policy.place_pinned(&reports);
+        let reports = rules.rank(&Candidates::without_delay(offered.to_vec()));
+        let pinned = rules.place_pinned(&reports);
         let groups = status.group_candidates(|one, node| one.eligible.contains(&node));
         let target = |one: &AddressStatus| {
             let eligible = one.group.as_ref().and_then(|group| groups.get(group)).unwrap_or(&one.eligible);
