@@ -31,7 +31,7 @@ use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, Translator, World};
 
-use self::commands::{run_check, run_hook};
+use self::commands::{record_run, run_check, run_hook};
 pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces};
 use self::routes::sync_routes;
 use self::systemd::Systemd;
@@ -44,7 +44,7 @@ use super::remedy::Remedy;
 use super::settings::Layout;
 use crate::compat::leases_only;
 use crate::daemon::{RunsCluster as _, Simulated, daemon};
-use crate::oracle::Orders;
+use crate::oracle::{Orders, Turn};
 
 /// The stored node list, on the world's disk.
 pub(super) const NODE_LIST: &str = "nodes";
@@ -137,6 +137,8 @@ pub(super) struct Faults {
 pub(super) struct Activity {
     /// The hooks that it has started, the latest last.
     pub(super) hooks: VecDeque<String>,
+    /// Only the oracle asks for these.
+    pub(super) turns: Vec<Turn>,
     pub(super) hook_log: crate::hooks::HookLog,
     /// The nodes for which it has started `node-lost`, in that order.
     pub(super) lost_nodes: Vec<IpAddr>,
@@ -399,7 +401,11 @@ impl<M: Simulated> HostModel<M> for Layout {
 
     fn start_job(&self, world: &mut World<M>, host: HostId, job: JobId, what: Job) -> Option<Job> {
         let result = match what {
-            Job::Check { name, probe, timeout } => Some(run_check(world, host, &name, &probe, timeout)),
+            Job::Check { name, probe, timeout } => {
+                let (takes, done) = run_check(world, host, &name, &probe, timeout);
+                record_run(world, host, (name, &probe), takes, &done);
+                Some((takes, done))
+            }
             Job::Hook { name, timeout, environment, .. } if name == HookConfig::ON_STATE => {
                 commands::run_state_hook(world, host, &environment, timeout)
             }

@@ -5,7 +5,8 @@ use standin_core::rng::Rng;
 /// Actions, each with its time in milliseconds.
 type Steps = &'static [(u64, &'static str)];
 
-const COMMON: &str = "set prefer 10.1.0.10@n0+n1; set checks web every=200ms down-after=1 up-after=1";
+const PREFER: &str = "set prefer 10.1.0.10@n0+n1";
+const QUICK_CHECK: &str = "set checks web every=200ms down-after=1 up-after=1";
 
 const LAYOUTS: &[(&str, &str)] = &[
     ("pair", "nodes 2; set vips 1"),
@@ -83,6 +84,26 @@ const FAULTS: &[(&str, Steps)] = &[
     ("heartbeats", &[(7_000, "cut private n0 <-> n1"), (9_000, "mend private n0 <-> n1")]),
 ];
 
+/// Checks that take several runs to go down and up, instead of a service. Their rows have faults of their own.
+const SLOW_CHECKS: &[(&str, &str)] = &[
+    ("required-check", "set checks web every=500ms down-after=2 up-after=2"),
+    ("serve-last-check", "set checks web every=500ms down-after=2 up-after=2 if-down=serve-last"),
+    (
+        "weighted-check",
+        "set checks web every=500ms down-after=2 up-after=2; set priority 10.1.0.10 n0=110 n1=105\n\
+         set weights 10.1.0.10 web=-20",
+    ),
+];
+
+/// After that the standby runs its checks in another phase than the holder.
+const OUT_OF_STEP: (&str, Steps) = ("out-of-step", &[(5_000, "restart-gracefully n1")]);
+
+const CHECK_FAULTS: &[(&str, Steps)] = &[
+    ("service", &[(7_000, "service-stop n0 web")]),
+    ("all-service", &[(7_000, "service-stop all web"), (9_000, "service-start all web")]),
+    ("only-standby-recovers", &[(7_000, "service-stop all web"), (9_000, "service-start n1 web")]),
+];
+
 const END_MILLIS: u64 = 12_000;
 
 /// Each seed delays all steps, and each step a little more. So the seeds meet the daemons' timers in different phases, and no
@@ -109,11 +130,22 @@ pub(super) fn all() -> Vec<Case> {
             for (circumstance_name, circumstance) in CIRCUMSTANCES {
                 cases.extend(FAULTS.iter().map(|(fault_name, fault)| Case {
                     name: format!("{layout_name}/{service_name}/{circumstance_name}/{fault_name}"),
-                    header: format!("{layout}\n{COMMON}\n{service}"),
+                    header: format!("{layout}\n{PREFER}; {QUICK_CHECK}\n{service}"),
                     circumstance,
                     fault,
                 }));
             }
+        }
+    }
+    let (circumstance_name, circumstance) = OUT_OF_STEP;
+    for (layout_name, layout) in LAYOUTS {
+        for (check_name, check) in SLOW_CHECKS {
+            cases.extend(CHECK_FAULTS.iter().map(|(fault_name, fault)| Case {
+                name: format!("{layout_name}/{check_name}/{circumstance_name}/{fault_name}"),
+                header: format!("{layout}\n{PREFER}\n{check}"),
+                circumstance,
+                fault,
+            }));
         }
     }
     cases

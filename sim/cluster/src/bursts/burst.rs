@@ -13,7 +13,7 @@ use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::time::Moment;
 
-use super::table::{self, Kind};
+use super::table::{self, CHECK, Kind};
 use crate::oracle::{Finding, Harm, RECOVERY};
 use crate::player::Player;
 use crate::{Action, ClusterKit};
@@ -187,10 +187,21 @@ pub(super) fn long_timing(setup: &Setup) -> Duration {
 }
 
 fn connect(setup: &Setup) -> String {
-    format!("at {} clients-connect 10.1.0.10 1\n", CONNECT + long_timing(setup).times(2))
+    // Daemons that start together run their checks in step, which real hosts do not. The quickest check hardly notices.
+    let is_slow = |(name, value): &(String, String)| name == CHECK.0 && !value.starts_with(CHECK.1);
+    let restart = setup
+        .settings
+        .iter()
+        .any(is_slow)
+        .then(|| format!("at {}ms restart n1\n", 130 + setup.seed % 8 * 100));
+    format!(
+        "{}at {} clients-connect 10.1.0.10 1\n",
+        restart.unwrap_or_default(),
+        CONNECT + long_timing(setup).times(2)
+    )
 }
 
-fn settled_at(setup: &Setup) -> Moment {
+pub(super) fn settled_at(setup: &Setup) -> Moment {
     SETTLED + long_timing(setup).times(3)
 }
 

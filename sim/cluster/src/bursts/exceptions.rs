@@ -25,6 +25,7 @@ pub(super) const CONDITIONS: &[Condition] = &[
     ("two-addresses", |burst, _| !burst.has("vips", "1")),
     ("group", |burst, _| burst.sets("groups")),
     ("weights", |burst, _| burst.sets("weights")),
+    ("serve-last", |burst, _| burst.setup.settings.iter().any(|(_, value)| value.ends_with("serve-last"))),
     ("instant-failback", |burst, _| burst.has("return-home-after", "0s")),
     ("long-timing", |burst, _| burst.has("timing", "3s")),
     ("units", |burst, _| burst.sets("units")),

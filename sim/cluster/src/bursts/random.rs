@@ -7,21 +7,22 @@ use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
 use super::burst::{Burst, Fault, long_timing};
-use super::table::{KINDS, Kind, UNIT, named};
+use super::table::{CHECK, KINDS, Kind, UNIT, named};
 use crate::player::Player;
 
-/// A random stream beyond those of the world.
+/// Random streams beyond those of the world.
 const STREAM: u64 = 20_001;
+const SHARED_STREAM: u64 = 20_003;
 /// Steps at the same moment could change their order in the burst's scenario.
 const NEXT_STEP: Duration = Duration::from_millis(1);
 
 /// Draws the faults while the cluster runs, since some follow its log events.
 pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
     let rng = &mut Rng::new(number, STREAM);
-    let is_set = |(name, value): (&str, &str)| burst.has(name, value);
+    let is_set = |(name, _): (&str, &str)| burst.sets(name);
     let possible: Vec<_> = KINDS.iter().filter(|kind| kind.needs.is_none_or(is_set)).collect();
     let kinds: Vec<_> = (0..rng.between(2, 4)).map(|_| pick(rng, &possible)).collect();
-    let has_units = is_set(UNIT);
+    let (has_units, has_check) = (is_set(UNIT), is_set(CHECK));
     let count = rng.between(2, 5) as usize;
     let repairs_all = chance(rng, 60);
 
@@ -33,6 +34,10 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
     burst.wait(player, Duration::from_millis(rng.below(500)));
     if chance(rng, 12) {
         unsteady_link(rng, burst, player);
+    }
+    let shared = &mut Rng::new(number, SHARED_STREAM);
+    if has_check && chance(shared, 30) {
+        shared_outage(shared, burst, player, &mut lasting);
     }
     while burst.faults.len() < count || !lasting.is_empty() && (repairs_all || chance(rng, 40)) {
         if !burst.faults.is_empty() {
@@ -99,6 +104,30 @@ fn unsteady_link(rng: &mut Rng, burst: &mut Burst, player: &mut Player) {
         burst.wait(player, times[1]);
     }
     burst.repair(player, cable);
+}
+
+/// What the check tests fails for all hosts, as a database does. They may lose it, and get it back, one after the other.
+/// Some outages are left to the later faults.
+fn shared_outage(rng: &mut Rng, burst: &mut Burst, player: &mut Player, lasting: &mut Vec<usize>) {
+    let kind = named("service").expect("it is in the table");
+    let (first, nodes) = (rng.below(u64::from(burst.setup.nodes)) as u32, burst.setup.nodes);
+    let each = (0..nodes).map(|index| Target::One(HostId((first + index) % nodes))).collect();
+    let hosts = if chance(rng, 50) { vec![Target::All] } else { each };
+    let mut faults = Vec::new();
+    for host in hosts {
+        burst.wait(player, Duration::from_millis(rng.between(1, 300)));
+        faults.push(burst.faults.len());
+        burst.begin(player, Fault { kind, host, peer: HostId(first), begin: burst.end, end: None });
+    }
+    if chance(rng, 30) {
+        return lasting.extend(faults);
+    }
+    burst.wait(player, Duration::from_millis(rng.between(200, 5_000)));
+    while !faults.is_empty() {
+        burst.repair(player, faults.remove(rng.below(faults.len() as u64) as usize));
+        let longest = pick(rng, &[100, 2_000]);
+        burst.wait(player, Duration::from_millis(rng.between(1, longest)));
+    }
 }
 
 fn draw_fault(rng: &mut Rng, kinds: &[&'static Kind], burst: &Burst) -> Fault {

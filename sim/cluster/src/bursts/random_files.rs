@@ -10,8 +10,9 @@ use super::table::{CHECK, UNIT};
 
 /// So many consecutive bursts share a cluster.
 const PER_CLUSTER: u64 = 25;
-/// A random stream beyond those of the world.
+/// Random streams beyond those of the world.
 const STREAM: u64 = 20_000;
+const CHECK_STREAM: u64 = 20_002;
 /// The import keeps keepalived's default wait.
 const IMPORTED_TIMING: (&str, &str) = ("timing", "3s");
 
@@ -48,7 +49,19 @@ pub(super) fn cluster(number: u64) -> Setup {
     }
     let placement = placement(rng, addresses, settings.contains(&CHECK));
     settings.extend(placement.iter().map(|(name, value)| (*name, value.as_str())));
+    let check = check(&mut Rng::new(seed, CHECK_STREAM));
+    settings.iter_mut().filter(|setting| **setting == CHECK).for_each(|(_, value)| *value = &check);
     kit_helpers::setup(seed, nodes, &settings)
+}
+
+/// How quickly the check follows its service, and what it means.
+fn check(rng: &mut Rng) -> String {
+    let plain = CHECK.1;
+    let check = pick(
+        rng,
+        &[plain, plain, "web every=400ms down-after=3 up-after=2", "web every=1s down-after=2 up-after=2"],
+    );
+    format!("{check}{}", if chance(rng, 40) { " if-down=serve-last" } else { "" })
 }
 
 /// The options that say where the addresses belong, and whether they fail back.

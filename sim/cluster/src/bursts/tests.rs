@@ -9,7 +9,7 @@ use standin_sim_engine::scenario::parse::parse;
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
-use super::burst::{Burst, Fault, steps};
+use super::burst::{Burst, Fault, settled_at, steps};
 use super::exceptions::{self, Entry, Judgement};
 use super::exceptions_file;
 use super::shrink::Shrinker;
@@ -27,7 +27,7 @@ fn burst_of(text: &str) -> Burst {
     let scenario = parse::<ClusterKit>(text).unwrap();
     let nodes = scenario.setup.nodes;
     let mut faults: Vec<Fault> = Vec::new();
-    for step in &scenario.steps[1..] {
+    for step in scenario.steps.iter().skip_while(|step| step.at < settled_at(&scenario.setup)) {
         let is_step =
             |fault: &Fault, template| steps(nodes, &fault.line(step.at, template, nodes))[0] == *step;
         let mut lasting = faults.iter_mut().filter(|fault| fault.end.is_none());

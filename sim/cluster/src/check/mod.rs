@@ -147,6 +147,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("address-returns", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("holder-is-left-alone", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("failback-waits", "oracle", "docs/simulator/bursts.md, The oracle"),
+    ("shared-failure-moves-nothing", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("one-host-answers", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("connection-is-kept", "oracle", "docs/simulator/bursts.md, The oracle"),
     ("connection-is-reset", "oracle", "docs/simulator/bursts.md, The oracle"),

@@ -10,6 +10,7 @@ use super::{COMMAND, HOOKS_KEPT, QUICK, active_config, activity_mut, faults};
 use crate::compat::leases_only;
 use crate::daemon::Simulated;
 use crate::options::{is_inverted, is_mistyped, needs_units};
+use crate::oracle::Turn;
 
 pub(super) fn run_check(
     world: &mut World<impl Simulated>,
@@ -46,6 +47,24 @@ pub(super) fn run_check(
         );
     }
     (takes, done)
+}
+
+/// Notes a run of a check that ends after `takes`, if its result differs from the previous one.
+pub(super) fn record_run(
+    world: &mut World<impl Simulated>,
+    host: HostId,
+    (check, probe): (String, &Probe),
+    takes: Duration,
+    done: &Done,
+) {
+    let inverts = is_inverted(&active_config(world, host).checks, &check, probe);
+    let has_passed =
+        matches!(done, Done::Command(CommandEnd::Exited(status), _) if (*status == 0) != inverts);
+    let at = world.now() + takes;
+    let turns = &mut activity_mut(world, host).turns;
+    if turns.iter().rfind(|turn| turn.check == check).is_none_or(|last| last.has_passed != has_passed) {
+        turns.push(Turn { check, at, has_passed });
+    }
 }
 
 pub(super) fn run_hook(

@@ -60,11 +60,15 @@ impl<'l> Ideal<'l> {
         self.servers().find(|host| !faults.has(*host, unfit) && self.has_quorum(faults, *host, ABSENT))
     }
 
-    /// Whether a holder has no reason to stop. It "serves only while it reaches the leader", which any node with a quorum can be.
+    /// Whether a holder has no reason to stop.
     pub(super) fn is_sound(self, faults: &Faults, host: HostId) -> bool {
         !faults.has(host, UNFIT | Trouble::ROUTE | Trouble::WORSE | Trouble::WEIGHT)
-            && self.has_quorum(faults, host, ABSENT)
-            && !self.misses_a_leader(faults, host)
+            && !self.may_lose_its_lease(faults, host)
+    }
+
+    /// A node "serves only while it reaches the leader", which any node with a quorum can be.
+    pub(super) fn may_lose_its_lease(self, faults: &Faults, host: HostId) -> bool {
+        !self.has_quorum(faults, host, ABSENT) || self.misses_a_leader(faults, host)
     }
 
     /// Whether a host exchanges heartbeats with no other node.

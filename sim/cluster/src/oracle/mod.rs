@@ -1,9 +1,9 @@
 //! The oracle: it compares what clients got with what an ideal cluster would have given them.
 //!
-//! It sees the injected faults, the configuration, the clients and the status's verdict; no message, log event or private state.
+//! It sees the injected faults, the configuration, the results of checks, the clients and the status's verdict; no message, log event or private state.
 //! Only `faults` and `record` look at the simulated hosts; `record` also notes a few facts that only exceptions ask for.
 //! `ideal` says who could serve and how soon, `policy` what else the manual prescribes, and `needs` which faults concern an
-//! address. `rules` and `moves` have the rules. None of them has an exception: those are data, in `bursts/exceptions.txt`.
+//! address. `rules`, `moves` and `shared` have the rules. None of them has an exception: those are data, in `bursts/exceptions.txt`.
 //! `lasting` judges the end of a run.
 
 mod faults;
@@ -14,6 +14,7 @@ mod needs;
 mod policy;
 mod record;
 mod rules;
+mod shared;
 mod timeline;
 
 use std::net::IpAddr;
@@ -31,6 +32,7 @@ pub(crate) use self::lasting::lasting_harm;
 pub use self::lasting::{Damage, LastingHarm};
 pub(crate) use self::record::{RECOVERY, Record};
 pub(crate) use self::rules::judge;
+pub(crate) use self::shared::Turn;
 use crate::daemon::Simulated;
 use crate::settings::Layout;
 
@@ -41,14 +43,23 @@ pub(crate) enum Harm {
     Outage,
     Move,
     Early,
+    Shared,
     Reset,
     Hang,
     Alarm,
 }
 
 impl Harm {
-    pub(crate) const ALL: [Self; 7] =
-        [Self::Split, Self::Outage, Self::Move, Self::Early, Self::Reset, Self::Hang, Self::Alarm];
+    pub(crate) const ALL: [Self; 8] = [
+        Self::Split,
+        Self::Outage,
+        Self::Move,
+        Self::Early,
+        Self::Shared,
+        Self::Reset,
+        Self::Hang,
+        Self::Alarm,
+    ];
 
     /// Its name in the file of exceptions.
     pub(crate) const fn name(self) -> &'static str {
@@ -57,6 +68,7 @@ impl Harm {
             Self::Outage => "outage",
             Self::Move => "move",
             Self::Early => "early-failback",
+            Self::Shared => "move-to-the-same-failure",
             Self::Reset => "reset",
             Self::Hang => "hang",
             Self::Alarm => "alarm",
@@ -70,6 +82,7 @@ impl Harm {
             Self::Outage => "address-returns",
             Self::Move => "holder-is-left-alone",
             Self::Early => "failback-waits",
+            Self::Shared => "shared-failure-moves-nothing",
             Self::Reset => "connection-is-kept",
             Self::Hang => "connection-is-reset",
             Self::Alarm => "status-recovers",
@@ -78,7 +91,9 @@ impl Harm {
 
     pub(crate) const fn violation(self, what: String) -> Violation {
         match self {
-            Self::Split | Self::Move | Self::Early | Self::Reset => Violation::safety(self.invariant(), what),
+            Self::Split | Self::Move | Self::Early | Self::Shared | Self::Reset => {
+                Violation::safety(self.invariant(), what)
+            }
             Self::Outage | Self::Hang | Self::Alarm => Violation::liveness(self.invariant(), what),
         }
     }

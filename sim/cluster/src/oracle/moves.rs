@@ -24,12 +24,12 @@ const MOVE_WAIT: Duration = Duration::from_secs(1);
 const EVIDENT: Trouble = Trouble::DAEMON.union(Trouble::LINK).union(Trouble::SERVICE).union(Trouble::DRAINED);
 
 /// An address leaves its holder.
-struct Departure {
-    holder: HostId,
+pub(super) struct Departure {
+    pub(super) holder: HostId,
     /// The next host that answers, which may be the same.
-    successor: Option<HostId>,
+    pub(super) successor: Option<HostId>,
     /// Until then.
-    gap: Range<Moment>,
+    pub(super) gap: Range<Moment>,
 }
 
 impl Case<'_> {
@@ -97,7 +97,7 @@ impl Case<'_> {
         findings
     }
 
-    fn departures(&self) -> Vec<Departure> {
+    pub(super) fn departures(&self) -> Vec<Departure> {
         let tenures = Vec::from_iter(self.holders.iter().filter_map(|(time, host)| Some((time, (*host)?))));
         let ended = tenures.iter().enumerate().filter(|(_, (time, _))| time.end < self.end);
         let departure = |(index, (time, holder)): (usize, &(&Range<Moment>, HostId))| {
@@ -121,7 +121,7 @@ impl Case<'_> {
     }
 
     /// The hosts to which an operator is moving an address at this moment.
-    fn requested_targets(&self, at: Moment) -> Vec<HostId> {
+    pub(super) fn requested_targets(&self, at: Moment) -> Vec<HostId> {
         let waiting = self.record.waiting_moves.iter().find(|time| time.contains(&at));
         let from = before(at, MOVE_WAIT + self.ideal.failover());
         let recent = self.actual.during(waiting.map_or(from, |time| time.start.min(from))..at);
@@ -143,10 +143,7 @@ impl Case<'_> {
     /// The hosts to which the cluster may be moving the address by itself.
     fn failback_targets(&self, departure: &Departure, is_starting: bool) -> Vec<HostId> {
         let Departure { holder, ref gap, .. } = *departure;
-        let earlier = self.actual.during(Moment::START..gap.start);
-        // An earlier `move` has pinned it.
-        let is_pinned = |host| self.ideal.config().return_home && earlier.has(host, Trouble::MOVE);
-        let is_wanted = |host| is_starting || self.needs.may_fail_back(holder, host) || is_pinned(host);
+        let is_wanted = |host| self.may_be_chosen(holder, host, gap.start, is_starting);
         let is_known_unfit = |host| {
             let reaction = self.ideal.reaction(&self.actual.during(gap.start..gap.start));
             self.actual
@@ -157,6 +154,14 @@ impl Case<'_> {
             .servers()
             .filter(|host| *host != holder && is_wanted(*host) && !is_known_unfit(*host))
             .collect()
+    }
+
+    /// Whether the cluster may prefer another host to the holder, if both are equally fit.
+    pub(super) fn may_be_chosen(&self, holder: HostId, host: HostId, at: Moment, is_starting: bool) -> bool {
+        // An earlier `move` has pinned it.
+        let is_pinned =
+            self.ideal.config().return_home && self.actual.during(Moment::START..at).has(host, Trouble::MOVE);
+        is_starting || self.needs.may_fail_back(holder, host) || is_pinned
     }
 
     /// Whether the target of a move has a fault that the cluster may not know of yet, or has only just been repaired.

@@ -49,6 +49,18 @@ impl<'l> Needs<'l> {
         self.group().all(|one| one.preempt)
     }
 
+    /// Whether a check counts for the whole host, or for this address's rank.
+    fn requires(self, check: &CheckConfig) -> bool {
+        let names =
+            |one: &AddressConfig| one.checks.iter().chain(&one.holder_checks).any(|it| *it == check.name);
+        !is_for_addresses(self.config(), &check.name) || self.group().any(names)
+    }
+
+    /// Whether a holder gives it up when a check is down, even if no other host can take it.
+    pub(super) fn cannot_serve_without(self, check: &CheckConfig) -> bool {
+        self.requires(check) && !check.serve_last
+    }
+
     /// The faults as they concern this address. What only others need becomes tolerable.
     pub(super) fn faults(self, all: &Faults) -> Faults {
         let is_bound = |one: &AddressConfig| one.interfaces == self.layout.interfaces[..1];
@@ -59,12 +71,7 @@ impl<'l> Needs<'l> {
         } else {
             Trouble::TOLERABLE
         };
-        let is_required = |check: &CheckConfig| {
-            let requires =
-                |one: &AddressConfig| one.checks.iter().chain(&one.holder_checks).any(|it| *it == check.name);
-            !is_for_addresses(self.config(), &check.name) || self.group().any(requires)
-        };
-        let service = if self.config().all_checks().any(is_required) {
+        let service = if self.config().all_checks().any(|check| self.requires(check)) {
             Trouble::SERVICE
         } else if self.group().any(|one| !one.weights.is_empty()) {
             Trouble::WEIGHT

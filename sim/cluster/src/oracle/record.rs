@@ -11,6 +11,7 @@ use standin_sim_engine::world::{News, World};
 
 use super::faults::{Faults, Orders, Trouble};
 use super::policy::UnitFailure;
+use super::shared::Turn;
 use super::timeline::Timeline;
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
@@ -31,6 +32,8 @@ pub(crate) struct Record {
     pub(super) layout: Rc<Layout>,
     pub(super) periods: Timeline,
     pub(super) unit_failures: Vec<UnitFailure>,
+    /// For each host, when the runs of its checks have begun to fail or to pass.
+    pub(super) turns: Vec<Vec<Turn>>,
     pub(super) sessions: Vec<Session>,
     /// When a host's status was not healthy, [`RECOVERY`] after the last repair.
     pub(super) alarms: Vec<(Moment, HostId)>,
@@ -78,6 +81,7 @@ impl Record {
             layout: layout.clone(),
             periods: Timeline::default(),
             unit_failures: Vec::new(),
+            turns: vec![Vec::new(); layout.hosts.len()],
             sessions: Vec::new(),
             alarms: Vec::new(),
             waiting_moves: Vec::new(),
@@ -146,6 +150,18 @@ impl Record {
         self.begin_period(now, lasting);
         self.follow_connections(world);
         self.follow_moves(world);
+        self.follow_checks(world);
+    }
+
+    fn follow_checks(&mut self, world: &World<impl Simulated>) {
+        for (host, known) in world.members().zip(&mut self.turns) {
+            let all = host::activity(world, host).into_iter().flat_map(|activity| &activity.turns);
+            for turn in all {
+                if !known.contains(turn) {
+                    known.push(turn.clone());
+                }
+            }
+        }
     }
 
     fn follow_moves(&mut self, world: &World<impl Simulated>) {

@@ -2,6 +2,7 @@
 //!
 //! 1. An address returns within a budget whenever some host could serve it.
 //! 2. A sound holder is left alone, a failback waits, and a planned move happens once. See `moves`.
+//!    Nor does an address move to a host that has the same failure as its holder. See `shared`.
 //! 3. Two hosts never answer.
 //! 4. Connections survive unless another host has served; otherwise they are reset.
 //! 5. After the faults the status is healthy, and a failover is as quick as in a fresh cluster. The first rule sees to that,
@@ -34,6 +35,7 @@ pub(crate) fn judge(record: &Record, client: &[(IpAddr, Vec<Sighting>)], end: Mo
         findings.extend(case.splits());
         findings.extend(case.outages());
         findings.extend(case.moves());
+        findings.extend(case.moves_to_the_same_failure());
         for session in record.sessions.iter().filter(|session| session.connection.server.ip() == *address) {
             findings.extend(case.needless_reset(session));
             findings.extend(case.missing_reset(session));
