@@ -48,8 +48,8 @@ pub mod cluster {
         NodeStatus, Notice, Order, OtherHolder, PATHS_MAX, PEER_PORT, PORT, PRIORITY_DEFAULT, PathStatus,
         PeerKey, Probe, Problem, ProgramProbe, Redactor, Remark, RemarkKind, Request, RequestId,
         RequestOrigin, Response, Risk, RouteFailure, RouteSet, SCORES, Score, ServiceOutage, ServiceState,
-        ServiceStatus, Startup, Status, TimingProfile, TimingStatus, UnitState, Warning, is_peer_port, plan,
-        problem_kinds, rounded_up, summarise,
+        ServiceStatus, SharedFailure, Startup, Status, TimingProfile, TimingStatus, UnitState, Warning,
+        is_peer_port, plan, problem_kinds, rounded_up, summarise,
     };
     #[doc(hidden, alias = "internal")]
     pub use standin_cluster::{

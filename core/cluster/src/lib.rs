@@ -116,8 +116,8 @@ pub use self::api::service_types::{
 pub use self::api::startup::Startup;
 pub use self::api::status::{
     AddressStatus, CheckStatus, FailingCheck, HeldBack, HostList, InterfaceStatus, KeyStatus, LastMove,
-    NodeName, NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, Status, Warning, rounded_up,
-    summarise,
+    NodeName, NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, SharedFailure, Status, Warning,
+    rounded_up, summarise,
 };
 pub use self::api::timing_status::TimingStatus;
 use self::boot::Boot;

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
 use standin_base::time::Duration;
-use standin_leases::Plants;
+use standin_leases::{Plant, Plants};
 
 use crate::api::config::{AddressConfig, Config, Fence};
 use crate::api::startup::Startup;
@@ -107,6 +107,11 @@ impl Settings {
     /// How long the sockets of a released address stay.
     pub(crate) const fn keep_connections(&self) -> Duration {
         if self.can_keep_sockets { self.config.keep_connections } else { Duration::ZERO }
+    }
+
+    /// Whether an address goes back to its last holder after an outage. Without sockets there is no reason for that.
+    pub(crate) fn prefers_last_holders(&self) -> bool {
+        self.keep_connections() > Duration::ZERO && !self.plants.has(Plant::LastHolderIsNotPreferred)
     }
 
     pub(crate) const fn wants_packet_fence(&self) -> bool {

@@ -105,11 +105,7 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
                 }
             }
             if let Some(wait) = waits.get(address) {
-                object["waits_for"] =
-                    json!(if *wait == PlannedWait::Resume { "resume" } else { "return-home-after" });
-                if let PlannedWait::ReturnHomeAfter(Some(seconds)) = wait {
-                    object["seconds_left"] = json!(seconds);
-                }
+                add_wait(&mut object, *wait);
             }
             object
         };
@@ -177,6 +173,19 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     Ok(WELL)
 }
 
+/// Adds the fields that say why a move waits.
+pub(super) fn add_wait(object: &mut serde_json::Value, wait: PlannedWait) {
+    let (cause, seconds) = match wait {
+        PlannedWait::Resume => ("resume", None),
+        PlannedWait::ReturnHomeAfter(seconds) => ("return-home-after", seconds),
+        PlannedWait::SharedFailure(seconds) => ("shared-failure", Some(seconds)),
+    };
+    object["waits_for"] = cause.into();
+    if let Some(seconds) = seconds {
+        object["seconds_left"] = seconds.into();
+    }
+}
+
 fn print_waits(waits: &BTreeMap<IpAddr, PlannedWait>) {
     for wait in BTreeSet::from_iter(waits.values().copied()) {
         let words = match wait {
@@ -184,6 +193,10 @@ fn print_waits(waits: &BTreeMap<IpAddr, PlannedWait>) {
             PlannedWait::ReturnHomeAfter(Some(seconds)) => {
                 format!("waits for {} (`return-home-after`)", rounded_up(seconds))
             }
+            PlannedWait::SharedFailure(seconds) => format!(
+                "waits for up to {}, because a check has failed on both nodes together",
+                rounded_up(seconds)
+            ),
             PlannedWait::ReturnHomeAfter(None) => {
                 "may wait for `return-home-after`, if the leader has only just returned".into()
             }

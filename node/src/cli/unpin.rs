@@ -121,6 +121,7 @@ fn print(before: &Status, unpinned: &[IpAddr], failbacks: &Failbacks, is_exact: 
             Some(PlannedWait::ReturnHomeAfter(Some(seconds))) => {
                 format!(" in {} (`return-home-after`)", rounded_up(seconds))
             }
+            Some(PlannedWait::SharedFailure(seconds)) => format!(" within {}", rounded_up(seconds)),
             Some(PlannedWait::ReturnHomeAfter(None)) | None => String::new(),
         };
         let (addresses, node) =
@@ -139,13 +140,8 @@ fn print(before: &Status, unpinned: &[IpAddr], failbacks: &Failbacks, is_exact: 
 fn print_json(before: &Status, unpinned: &[IpAddr], failbacks: &Failbacks) {
     let failback = |(address, (target, wait)): (&IpAddr, &(u32, Option<PlannedWait>))| {
         let mut object = json!({ "address": address, "from": before.holder(*address), "to": target });
-        match wait {
-            Some(PlannedWait::Resume) => object["waits_for"] = "resume".into(),
-            Some(PlannedWait::ReturnHomeAfter(Some(seconds))) => {
-                object["waits_for"] = "return-home-after".into();
-                object["seconds_left"] = (*seconds).into();
-            }
-            Some(PlannedWait::ReturnHomeAfter(None)) | None => {}
+        if let Some(wait) = wait.filter(|wait| *wait != PlannedWait::ReturnHomeAfter(None)) {
+            super::plan::add_wait(&mut object, wait);
         }
         nodes::with_names(before, &["from", "to"], object)
     };

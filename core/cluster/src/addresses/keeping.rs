@@ -159,14 +159,6 @@ impl Addresses {
         self.last_holders.configure(settings.config.addresses.iter().map(|one| one.address).collect());
     }
 
-    /// The nodes that addresses go back to after an outage. Without sockets there is no reason for that.
-    #[inline]
-    pub(crate) fn preferred_holders(&self, settings: &Settings) -> Option<&LastHolders> {
-        let prefers = settings.keep_connections() > Duration::ZERO
-            && !settings.plants.has(Plant::LastHolderIsNotPreferred);
-        prefers.then_some(&self.last_holders)
-    }
-
     #[inline]
     pub(crate) const fn sockets(&self) -> &KeptSockets {
         &self.sockets

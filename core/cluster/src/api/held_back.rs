@@ -1,4 +1,4 @@
-//! A wait for `return-home-after`, as the status reports it.
+//! Why a node does not get an address yet, as the status reports it.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -27,4 +27,21 @@ impl HeldBack {
     pub fn delays(&self, address: IpAddr, node: u32) -> bool {
         self.node == node && (self.addresses.is_empty() || self.addresses.binary_search(&address).is_ok())
     }
+}
+
+/// A check is up on a node, but counts as down there because it has failed together with the holder's.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[non_exhaustive]
+pub struct SharedFailure {
+    /// The check's name.
+    pub check: String,
+    /// The number of the node that waits.
+    pub node: u32,
+    /// The number of the node that holds the addresses, or held them last.
+    pub holder: u32,
+    /// The addresses that wait, in order.
+    pub addresses: Vec<IpAddr>,
+    /// When the wait ends, unless further runs of the check change that.
+    pub seconds_left: u32,
 }

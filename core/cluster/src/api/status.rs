@@ -11,7 +11,7 @@ use core::net::IpAddr;
 use super::beacon_types::BeaconStatus;
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
-pub use super::held_back::HeldBack;
+pub use super::held_back::{HeldBack, SharedFailure};
 use super::host_name::HostName;
 pub use super::key_status::{KeyStatus, PeerKey};
 use super::service_types::{Remark, ServiceOutage, ServiceStatus};
@@ -77,6 +77,9 @@ pub struct Status {
     #[doc(hidden, alias = "internal")]
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub recent_offers: Vec<HeldBack>,
+    /// The nodes that get no addresses yet, because they have had the same failure as the holder.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
+    pub shared_failures: Vec<SharedFailure>,
 }
 
 /// The latest node list that a host knows.

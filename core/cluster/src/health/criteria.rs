@@ -48,6 +48,8 @@ pub(crate) struct Ranking<'a> {
     /// Where operators have moved addresses.
     pub(crate) manual: &'a BTreeMap<IpAddr, Member>,
     pub(crate) address_of: &'a dyn Fn(Member) -> Option<IpAddr>,
+    /// Whether a check counts as down for the addresses of a holder on another node, which has had the same failure.
+    pub(crate) counts_as_down: &'a dyn Fn(&str, Member, Member) -> bool,
     /// While the cluster starts, a higher score wins even without `preempt`.
     pub(crate) starting: bool,
 }
@@ -117,10 +119,12 @@ impl Criteria {
         address: IpAddr,
         checks: impl IntoIterator<Item = &'c CheckStatus>,
     ) -> impl Iterator<Item = &'c CheckStatus> {
-        let applies = move |name: &str| {
-            !self.names(name) || self.group_of(address).is_some_and(|group| group.required.contains(name))
-        };
-        checks.into_iter().filter(move |check| !check.serves_last && applies(&check.name))
+        checks.into_iter().filter(move |check| !check.serves_last && self.applies(&check.name, address))
+    }
+
+    /// Whether a check lowers a node's rank for an address while it is down.
+    pub(crate) fn applies(&self, check: &str, address: IpAddr) -> bool {
+        !self.names(check) || self.group_of(address).is_some_and(|group| group.required.contains(check))
     }
 
     /// The addresses that name a check, with the others of their groups.
@@ -186,9 +190,12 @@ impl Group {
 
     /// A node's score; none until all weighted checks have a result there.
     pub(crate) fn score(&self, node: IpAddr, results: &CheckResults) -> Option<u8> {
+        Some(self.score_with(node, self.weight(results)?))
+    }
+
+    fn score_with(&self, node: IpAddr, weight: i32) -> u8 {
         let priority = self.priority.get(&node).copied().unwrap_or(PRIORITY_DEFAULT);
-        let sum = i32::from(priority) + self.weight(results)?;
-        Some(sum.clamp((*SCORES.start()).into(), (*SCORES.end()).into()) as u8)
+        (i32::from(priority) + weight).clamp((*SCORES.start()).into(), (*SCORES.end()).into()) as u8
     }
 
     /// Whether the checks add less to a node's priority than they did `before`.
@@ -198,8 +205,13 @@ impl Group {
 
     /// What the checks add to a node's priority.
     fn weight(&self, results: &CheckResults) -> Option<i32> {
+        self.weight_if(|name| result_of(results, name))
+    }
+
+    /// The same, given whether each is up.
+    fn weight_if(&self, is_up: impl Fn(&str) -> Option<bool>) -> Option<i32> {
         let counted = |(name, weight): (&String, &i16)| {
-            Some(if result_of(results, name)? == (*weight > 0) { i32::from(*weight) } else { 0 })
+            Some(if is_up(name)? == (*weight > 0) { i32::from(*weight) } else { 0 })
         };
         self.weights.iter().map(counted).sum()
     }
@@ -218,14 +230,19 @@ impl Group {
             return None;
         }
         let lists = |at: usize| reports[at].1.lists();
-        let score = |at: usize| self.score((ranking.address_of)(reports[at].0)?, &lists(at).checks);
         let held = |at: usize| addresses.iter().filter(|one| lists(at).holds.contains(**one)).count();
         let holder = able.iter().copied().filter(|at| held(*at) > 0).max_by_key(|at| held(*at));
+        let weight = |at: usize| {
+            let is_shared = |name: &str| {
+                holder.is_some_and(|it| (ranking.counts_as_down)(name, reports[it].0, reports[at].0))
+            };
+            self.weight_if(|name| Some(result_of(&lists(at).checks, name)? && !is_shared(name)))
+        };
+        let score = |at: usize| Some(self.score_with((ranking.address_of)(reports[at].0)?, weight(at)?));
         if let Some(holder) = holder.filter(|at| !self.preempt && !ranking.starting || score(*at).is_none()) {
             return Some([holder].into());
         }
         // A node that has only just become eligible waits if its priority is all that is better, but not if its checks are.
-        let weight = |at: usize| self.weight(&lists(at).checks);
         let first = able.iter().copied().max_by_key(|at| (score(*at), weight(*at)))?;
         let waiting = (0..reports.len()).filter(|at| weakest(&ranking.offered[*at]) == Some(Rank::Full));
         let better: Vec<usize> =

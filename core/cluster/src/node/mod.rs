@@ -189,6 +189,8 @@ impl Node {
         let mut status = overview!(self).status(now, &self.transport);
         let reports = overview!(self).reports();
         self.assignment.add_waits(now, &mut status, &reports, &self.settings.config, self.health.criteria());
+        let inputs = (&self.settings.config, self.health.criteria(), self.addresses.last_holders());
+        status.shared_failures = self.assignment.shared_failures(now, &status, &reports, inputs);
         self.moves.recent().add_to_status(now, &mut status, &self.host);
         self.moves.add_service_outages(now, &mut status, &overview!(self), &self.transport);
         status

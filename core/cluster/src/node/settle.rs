@@ -116,9 +116,11 @@ impl Node {
             config: &self.settings.config,
             criteria: self.health.criteria(),
             beacons: &self.beacons,
-            last_holders: self.addresses.preferred_holders(&self.settings),
+            last_holders: self.addresses.last_holders(),
+            prefers_last_holders: self.settings.prefers_last_holders(),
             peers: &self.peers,
             own: self.own.details().0,
+            revision: self.changes.revision(),
         };
         self.assignment.poll(cx.now, &inputs, &mut self.quorum);
         self.apply_lease_effects(cx);

@@ -16,6 +16,7 @@ use super::paused_placement::PausedPlacement;
 use super::recent_offers::RecentOffers;
 use super::rollout::Rollout;
 use super::rules::{Candidates, Goal, Rules};
+use super::shared_failures::SharedFailures;
 use super::stranded::Stranded;
 use crate::addresses::last_holders::LastHolders;
 use crate::api::config::Config;
@@ -51,6 +52,8 @@ pub(crate) struct Assignment {
     outages: Outages,
     #[cfg_attr(feature = "serde", serde(default))]
     handovers: Handovers,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) shared: SharedFailures,
     /// The host can remember the end of the start-up, and has not been told of that yet.
     #[cfg_attr(feature = "serde", serde(default))]
     must_store_start: bool,
@@ -65,11 +68,14 @@ pub(crate) struct Inputs<'a> {
     pub(crate) config: &'a Config,
     pub(crate) criteria: &'a Criteria,
     pub(crate) beacons: &'a Beacons,
-    /// None if they are not to be preferred.
-    pub(crate) last_holders: Option<&'a LastHolders>,
+    pub(crate) last_holders: &'a LastHolders,
+    /// Whether an address returns to its last holder after an outage.
+    pub(crate) prefers_last_holders: bool,
     pub(crate) peers: &'a Peers,
     /// This node's details.
     pub(crate) own: &'a Details,
+    /// Grows whenever the details of any node have changed.
+    pub(crate) revision: u64,
 }
 
 /// How long the first placement of a cluster waits for the leases of nodes that are heard already.
@@ -99,6 +105,7 @@ impl Assignment {
         self.preferences = config.preferences();
         self.rollout.configure(config);
         self.outages.configure(config);
+        self.shared.configure(config);
         self.invalidate();
     }
 
@@ -142,14 +149,15 @@ impl Assignment {
         self.failback.set_started();
     }
 
-    /// When an address stops waiting for its last holder.
-    pub(crate) const fn next_deadline(&self) -> Option<Instant> {
-        self.outages.next_deadline()
+    /// When an address stops waiting for its last holder, or for its holder's check.
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        self.outages.next_deadline().into_iter().chain(self.shared.next_deadline()).min()
     }
 
     /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
     pub(crate) fn poll(&mut self, now: Instant, inputs: &Inputs<'_>, quorum: &mut Quorum) {
-        let Inputs { config, criteria, beacons, last_holders, peers, own } = *inputs;
+        let Inputs { config, criteria, beacons, peers, own, .. } = *inputs;
+        let last_holders = inputs.prefers_last_holders.then_some(inputs.last_holders);
         self.stranded.poll(now, quorum);
         let leases = quorum.leases();
         let mut delay = config.return_home_after;
@@ -161,8 +169,9 @@ impl Assignment {
                 delay = Duration::ZERO;
             }
         }
-        let has_wait_ended = self.recent.poll(now, delay, leases, quorum.me());
-        if has_wait_ended | self.outages.poll(now, config, leases, last_holders, (peers, own)) {
+        let have_waits_changed = self.recent.poll(now, delay, leases, quorum.me())
+            | self.shared.poll(now, inputs, leases, quorum.me());
+        if have_waits_changed | self.outages.poll(now, config, leases, last_holders, (peers, own)) {
             self.invalidate();
         }
         if !leases.leads() {
@@ -212,6 +221,7 @@ impl Assignment {
             preferences: &self.preferences,
             criteria,
             manual: &holdings.manual,
+            shared: &self.shared,
             nodes: list.iter().map(|(member, entry)| (member, entry.address)).collect(),
             failback: config.return_home || !self.failback.has_started(),
             starting: !self.failback.has_started(),
@@ -253,10 +263,13 @@ impl Assignment {
         list: &NodeList,
     ) -> Candidates {
         let mut offered = holdings.reports.clone();
-        self.outages.prefer_last_holders(now, &mut offered, |address| {
-            let member = list.find(inputs.last_holders?.of(address)?)?;
+        let last_holder = |address| {
+            let member = list.find(inputs.last_holders.of(address)?)?;
             list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
-        });
+        };
+        self.shared.lower_ranks(inputs, &mut offered, last_holder);
+        let preferred = |address| last_holder(address).filter(|_| inputs.prefers_last_holders);
+        self.outages.prefer_last_holders(now, &mut offered, preferred);
         let mut candidates = Candidates::without_delay(offered);
         if self.failback.has_started() {
             self.recent.hold_back(&self.preferences, &mut candidates.ready);

@@ -11,5 +11,6 @@ pub(crate) mod plan;
 mod recent_offers;
 mod rollout;
 mod rules;
+mod shared_failures;
 mod stranded;
 mod waits;

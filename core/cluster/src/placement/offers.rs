@@ -200,7 +200,10 @@ impl OwnReport {
         let previous = core::mem::replace(&mut self.details, details);
         self.details_computed = now;
         self.details_unsent |= previous != self.details;
-        let verdicts = |details: &Details| details.checks.iter().map(|check| check.up).collect::<Vec<_>>();
+        // The leader must know of a first failed run before the holder's check is down.
+        let verdicts = |details: &Details| {
+            details.checks.iter().map(|check| (check.up, check.failures > 0)).collect::<Vec<_>>()
+        };
         let only_output = Details { checks: self.details.checks.clone(), ..previous.clone() } == self.details
             && verdicts(&previous) == verdicts(&self.details);
         !only_output

@@ -228,7 +228,7 @@ fn offers(lists: &Lists, address: IpAddr) -> bool {
 }
 
 /// Whether a node that is not eligible may soon be: no operator has drained it, and the address has not failed there.
-fn may_return(report: &Report, address: IpAddr) -> bool {
+pub(super) fn may_return(report: &Report, address: IpAddr) -> bool {
     let is_drained = !(NodeState::decode(report.word, None).flags - NodeFlags::UNHEALTHY).is_empty();
     !is_drained && report.lists().rank(address) != Rank::Impaired
 }

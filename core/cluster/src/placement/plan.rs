@@ -13,6 +13,7 @@ use standin_leases::ranks::Rank;
 
 use super::new_addresses::place_around_others;
 use super::rules::{Candidates, Rules, placed_on};
+use super::shared_failures::SharedFailures;
 use crate::api::config::Config;
 use crate::api::status::{AddressStatus, CheckStatus, NodeStatus, Problem, Status, Warning};
 use crate::health::criteria::Criteria;
@@ -33,6 +34,7 @@ pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>
         preferences: &config.preferences(),
         criteria: &criteria,
         manual: &manual_moves(&reports),
+        shared: &SharedFailures::default(),
         nodes: nodes.map(|node| (Member(node.number), node.address)).collect(),
         failback: config.return_home,
         starting: false,
@@ -60,6 +62,8 @@ pub enum PlannedWait {
     Resume,
     /// Its target must be eligible for so many seconds more; none if only the leader can tell whether it must.
     ReturnHomeAfter(Option<u32>),
+    /// A check has failed on its target together with its holder, and counts as down for up to so many seconds more.
+    SharedFailure(u32),
 }
 
 /// The moves of a `plan` that would wait, or might.
@@ -106,6 +110,12 @@ pub fn planned_waits(
             } else if is_failback && let Some(wait) = target.and_then(|target| delay(one.address, target)) {
                 waits.insert(one.address, wait);
             }
+        }
+    }
+    for shared in &status.shared_failures {
+        let target = status.node(shared.node).map(|node| node.address);
+        for address in shared.addresses.iter().filter(|address| plan.get(*address) == Some(&target)) {
+            waits.entry(*address).or_insert(PlannedWait::SharedFailure(shared.seconds_left));
         }
     }
     waits
@@ -162,7 +172,7 @@ mod tests {
 
     use super::*;
     use crate::api::config::{AddressConfig, CheckConfig, Probe};
-    use crate::api::held_back::HeldBack;
+    use crate::api::held_back::{HeldBack, SharedFailure};
     use crate::api::service_types::{ServiceState, ServiceStatus};
 
     fn node(number: u8) -> IpAddr {
@@ -218,6 +228,17 @@ mod tests {
         assert_eq!(wait(&config, &status), Some(PlannedWait::Resume));
         config.addresses[0].nodes = vec![node(1), node(2)];
         assert_eq!(wait(&config, &status), None);
+    }
+
+    #[test]
+    fn a_move_to_a_node_with_the_same_failure_waits() {
+        let (config, mut status) = cluster();
+        (status.addresses[0].eligible, status.addresses[0].last_resort) = (vec![1], vec![0]);
+        let waits = |status: &Status| planned_waits(&config, status, &plan(&config, status));
+        assert_eq!(waits(&status), BTreeMap::new());
+        let (check, addresses) = ("db".into(), vec![floating(0)]);
+        status.shared_failures.push(SharedFailure { check, node: 1, holder: 0, addresses, seconds_left: 2 });
+        assert_eq!(waits(&status), [(floating(0), PlannedWait::SharedFailure(2))].into());
     }
 
     #[test]

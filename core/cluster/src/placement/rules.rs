@@ -11,6 +11,7 @@ use standin_leases::addresses::spread::Algorithm;
 use standin_leases::lists::Addresses;
 use standin_leases::message::Report;
 
+use super::shared_failures::SharedFailures;
 use crate::health::criteria::{Criteria, Ranking};
 
 /// The report of each node that has one.
@@ -40,6 +41,7 @@ pub(super) struct Rules<'a> {
     pub(super) criteria: &'a Criteria,
     /// Where operators have moved addresses.
     pub(super) manual: &'a Goal,
+    pub(super) shared: &'a SharedFailures,
     /// The address of each node.
     pub(super) nodes: SortedMap<Member, IpAddr>,
     /// Whether a served address may move to a preferred node, or for balance.
@@ -52,8 +54,13 @@ impl Rules<'_> {
     /// Leaves each address that has scores only in the offers of the nodes that should get it.
     pub(super) fn rank(&self, Candidates { offered, ready }: &Candidates) -> Reports {
         let address_of = |member| self.nodes.get(&member).copied();
-        let ranking =
-            Ranking { offered, manual: self.manual, address_of: &address_of, starting: self.starting };
+        let ranking = Ranking {
+            offered,
+            manual: self.manual,
+            address_of: &address_of,
+            counts_as_down: &|check, holder, other| self.shared.counts_as_down(check, holder, other),
+            starting: self.starting,
+        };
         let mut ranked = ready.clone();
         self.criteria.rank(&mut ranked, &ranking);
         ranked

@@ -1,4 +1,4 @@
-//! The failbacks that have not happened yet, for the status.
+//! The moves that have not happened yet, for the status.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -13,8 +13,10 @@ use standin_leases::ranks::Rank;
 use super::assignment::Assignment;
 use super::recent_offers::Wait;
 use super::rules::{Candidates, Rules};
+use super::shared_failures::addresses_by_holder;
+use crate::addresses::last_holders::LastHolders;
 use crate::api::config::Config;
-use crate::api::status::{AddressStatus, HeldBack, Status};
+use crate::api::status::{AddressStatus, HeldBack, SharedFailure, Status};
 use crate::health::criteria::Criteria;
 
 impl Assignment {
@@ -47,6 +49,46 @@ impl Assignment {
         }
     }
 
+    /// The nodes whose check is up, and that would get addresses if it had not failed together with their holder's.
+    pub(crate) fn shared_failures(
+        &self,
+        now: Instant,
+        status: &Status,
+        reports: &[(Member, Report)],
+        (config, criteria, last_holders): (&Config, &Criteria, &LastHolders),
+    ) -> Vec<SharedFailure> {
+        let mut all = Vec::new();
+        if self.shared.next_deadline().is_none() {
+            return all;
+        }
+        let held = addresses_by_holder(config, reports, |address| {
+            let last = last_holders.of(address)?;
+            status.nodes.iter().find(|node| node.address == last).map(|node| Member(node.number))
+        });
+        for check in &config.checks {
+            let is_up = |Member(node)| status.node(node)?.checks.iter().find(|it| it.name == check.name)?.up;
+            for wait in self.shared.waits(&check.name) {
+                if (is_up(wait.holder), is_up(wait.other)) != (Some(false), Some(true)) {
+                    continue;
+                }
+                let mut addresses = held.get(&wait.holder).cloned().unwrap_or_default();
+                addresses.retain(|address| {
+                    wait.concerns(*address, check, criteria)
+                        && status.address(*address).is_some_and(|one| one.eligible.contains(&wait.other.0))
+                });
+                addresses.sort_unstable();
+                all.extend((!addresses.is_empty()).then(|| SharedFailure {
+                    check: check.name.clone(),
+                    node: wait.other.0,
+                    holder: wait.holder.0,
+                    addresses,
+                    seconds_left: seconds_until(now, wait.until),
+                }));
+            }
+        }
+        all
+    }
+
     /// The addresses whose holder works, although the placement would choose another node if nothing had to wait.
     /// Moves that only even out the numbers are left out.
     fn failback_targets(
@@ -61,6 +103,7 @@ impl Assignment {
             preferences: &self.preferences,
             criteria,
             manual: &manual,
+            shared: &self.shared,
             nodes: status.nodes.iter().map(|node| (Member(node.number), node.address)).collect(),
             failback: config.return_home,
             starting: false,
@@ -85,11 +128,15 @@ fn held_back(now: Instant, wait: &Wait, config: &Config, criteria: &Criteria) ->
     let addresses = if wait.is_whole_node { Vec::new() } else { wait.addresses.iter().copied().collect() };
     let group = addresses.first().and_then(|address| criteria.group_of(*address));
     let required = Vec::from_iter(group.into_iter().flat_map(|group| &group.required).cloned());
-    let left = (wait.since + config.return_home_after).since(now);
     HeldBack {
         node: wait.node.0,
         addresses,
         checks: (!required.is_empty()).then(|| required.join(", ")),
-        seconds_left: u32::try_from(left.as_secs() + 1).unwrap_or(u32::MAX),
+        seconds_left: seconds_until(now, wait.since + config.return_home_after),
     }
+}
+
+/// Rounded up.
+fn seconds_until(now: Instant, end: Instant) -> u32 {
+    u32::try_from(end.since(now).as_secs() + 1).unwrap_or(u32::MAX)
 }

@@ -80,6 +80,7 @@ impl Overview<'_> {
             beacons: Vec::new(),
             held_back: Vec::new(),
             recent_offers: Vec::new(),
+            shared_failures: Vec::new(),
             node_lists: self.differing_lists(now),
             waits_to_join: self.quorum.advertisement(now).abstains
                 && self.quorum.leases().lease_end().is_none(),

@@ -26,6 +26,9 @@ pub(crate) struct NodeState {
     pub(crate) storage_failed: bool,
     /// Its next daemon starts drained. Travels in the trailer.
     pub(crate) drain_persists: bool,
+    /// The last run of one of its checks has failed. Travels in the trailer; releases up to 0.7.0 never set it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) has_failed_run: bool,
 }
 
 impl NodeState {
@@ -48,6 +51,7 @@ impl NodeState {
             stopping: bit(1),
             storage_failed: bit(2),
             drain_persists: bit(3),
+            has_failed_run: bit(6),
         }
     }
 
@@ -60,7 +64,8 @@ impl NodeState {
             | u8::from(self.storage_failed) << 2
             | u8::from(self.drain_persists) << 3
             | u8::from(says.silent) << 4
-            | u8::from(says.abstains) << 5;
+            | u8::from(says.abstains) << 5
+            | u8::from(self.has_failed_run) << 6;
         fields[9..].copy_from_slice(&says.founded.to_le_bytes());
         fields
     }

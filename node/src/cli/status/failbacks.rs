@@ -1,10 +1,10 @@
-//! The notes of `standin status` on failbacks that have not happened yet.
+//! The notes of `standin status` on failbacks and other moves that have not happened yet.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_core::cluster::{Status, rounded_up, summarise};
+use standin_core::cluster::{SharedFailure, Status, rounded_up, summarise};
 
 use crate::cli::{nodes, pause};
 
@@ -46,5 +46,17 @@ pub(super) fn notes(status: &Status) -> Vec<String> {
         notes
             .push(format!("Note: the failback of {addresses} to node {} {wait}.", nodes::name(status, node)));
     }
+    notes.extend(status.shared_failures.iter().map(|one| shared_failure(status, one)));
     notes
+}
+
+fn shared_failure(status: &Status, one: &SharedFailure) -> String {
+    format!(
+        "Note: node {} does not get {} for up to {}: check {} has failed there together with node {}, so it may be no better.",
+        nodes::name(status, one.node),
+        summarise(one.addresses.iter().copied()).unwrap_or_default(),
+        rounded_up(one.seconds_left),
+        one.check,
+        nodes::name(status, one.holder)
+    )
 }

@@ -72,6 +72,9 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
             if !status.held_back.is_empty() {
                 object["held_back"] = json!(status.held_back);
             }
+            if !status.shared_failures.is_empty() {
+                object["shared_failures"] = json!(status.shared_failures);
+            }
             object["paused"] = pause::is_paused(status).into();
             object["pause"] = pause::to_json(status);
         }

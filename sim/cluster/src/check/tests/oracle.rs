@@ -28,6 +28,13 @@ pub(super) const PROOFS: &[Proof] = &[
         harm("status-recovers", "set hooks address-up", "at 5s hook-fail n1 address-up; at 6s restart n0")
     }),
     ("failback-waits", || host_returns(Duration::ZERO)),
+    ("shared-failure-moves-nothing", || {
+        // Only a leader applies the rule, and a pair without heartbeats has none in common.
+        let header = "nodes 2; set checks db if-down=serve-last; set oracle shared-failure-moves-nothing\nat 400ms restart n1";
+        let outage = "at 6.7s check-fail all db; at 10.2s check-fine all db";
+        assert_eq!(violated(header, outage), None);
+        violated(header, &format!("at 5s cut private n0 <-> n1; {outage}"))
+    }),
 ];
 
 fn violated(header: &str, steps: &str) -> Option<&'static str> {
