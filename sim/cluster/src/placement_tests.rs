@@ -36,13 +36,13 @@ const RULES: &[(&str, &[&str], &str)] = &[
         "10.1.0.10 n1",
     ),
     (
-        "but not during the start-up",
+        "also during the start-up",
         &[
             ONE,
             "set priority 10.1.0.10 n0=150; set no-preempt 10.1.0.10",
             "at 0s power-off n0\nat 4s power-on n0",
         ],
-        "10.1.0.10 n0",
+        "10.1.0.10 n1",
     ),
     ("a failback waits for the delay", &[ONE, SLOW_FAILBACK, RETURNS], "10.1.0.10 n1"),
     (

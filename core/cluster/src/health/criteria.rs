@@ -50,8 +50,6 @@ pub(crate) struct Ranking<'a> {
     pub(crate) address_of: &'a dyn Fn(Member) -> Option<IpAddr>,
     /// Whether a check counts as down for the addresses of a holder on another node, which has had the same failure.
     pub(crate) counts_as_down: &'a dyn Fn(&str, Member, Member) -> bool,
-    /// While the cluster starts, a higher score wins even without `preempt`.
-    pub(crate) starting: bool,
 }
 
 /// The result of a check among those that a node has reported.
@@ -239,7 +237,7 @@ impl Group {
             self.weight_if(|name| Some(result_of(&lists(at).checks, name)? && !is_shared(name)))
         };
         let score = |at: usize| Some(self.score_with((ranking.address_of)(reports[at].0)?, weight(at)?));
-        if let Some(holder) = holder.filter(|at| !self.preempt && !ranking.starting || score(*at).is_none()) {
+        if let Some(holder) = holder.filter(|at| !self.preempt || score(*at).is_none()) {
             return Some([holder].into());
         }
         // A node that has only just become eligible waits if its priority is all that is better, but not if its checks are.

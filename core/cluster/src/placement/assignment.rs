@@ -224,7 +224,6 @@ impl Assignment {
             shared: &self.shared,
             nodes: list.iter().map(|(member, entry)| (member, entry.address)).collect(),
             failback: config.return_home || !self.failback.has_started(),
-            starting: !self.failback.has_started(),
         };
         let mut goal = match &mut self.paused {
             Some(paused) => paused.place(config, &candidates, &rules, list),

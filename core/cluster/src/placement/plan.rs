@@ -37,7 +37,6 @@ pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>
         shared: &SharedFailures::default(),
         nodes: nodes.map(|node| (Member(node.number), node.address)).collect(),
         failback: config.return_home,
-        starting: false,
     };
     let addresses = config.addresses.iter().map(|one| one.address);
     let new = addresses.filter(|address| status.address(*address).is_none()).collect();

@@ -46,8 +46,6 @@ pub(super) struct Rules<'a> {
     pub(super) nodes: SortedMap<Member, IpAddr>,
     /// Whether a served address may move to a preferred node, or for balance.
     pub(super) failback: bool,
-    /// While the cluster starts, a higher score wins even without `preempt`.
-    pub(super) starting: bool,
 }
 
 impl Rules<'_> {
@@ -59,7 +57,6 @@ impl Rules<'_> {
             manual: self.manual,
             address_of: &address_of,
             counts_as_down: &|check, holder, other| self.shared.counts_as_down(check, holder, other),
-            starting: self.starting,
         };
         let mut ranked = ready.clone();
         self.criteria.rank(&mut ranked, &ranking);

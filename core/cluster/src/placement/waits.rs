@@ -106,7 +106,6 @@ impl Assignment {
             shared: &self.shared,
             nodes: status.nodes.iter().map(|node| (Member(node.number), node.address)).collect(),
             failback: config.return_home,
-            starting: false,
         };
         let reports = rules.rank(&Candidates::without_delay(offered.to_vec()));
         let pinned = rules.place_pinned(&reports);

@@ -70,11 +70,6 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
             .filter_map(|host| waiting(host))
             .for_each(|place| notes.add(Kind::Error, place, &what));
     }
-    for place in challengers.iter().filter(|_| !preempts).filter_map(|host| waiting(host)) {
-        let what = "`nopreempt` applies once the cluster has started: until all hosts are healthy, for up to 2 minutes, \
-                    a higher priority still takes the addresses";
-        notes.comment("preempt", place, what);
-    }
     let is_fixed = |host: &Member<'_>| {
         let ((least, most), mut others) =
             (range(host.first), unit.hosts.iter().filter(|other| other.node != host.node));

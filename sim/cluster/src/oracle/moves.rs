@@ -161,7 +161,9 @@ impl Case<'_> {
         // An earlier `move` has pinned it.
         let is_pinned =
             self.ideal.config().return_home && self.actual.during(Moment::START..at).has(host, Trouble::MOVE);
-        is_starting || self.needs.may_fail_back(holder, host) || is_pinned
+        is_starting && self.needs.may_leave_during_the_start_up()
+            || self.needs.may_fail_back(holder, host)
+            || is_pinned
     }
 
     /// Whether the target of a move has a fault that the cluster may not know of yet, or has only just been repaired.

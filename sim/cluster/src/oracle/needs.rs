@@ -49,6 +49,15 @@ impl<'l> Needs<'l> {
         self.group().all(|one| one.preempt)
     }
 
+    fn has_scores(self) -> bool {
+        self.group().any(|one| !one.priority.is_empty() || !one.weights.is_empty())
+    }
+
+    /// A new cluster spreads its addresses, except where `preempt = false` applies.
+    pub(super) fn may_leave_during_the_start_up(self) -> bool {
+        self.preempts() || !self.has_scores()
+    }
+
     /// Whether a check counts for the whole host, or for this address's rank.
     fn requires(self, check: &CheckConfig) -> bool {
         let names =
@@ -96,7 +105,7 @@ impl<'l> Needs<'l> {
     /// Whether the file lets it fail back from one healthy host to another: `docs/guides/placement.md`.
     pub(super) fn may_fail_back(self, from: HostId, to: HostId) -> bool {
         let [from, to] = [from, to].map(|host| self.layout.address(host));
-        if self.group().any(|one| !one.priority.is_empty() || !one.weights.is_empty()) {
+        if self.has_scores() {
             let priority = |node| self.group().find_map(|one| one.priority.get(&node).copied());
             let [own, other] = [from, to].map(|node| priority(node).unwrap_or(DEFAULT_PRIORITY));
             if !self.preempts() {
