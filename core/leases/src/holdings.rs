@@ -259,7 +259,8 @@ impl Holdings {
     pub(super) fn offer(&mut self, could: &Lists) -> bool {
         let known = &**self.lists();
         let changed = (&known.offers, &known.refused, &known.failed, &known.wants, &known.checks)
-            != (&could.offers, &could.refused, &could.failed, &could.wants, &could.checks);
+            != (&could.offers, &could.refused, &could.failed, &could.wants, &could.checks)
+            || known.useless != could.useless;
         if changed {
             let Lists { holds, coming, leaving, .. } = known.clone();
             self.published = Digested::new(Lists { holds, coming, leaving, ..could.clone() });

@@ -47,14 +47,17 @@ pub struct Lists {
     pub leaving: Addresses,
     /// The addresses for which it has the full rank.
     pub offers: Addresses,
-    /// Those for which it is impaired, the lowest rank: it may be cut off from their clients, or has failed to serve them.
+    /// Those for which it is impaired: it may be cut off from their clients, or has failed to serve them.
     pub refused: Addresses,
-    /// Those for which it is a last resort, the middle rank: it can serve them although a hook or health check has failed.
+    /// Those for which it is a last resort: it can serve them although a hook or health check has failed.
     pub failed: Addresses,
     /// Addresses that an operator has moved to it.
     pub wants: Addresses,
     /// The results of the checks that placement depends on. Earlier releases ignore them.
     pub checks: CheckResults,
+    /// The addresses for which it knows that it would serve nobody. Releases up to 0.7.0 find them in `refused`.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub useless: Addresses,
 }
 
 impl Lists {
@@ -68,9 +71,17 @@ impl Lists {
 
     /// Whether both lead to the same placement. The progress of acquiring and releasing does not matter.
     pub(super) fn same_placement_inputs(&self, other: &Self) -> bool {
-        let Self { holds, coming: _, leaving: _, offers, refused, failed, wants, checks } = self;
-        (holds, offers, refused, failed, wants, checks)
-            == (&other.holds, &other.offers, &other.refused, &other.failed, &other.wants, &other.checks)
+        let Self { holds, coming: _, leaving: _, offers, refused, failed, wants, checks, useless } = self;
+        (holds, offers, refused, failed, wants, checks, useless)
+            == (
+                &other.holds,
+                &other.offers,
+                &other.refused,
+                &other.failed,
+                &other.wants,
+                &other.checks,
+                &other.useless,
+            )
     }
 
     /// The assigned addresses that the host has added, in order.
@@ -92,23 +103,20 @@ impl Lists {
     }
 
     pub(super) fn encode(&self, out: &mut Writer<'_>) {
-        let Self { holds, coming: _, leaving, offers, refused, failed, wants, checks } = self;
+        let Self { holds, coming, leaving, offers, refused: _, failed, wants, checks, useless } = self;
         put_addresses(out, holds);
-        // One bit for each address of `holds`.
-        let mut bits = alloc::vec![0_u8; holds.len().div_ceil(8)];
-        if !self.coming.is_empty() {
-            let mut served = self.served().peekable();
-            let coming = holds.iter().enumerate().filter(|(_, address)| served.next_if_eq(address).is_none());
-            coming.for_each(|(at, _)| bits[at / 8] |= 1 << (at % 8));
-        }
-        out.bytes(&bits);
-        [leaving, offers, refused, failed, wants].into_iter().for_each(|list| put_addresses(out, list));
-        if !checks.is_empty() {
+        put_subset(out, holds, coming);
+        let impaired = self.impaired();
+        [leaving, offers, &impaired, failed, wants].into_iter().for_each(|list| put_addresses(out, list));
+        if !checks.is_empty() || !useless.is_empty() {
             out.count_le(checks.len());
             for (name, up) in checks {
                 out.u64_le(*name);
                 out.u8((*up).into());
             }
+        }
+        if !useless.is_empty() {
+            put_subset(out, &impaired, useless);
         }
     }
 
@@ -116,17 +124,34 @@ impl Lists {
     pub(super) fn decode(bytes: &[u8]) -> Result<(u64, Arc<Self>), DecodeError> {
         let mut from = Reader::new(bytes);
         let holds = take_addresses(&mut from)?;
-        let bits = from.bytes(holds.len().div_ceil(8))?;
-        let comes = |at: &usize| bits[at / 8] >> (at % 8) & 1 == 1;
-        let coming = holds.iter().enumerate().filter(|(at, _)| comes(at)).map(|(_, address)| *address);
-        let coming = coming.collect();
+        let coming = take_subset(&mut from, &holds)?;
         let mut next = || take_addresses(&mut from);
-        let (leaving, offers, refused, failed, wants) = (next()?, next()?, next()?, next()?, next()?);
+        let (leaving, offers, mut refused, failed, wants) = (next()?, next()?, next()?, next()?, next()?);
         let count = if from.is_empty() { 0 } else { from.u32_le()? };
         let checks = (0..count).map(|_| Ok((from.u64_le()?, from.u8()? != 0)));
         let checks = checks.collect::<Result<_, DecodeError>>()?;
-        Ok((digest(bytes), Arc::new(Self { holds, coming, leaving, offers, refused, failed, wants, checks })))
+        let useless = if from.is_empty() { Addresses::new() } else { take_subset(&mut from, &refused)? };
+        refused.retain(|address| !useless.contains(address));
+        let lists = Self { holds, coming, leaving, offers, refused, failed, wants, checks, useless };
+        Ok((digest(bytes), Arc::new(lists)))
     }
+}
+
+/// Encodes `some` of `all` addresses, as one bit for each of those.
+fn put_subset(out: &mut Writer<'_>, all: &Addresses, some: &Addresses) {
+    let mut bits = alloc::vec![0_u8; all.len().div_ceil(8)];
+    if !some.is_empty() {
+        let mut others = difference(all, some).peekable();
+        let members = all.iter().enumerate().filter(|(_, address)| others.next_if_eq(address).is_none());
+        members.for_each(|(at, _)| bits[at / 8] |= 1 << (at % 8));
+    }
+    out.bytes(&bits);
+}
+
+fn take_subset(from: &mut Reader<'_>, all: &Addresses) -> Result<Addresses, DecodeError> {
+    let bits = from.bytes(all.len().div_ceil(8))?;
+    let members = all.iter().enumerate().filter(|(at, _)| bits[at / 8] >> (at % 8) & 1 == 1);
+    Ok(members.map(|(_, address)| *address).collect())
 }
 
 /// [`Lists`] with their digest, shared between a node's state and its messages.

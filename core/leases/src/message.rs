@@ -80,6 +80,7 @@ impl Report {
             failed: Addresses::new(),
             wants: Addresses::new(),
             checks: CheckResults::new(),
+            useless: Addresses::new(),
         };
         self.lists.as_deref().unwrap_or(&NONE)
     }

@@ -1,6 +1,6 @@
 //! How well a host could serve each address.
 //!
-//! Heartbeats carry the ranks as three lists, whose released names are `offers`, `failed` and `refused`. Apart from the codecs,
+//! Heartbeats carry the ranks as four lists: `offers`, `failed`, `refused` and `useless`. Apart from the codecs,
 //! only this file writes them.
 
 use alloc::vec::Vec;
@@ -17,6 +17,9 @@ pub enum Rank {
     #[default]
     #[cfg_attr(feature = "serde", serde(alias = "No"))]
     None,
+    /// It knows that it would serve nobody: it has no uplink or a dead port, or the next attempt to add the address or to start
+    /// its service is not due. Releases up to 0.7.0 take it for impaired.
+    Useless,
     /// It may be cut off from the clients, or has lately failed to serve the address.
     Impaired,
     /// A `serve-last` check is down, or a failed service may be tried again.
@@ -29,17 +32,24 @@ pub enum Rank {
 
 impl Rank {
     /// Those that have a list, the highest first.
-    const LISTED: [Self; 3] = [Self::Full, Self::LastResort, Self::Impaired];
+    const LISTED: [Self; 4] = [Self::Full, Self::LastResort, Self::Impaired, Self::Useless];
+
+    /// Whether the host offers the address, but is impaired or useless.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub const fn is_impaired(self) -> bool {
+        matches!(self, Self::Impaired | Self::Useless)
+    }
 }
 
 impl Lists {
     /// Lists with these ranks, and nothing else.
     #[doc(hidden, alias = "internal")]
     pub fn from_ranks(ranks: impl Iterator<Item = (IpAddr, Rank)>) -> Self {
-        let mut by_rank = [const { Vec::new() }; 4];
+        let mut by_rank = [const { Vec::new() }; 5];
         ranks.for_each(|(address, rank)| by_rank[rank as usize].push(address));
-        let [_, refused, failed, offers] = by_rank.map(Addresses::from_iter);
-        Self { offers, refused, failed, ..Self::default() }
+        let [_, useless, refused, failed, offers] = by_rank.map(Addresses::from_iter);
+        Self { offers, refused, useless, failed, ..Self::default() }
     }
 
     /// The node's rank for an address.
@@ -58,8 +68,18 @@ impl Lists {
             Rank::Full => &self.offers,
             Rank::LastResort => &self.failed,
             Rank::Impaired => &self.refused,
+            Rank::Useless => &self.useless,
             Rank::None => &UNLISTED,
         }
+    }
+
+    /// The addresses for which the node is impaired or useless.
+    #[doc(hidden, alias = "internal")]
+    #[must_use]
+    pub fn impaired(&self) -> Addresses {
+        let mut all = self.refused.clone();
+        all.merge(&self.useless);
+        all
     }
 
     /// Lowers `these` addresses to a rank, unless theirs is lower already.
@@ -76,9 +96,12 @@ impl Lists {
         if addresses.is_empty() {
             return;
         }
-        for (rank, list) in
-            Rank::LISTED.into_iter().zip([&mut self.offers, &mut self.failed, &mut self.refused])
-        {
+        for (rank, list) in Rank::LISTED.into_iter().zip([
+            &mut self.offers,
+            &mut self.failed,
+            &mut self.refused,
+            &mut self.useless,
+        ]) {
             if rank == to {
                 list.merge(addresses);
             } else {
@@ -94,7 +117,7 @@ mod tests {
 
     #[test]
     fn lowering_raises_no_rank_and_spares_other_addresses() {
-        let all = [Rank::None, Rank::Impaired, Rank::LastResort, Rank::Full];
+        let all = [Rank::None, Rank::Useless, Rank::Impaired, Rank::LastResort, Rank::Full];
         let [chosen, other] = [1, 2].map(|last| IpAddr::from([192, 0, 2, last]));
         for before in all {
             for to in all {

@@ -50,7 +50,7 @@ impl Addresses {
         }
         if !next.is_empty() || !last.is_empty() {
             lists.lower(Rank::LastResort, |_, address| next.contains(&address));
-            lists.lower(Rank::Impaired, |_, address| last.contains(&address));
+            lists.lower(Rank::Useless, |_, address| last.contains(&address));
         }
         movable
     }

@@ -25,7 +25,6 @@ use core::net::IpAddr;
 
 use standin_base::host::{AddressError, FileError};
 use standin_base::time::{Duration, Instant};
-use standin_leases::ranks::Rank;
 use standin_leases::{Leases, Member, Plant};
 
 use self::claims::Claims;
@@ -164,7 +163,7 @@ impl Addresses {
     pub(crate) fn poll_withheld_routes(&mut self, now: Instant, peers: &Peers) -> Changed {
         let holder_fails_too = |address| {
             let mut peers = peers.iter().map(|(_, peer)| peer);
-            peers.any(|peer| peer.up && peer.serves(address) && peer.lists.rank(address) == Rank::Impaired)
+            peers.any(|peer| peer.up && peer.serves(address) && peer.lists.rank(address).is_impaired())
         };
         Changed::OFFERS.when(self.routes.poll_withheld(now, holder_fails_too))
     }

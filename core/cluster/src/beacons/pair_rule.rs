@@ -236,7 +236,7 @@ impl PairRule {
                 (lists.holds.contains(address), lists.leaving.contains(address));
             slot.still_answers = (slot.is_assigned || slot.is_leaving) && still_answers(*address);
             slot.offer = lists.rank(*address);
-            slot.is_retried = slot.offer == Rank::Impaired && lists.coming.contains(address);
+            slot.is_retried = slot.offer.is_impaired() && lists.coming.contains(address);
             if serves(*address) != slot.held_since().is_some() {
                 (slot.mark, slot.wanted_since) = (serves(*address).then_some(Mark::Held(now)), None);
             }

@@ -2,7 +2,6 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use standin_leases::ranks::Rank;
 
 use super::{Commands, POSTPONED_FOR, check_request};
 use crate::api::control::{Request, RequestId};
@@ -77,5 +76,5 @@ fn may_be_on_probation(view: &View<'_>) -> bool {
         details.interfaces.iter().any(|one| one.problem.is_some())
             || details.services.iter().any(|one| one.problem.is_some())
     });
-    !view.lists.with_rank(Rank::Impaired).is_empty() && !has_known_problem
+    !view.lists.impaired().is_empty() && !has_known_problem
 }

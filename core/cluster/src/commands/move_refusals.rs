@@ -6,7 +6,6 @@ use core::net::IpAddr;
 
 use standin_base::time::Instant;
 use standin_leases::addresses::reason::Obstacle;
-use standin_leases::ranks::Rank;
 
 use crate::api::service_types::ServiceStatus;
 use crate::reachability::withholding::unreachable;
@@ -48,7 +47,7 @@ pub(super) fn check_can_serve(now: Instant, address: IpAddr, overview: &Overview
 /// Whether this node may offer an address, with its group, as soon as its probation is over.
 pub(super) fn is_withheld_on_probation(address: IpAddr, overview: &Overview<'_>) -> bool {
     let (group, view) = (overview.settings.config.group_of(address), overview.own_view());
-    overview.beacons.is_on_probation() && group.iter().any(|one| view.lists.rank(*one) == Rank::Impaired)
+    overview.beacons.is_on_probation() && group.iter().any(|one| view.lists.rank(*one).is_impaired())
 }
 
 /// Why this node does not offer an address, although it is healthy.
@@ -84,9 +83,7 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
         () if details.unplaced.contains(&address) => "it has no interface for it",
         () if details.unannounced.contains(&address) => "its kernel drops the announcements",
         () if overview.beacons.is_on_probation() => "nothing has answered on its link yet",
-        () if view.lists.rank(address) == Rank::Impaired => {
-            "it has recently failed to acquire it, see its log"
-        }
+        () if view.lists.rank(address).is_impaired() => "it has recently failed to acquire it, see its log",
         () => "a check of the address has not run yet",
     };
     let reason = overview.failing_check(&view, address).or_else(no_link).or_else(cut_off);

@@ -193,7 +193,7 @@ fn holder_checks_to_try<'a>(
 pub(super) fn servable(overview: &Overview<'_>) -> Addresses {
     let (view, health) = (overview.own_view(), overview.health);
     let lists = &view.lists;
-    let kept = lists.with_rank(Rank::Impaired).iter().filter(|address| lists.holds.contains(*address));
+    let kept = lists.holds.iter().filter(|address| lists.rank(**address).is_impaired());
     let all = lists.offers.iter().chain(lists.with_rank(Rank::LastResort)).chain(kept).copied();
     all.filter(|address| {
         view.leased && health.criteria().blocking(*address, health.checks().statuses()).is_none()

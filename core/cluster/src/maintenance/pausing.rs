@@ -284,7 +284,7 @@ impl MaintenanceState {
         kept.lower(Rank::None, |_, one| {
             !quorum.leases().serves(one) || before.rank(one) == Rank::None || lists.rank(one) != Rank::None
         });
-        for rank in [Rank::LastResort, Rank::Impaired] {
+        for rank in [Rank::LastResort, Rank::Impaired, Rank::Useless] {
             lists.set_rank(rank, kept.with_rank(rank));
         }
         kept != Lists::default()

@@ -156,7 +156,7 @@ impl Assignment {
 
     /// Tracks the cluster's start-up. If this node leads, places the addresses whenever an input of that has changed.
     pub(crate) fn poll(&mut self, now: Instant, inputs: &Inputs<'_>, quorum: &mut Quorum) {
-        let Inputs { config, criteria, beacons, peers, own, .. } = *inputs;
+        let Inputs { config, criteria, beacons, peers, .. } = *inputs;
         let last_holders = inputs.prefers_last_holders.then_some(inputs.last_holders);
         self.stranded.poll(now, quorum);
         let leases = quorum.leases();
@@ -171,7 +171,7 @@ impl Assignment {
         }
         let have_waits_changed = self.recent.poll(now, delay, leases, quorum.me())
             | self.shared.poll(now, inputs, leases, quorum.me());
-        if have_waits_changed | self.outages.poll(now, config, leases, last_holders, (peers, own)) {
+        if have_waits_changed | self.outages.poll(now, config, leases, last_holders, peers) {
             self.invalidate();
         }
         if !leases.leads() {

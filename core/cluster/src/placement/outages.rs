@@ -1,6 +1,6 @@
 //! After an outage of all nodes, an address goes back to its last holder, which may still have its connections.
 //!
-//! There is no such outage while any node could serve, if only an impaired one. One that is cut off from the clients could not.
+//! There is no such outage while any node could serve, if only an impaired one. One that says that it is useless could not.
 //!
 //! Nodes do not recover at the same instant, so the others wait a moment for it. They do not where only one node at a time
 //! can serve, as with a database's primary: there the gap between two holders is a switchover.
@@ -16,19 +16,16 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
-use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::{Addresses, Lists};
 use standin_leases::message::Report;
 use standin_leases::ranks::Rank;
 use standin_leases::{Leases, Member};
 
 use crate::addresses::last_holders::LastHolders;
-use crate::api::config::{AddressConfig, Config};
+use crate::api::config::Config;
 use crate::api::node_flags::NodeFlags;
-use crate::reachability::withholding::{unreachable, with_interfaces_of};
 use crate::transport::heartbeat::NodeState;
 use crate::transport::peers::{Peer, Peers};
-use crate::transport::wire::Details;
 
 /// How much later than the first node the last holder may become eligible.
 const LAST_HOLDER_WAIT: Duration = Duration::from_secs(1);
@@ -71,7 +68,7 @@ impl Outages {
         config: &Config,
         leases: &Leases,
         last_holders: Option<&LastHolders>,
-        (peers, own): (&Peers, &Details),
+        peers: &Peers,
     ) -> bool {
         let has_lease = leases.lease_end().is_some();
         let live_peers = (!has_lease || !self.waits.is_empty())
@@ -83,7 +80,7 @@ impl Outages {
             let before = self.followed.replace(inputs).and_then(|inputs| inputs.incarnations);
             let has_lapsed = before.zip(incarnations).is_some_and(|(before, after)| before != after);
             let last_holder = |address| peers.get(last_holders?.of(address)?);
-            self.follow(now, config, &live_nodes(now, leases, peers, own), has_lapsed, last_holder);
+            self.follow(now, config, &live_nodes(now, leases, peers), has_lapsed, last_holder);
         }
         self.due.take_if(|due| now >= *due).is_some()
     }
@@ -93,13 +90,12 @@ impl Outages {
         &mut self,
         now: Instant,
         config: &Config,
-        nodes: &[LiveNode<'_>],
+        nodes: &[LiveNode],
         has_lapsed: bool,
         last_holder: impl Fn(IpAddr) -> Option<&'a Peer>,
     ) {
-        for one in &config.addresses {
-            let address = one.address;
-            let able = nodes.iter().filter(|node| node.could_serve(one)).take(2).count();
+        for address in config.addresses.iter().map(|one| one.address) {
+            let able = nodes.iter().filter(|node| node.rank(address) >= Rank::Impaired).take(2).count();
             let is_held = nodes.iter().any(|node| node.lists.holds.contains(&address));
             if able > 1 {
                 self.alone_since.remove(&address);
@@ -116,7 +112,7 @@ impl Outages {
                 self.waits.entry(address).or_insert((until, had_standby));
             }
             if let Some((until, _)) = self.waits.get_mut(&address) {
-                let has_taker = able > 0 || nodes.iter().any(|node| node.is_impaired(address));
+                let has_taker = able > 0 || nodes.iter().any(|node| node.rank(address) == Rank::Useless);
                 *until =
                     if has_taker { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
             }
@@ -171,40 +167,23 @@ impl Outages {
 }
 
 /// This node, or a peer to which it grants.
-struct LiveNode<'a> {
+struct LiveNode {
     has_lease: bool,
     lists: Arc<Lists>,
-    details: Option<&'a Details>,
 }
 
-impl LiveNode<'_> {
-    fn could_serve(&self, one: &AddressConfig) -> bool {
-        if self.is_impaired(one.address) {
-            return !self.is_cut_off(one);
-        }
-        self.has_lease && offers(&self.lists, one.address)
-    }
-
-    /// Whether it is on probation, is cut off, or has lately failed to serve the address.
-    fn is_impaired(&self, address: IpAddr) -> bool {
-        self.has_lease && self.lists.rank(address) == Rank::Impaired
-    }
-
-    fn is_cut_off(&self, one: &AddressConfig) -> bool {
-        let Some(details) = self.details else { return false };
-        let obstacle = unreachable(&with_interfaces_of(one, Some(details)), details, &self.lists);
-        matches!(obstacle, Some(Obstacle::Unreachable { .. }))
+impl LiveNode {
+    fn rank(&self, address: IpAddr) -> Rank {
+        if self.has_lease { self.lists.rank(address) } else { Rank::None }
     }
 }
 
-fn live_nodes<'a>(now: Instant, leases: &Leases, peers: &'a Peers, own: &'a Details) -> Vec<LiveNode<'a>> {
-    let this =
-        LiveNode { has_lease: leases.lease_end().is_some(), lists: leases.lists(), details: Some(own) };
+fn live_nodes(now: Instant, leases: &Leases, peers: &Peers) -> Vec<LiveNode> {
+    let this = LiveNode { has_lease: leases.lease_end().is_some(), lists: leases.lists() };
     let mut nodes = Vec::from([this]);
     for (_, peer) in peers.iter().filter(|(_, peer)| leases.is_live(now, peer.member)) {
         if let Some(Report { leased, lists: Some(lists), .. }) = leases.report_of(peer.member) {
-            let details = peer.details.as_ref().map(|(details, _)| details);
-            nodes.push(LiveNode { has_lease: *leased, lists: Arc::clone(lists), details });
+            nodes.push(LiveNode { has_lease: *leased, lists: Arc::clone(lists) });
         }
     }
     nodes
@@ -230,5 +209,5 @@ fn offers(lists: &Lists, address: IpAddr) -> bool {
 /// Whether a node that is not eligible may soon be: no operator has drained it, and the address has not failed there.
 pub(super) fn may_return(report: &Report, address: IpAddr) -> bool {
     let is_drained = !(NodeState::decode(report.word, None).flags - NodeFlags::UNHEALTHY).is_empty();
-    !is_drained && report.lists().rank(address) != Rank::Impaired
+    !is_drained && !report.lists().rank(address).is_impaired()
 }

@@ -19,7 +19,7 @@ use crate::transport::wire::Details;
 const NO_LINK: &str = "has no link";
 
 impl Addresses {
-    /// Makes this node impaired for the addresses that clients could not reach here.
+    /// Makes this node impaired for the addresses that clients could not reach here, and useless if none could.
     pub(crate) fn withhold_unreachable(&self, lists: &mut Lists, settings: &Settings) {
         // Otherwise two nodes that are cut off from different links would split a group.
         let groups = self.local().cut_off_groups();
@@ -29,8 +29,13 @@ impl Addresses {
                 || !self.local().is_reachable(*address)
                 || !groups.is_empty() && group_of(*address).is_some_and(|group| groups.contains(group))
         };
-        if !settings.plants.has(Plant::UnreachableAddressIsKept) {
-            lists.lower(Rank::Impaired, |_, address| is_withheld(&address));
+        if settings.plants.has(Plant::UnreachableAddressIsKept) {
+            return;
+        }
+        lists.lower(Rank::Impaired, |_, address| is_withheld(&address));
+        let dead = self.local().on_dead_links();
+        if !dead.is_empty() {
+            lists.lower(Rank::Useless, |lists, one| dead.contains(&one) && lists.rank(one).is_impaired());
         }
     }
 }
@@ -57,8 +62,7 @@ pub(crate) fn with_interfaces_of<'a>(
 /// Why clients could not reach an address on the node with these details and lists.
 pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lists) -> Option<Obstacle> {
     let is_unrouted = details.unrouted.contains(&config.address);
-    let may_follow_group =
-        config.group.is_some() && !is_unrouted && lists.rank(config.address) == Rank::Impaired;
+    let may_follow_group = config.group.is_some() && !is_unrouted && lists.rank(config.address).is_impaired();
     let mut links = config.links.iter().map(|link| &link.interfaces).chain([&config.interfaces]);
     let takes_group_along = |one: &&InterfaceStatus| {
         let Some(verdict) = one.verdict() else { return false };

@@ -72,7 +72,7 @@ impl Overview<'_> {
             None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
                 Obstacle::AnnouncementsDropped
             }
-            None if view.lists.rank(address) == Rank::Impaired => unreachable
+            None if view.lists.rank(address).is_impaired() => unreachable
                 .or(claim)
                 .or_else(|| Some(Obstacle::CheckDown { check: self.failed_service(&view, address)? }))
                 .unwrap_or(Obstacle::KernelRefused),

@@ -36,11 +36,15 @@ struct Refusal {
     /// A failure before this, of an attempt that was [brought forward](Reconciler::retry_soon), does not count.
     #[cfg_attr(feature = "serde", serde(default))]
     counts_from: Instant,
+    /// Until its back-off allows another attempt, the host is useless for the address. Attempts that are brought forward do
+    /// not end that, or hosts that all refuse it would trade it every second.
+    #[cfg_attr(feature = "serde", serde(default))]
+    useless_until: Option<Instant>,
 }
 
 impl Refusal {
     fn due(&self) -> Instant {
-        self.until.min(self.retry)
+        self.until.min(self.retry).min(self.useless_until.unwrap_or(Instant::NEVER))
     }
 }
 
@@ -143,6 +147,7 @@ impl Reconciler {
                 refusal.retry = Instant::NEVER;
                 self.dirty.insert(*address);
             }
+            self.revision += u64::from(refusal.useless_until.take_if(|until| now >= *until).is_some());
             if now >= refusal.until {
                 refusal.until = Instant::NEVER;
                 self.revision += 1;
@@ -223,13 +228,15 @@ impl Reconciler {
                 retry: now + QUICK_RETRY,
                 count: 0,
                 counts_from: now,
+                useless_until: None,
             },
             earlier => {
                 let count = earlier.map_or(0, |refusal| refusal.count);
                 let factor = 1 << count.min(DOUBLINGS_MAX);
                 self.revision += 1;
                 let (until, retry) = (now + WITHHELD.times(factor), now + RETRY.times(factor));
-                Refusal { by_script, until, retry, count: count.saturating_add(1), counts_from: now }
+                let (count, useless_until) = (count.saturating_add(1), (!by_script).then_some(retry));
+                Refusal { by_script, until, retry, count, counts_from: now, useless_until }
             }
         };
         self.refusal_due = self.refusal_due.into_iter().chain([refusal.due()]).min();
@@ -248,6 +255,7 @@ impl Reconciler {
     /// Ranks the addresses that have a working interface. None gets more than the rank of the `host`.
     pub fn offers(&self, available: impl Iterator<Item = IpAddr>, host: Rank) -> Lists {
         let rank = |address| match self.refusal(address) {
+            Some(Refusal { useless_until: Some(_), .. }) => Rank::Useless,
             _ if self.dropped.withholds(address) => Rank::Impaired,
             None => Rank::Full,
             Some(Refusal { by_script: true, .. }) => Rank::LastResort,
@@ -260,6 +268,23 @@ impl Reconciler {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_host_is_useless_until_its_back_off_ends_although_it_retries_earlier() {
+        let address = IpAddr::from([10, 0, 0, 1]);
+        let (mut host, mut now) = (Reconciler::default(), Instant::START);
+        // The first failure does not count, and the fourth has a back-off of four seconds.
+        (0..4).for_each(|_| host.refuse(now, address, false));
+        let mut ranks = Vec::new();
+        for _ in 0..4 {
+            host.retry_soon(now, address);
+            now += RETRY;
+            host.poll(now);
+            ranks.push(host.offers([address].into_iter(), Rank::Full).rank(address));
+            host.refuse(now, address, false);
+        }
+        assert_eq!(ranks, [Rank::Useless, Rank::Useless, Rank::Useless, Rank::Impaired]);
+    }
 
     #[test]
     fn an_address_is_withheld_after_the_second_failure_until_a_reset() {

@@ -28,7 +28,8 @@ fn members() -> impl Strategy<Value = Members> {
 fn report() -> impl Strategy<Value = Report> {
     let lists = (addresses(), addresses(), addresses()).prop_map(|(holds, leaving, offers)| Lists {
         coming: holds.clone(),
-        refused: offers.clone(),
+        refused: offers.iter().copied().filter(|one| !leaving.contains(one)).collect(),
+        useless: offers.iter().copied().filter(|one| leaving.contains(one)).collect(),
         failed: leaving.clone(),
         wants: holds.clone(),
         checks: (0..).zip(&offers).map(|(name, address)| (name, address.is_ipv4())).collect(),

@@ -18,7 +18,7 @@ use crate::api::config::{AddressConfig, LinkConfig};
 use crate::api::host::{Job, RouteSet};
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
-use crate::reachability::verdict::LinkProblem;
+use crate::reachability::verdict::{LinkProblem, Verdict};
 
 /// The length of the common prefix of two addresses; none if their families differ.
 const fn common_bits(one: IpAddr, other: IpAddr) -> Option<u32> {
@@ -276,7 +276,23 @@ impl LocalAddresses {
 
     /// The addresses that lack a link on which they must be, with the others of their groups.
     pub(crate) fn without_link(&self) -> BTreeSet<IpAddr> {
-        let are_down = |names: &[String]| !names.iter().any(|name| self.kernel.is_up(name));
+        self.without(|name| self.kernel.is_up(name))
+    }
+
+    /// The same for a link that reaches no client, because of a dead port or a problem that the host reports, such as a lost uplink.
+    pub(crate) fn on_dead_links(&self) -> BTreeSet<IpAddr> {
+        let is_dead = |problem: &LinkProblem| {
+            matches!(problem, LinkProblem::Other(_) | LinkProblem::Known(Verdict::CutOff))
+        };
+        if !self.problems.values().any(is_dead) {
+            return BTreeSet::new();
+        }
+        self.without(|name| self.kernel.is_up(name) && !self.problems.get(name).is_some_and(is_dead))
+    }
+
+    /// The addresses that have no interface on one of their links that `works`, with the others of their groups.
+    fn without(&self, works: impl Fn(&String) -> bool) -> BTreeSet<IpAddr> {
+        let are_down = |names: &[String]| !names.iter().any(&works);
         let lacks = |one: &&AddressConfig| {
             are_down(&one.interfaces) || one.links.iter().any(|link| are_down(&link.interfaces))
         };

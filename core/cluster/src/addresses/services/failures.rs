@@ -6,7 +6,7 @@
 //! | has a failed start after its back-off, and the nodes without one are worse for other reasons | `offers` | as usual |
 //! | holds it, and is starting the service again | `failed` | unless a healthy node can serve |
 //! | does not hold it, its retry is due, and no other node's was due earlier | `failed` | if no healthy node can serve, and the holder has had its turn |
-//! | waits for its retry, or for its turn | `refused` | if no other node can serve at all |
+//! | waits for its retry, or for its turn | `useless` | if no other node can serve at all, not even an impaired one |
 //!
 //! So failed nodes take turns, and none gets a failback. A leader needs only the lists, which earlier releases understand.
 
