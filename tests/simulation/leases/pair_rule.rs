@@ -3,7 +3,7 @@
 //! The real [`PairRule`] runs in steps of one tick. The leases are replaced by something worse: at any time a leader may assign
 //! the address to either node, or to both. Heartbeats pass, are lost or are held up without limit, in each direction. Beacons
 //! arrive within the notice. Daemons restart, die, and stall before an input or between a decision and its effects. A paused
-//! machine loses what arrives. A drained address keeps answering while its units stop.
+//! machine loses what arrives. A drained address keeps answering while its units stop. Either host may get any rank.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -11,6 +11,7 @@ use standin_cluster::pair_rule::{Heard, Mark, PairRule, Situation, Times};
 use standin_core::leases::message::Lists;
 use standin_core::leases::{Plant, Plants};
 use standin_core::time::{Duration, Instant};
+use standin_leases::ranks::Rank;
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 10));
@@ -23,6 +24,8 @@ const UNITS_STOP: Duration = Duration(10);
 const BEGIN: Instant = Instant(20);
 const CALM: Instant = Instant(34);
 const END: Instant = Instant(46);
+/// The ranks of a host that offers the address.
+const RANKS: [Rank; 4] = [Rank::Useless, Rank::Impaired, Rank::LastResort, Rank::Full];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Message {
@@ -50,8 +53,7 @@ struct Daemon {
     incarnation: Instant,
     /// Its lease and grant are so much longer than those of the search.
     extension: Duration,
-    /// It does not offer the address.
-    is_ineligible: bool,
+    rank: Rank,
     is_assigned: bool,
     /// A leader has just assigned the address, whatever the rule says.
     is_ordered: bool,
@@ -80,6 +82,8 @@ struct Host {
     is_paused: bool,
     path: Path,
     has_slow_beacons: bool,
+    /// Its partner has had a better rank, so it may yield.
+    was_outranked: bool,
     /// What it has sent and the other daemon has not read, each with the time of its arrival.
     messages: Vec<(Instant, Message)>,
     beacons: Vec<(Instant, Option<Mark<Duration>>)>,
@@ -90,6 +94,7 @@ enum Fault {
     Assign,
     Unassign,
     Drain,
+    Rank(Rank),
     Heartbeats(Path),
     BeaconDelayChanges,
     Restart { with_notice: bool },
@@ -109,7 +114,7 @@ impl Daemon {
         let mut rule = PairRule::new(is_lower, plants);
         rule.configure(vec![vec![ADDRESS]]);
         rule.listen(now + TIMES.grant, |_| true);
-        Self { rule, started: now, incarnation: now, last_input: now, ..Self::default() }
+        Self { rule, started: now, incarnation: now, last_input: now, rank: Rank::Full, ..Self::default() }
     }
 
     fn grant(&self) -> Duration {
@@ -192,9 +197,7 @@ impl Daemon {
         if is_leaving && !self.is_assigned {
             lists.leaving = std::mem::take(&mut lists.offers);
         }
-        if self.is_ineligible {
-            lists.offers.clear();
-        }
+        lists.lower(self.rank, |_, _| true);
         self.rule.follow(now, &lists, |_| self.is_admitted, |_| is_leaving);
         let steps = self.rule.poll(now, &self.situation());
         self.is_admitted = (self.is_admitted || !steps.acquire.is_empty()) && steps.release.is_empty();
@@ -266,6 +269,11 @@ impl State {
                 host.daemon.assign(now, false);
                 host.daemon.leaves_at = Some(now + UNITS_STOP);
             }
+            Fault::Rank(rank) if runs && rank != host.daemon.rank => {
+                host.daemon.rank = rank;
+                host.was_outranked |= other.daemon.rank > rank.max(Rank::Useless);
+                other.was_outranked |= rank > other.daemon.rank.max(Rank::Useless);
+            }
             Fault::Heartbeats(path) if path != host.path => host.path = path,
             Fault::BeaconDelayChanges => host.has_slow_beacons ^= true,
             Fault::Restart { with_notice } => {
@@ -287,6 +295,7 @@ impl State {
             Fault::Assign
             | Fault::Unassign
             | Fault::Drain
+            | Fault::Rank(_)
             | Fault::Heartbeats(_)
             | Fault::Stall { .. }
             | Fault::Pause { .. } => return None,
@@ -336,6 +345,7 @@ impl Model for Search {
             let mut faults = vec![Fault::Assign, Fault::Unassign, Fault::Drain, Fault::BeaconDelayChanges];
             // A longer pause ends the lease, as a stall does.
             faults.push(Fault::Pause { ticks: 4 });
+            faults.extend(RANKS.map(Fault::Rank));
             faults.extend([Path::Clear, Path::Cut, Path::Stuck].map(Fault::Heartbeats));
             for flag in [false, true] {
                 faults.push(Fault::Restart { with_notice: flag });
@@ -359,9 +369,9 @@ impl Model for Search {
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::always("one holder", |_, state: &State| state.holders() <= 1),
-            // With one holder there is nobody to yield to: a late beacon of a leaving host must not look like one.
+            // A holder yields only to a better rank. A late beacon of a leaving host must not look like another holder.
             Property::always("nobody yields", |_, state: &State| {
-                state.hosts.iter().all(|host| !host.daemon.has_yielded)
+                state.hosts.iter().all(|host| !host.daemon.has_yielded || host.was_outranked)
             }),
         ]
     }
@@ -421,6 +431,23 @@ fn serving_pair(holder: usize, path: Path, plants: Plants) -> State {
 }
 
 #[test]
+fn without_heartbeats_the_better_rank_serves() {
+    let plants = Plants::default();
+    for (holder, own, theirs) in
+        [0, 1].into_iter().flat_map(|at| RANKS.map(|own| RANKS.map(|theirs| (at, own, theirs)))).flatten()
+    {
+        let mut state = serving_pair(holder, Path::Cut, plants);
+        (state.hosts[holder].daemon.rank, state.hosts[1 - holder].daemon.rank) = (own, theirs);
+        for _ in 0..TIMES.grant.times(6).0 {
+            state.tick();
+            assert!(state.holders() <= 1, "{own:?} beside {theirs:?}");
+        }
+        let best = if theirs > own { 1 - holder } else { holder };
+        assert!(state.hosts[best].daemon.in_kernel, "{own:?} beside {theirs:?}");
+    }
+}
+
+#[test]
 fn a_paused_standby_waits_for_a_holder_that_hangs() {
     let most_holders = |plants| {
         let mut state = serving_pair(0, Path::Cut, plants);
@@ -451,7 +478,7 @@ fn an_earlier_pause_does_not_end_the_listening() {
         for (paused, hangs_after) in (0..8).flat_map(|ticks| [(0, ticks), (1, ticks)]) {
             let mut state = first.clone();
             for host in &mut state.hosts {
-                host.daemon.is_ineligible = true;
+                host.daemon.rank = Rank::None;
                 // As with real timings, a whole acquisition then fits into a pause that does not end the lease.
                 host.daemon.extension = LEASE;
             }
@@ -460,7 +487,7 @@ fn an_earlier_pause_does_not_end_the_listening() {
             state.hosts.iter_mut().for_each(|host| host.path = Path::Cut);
             (0..20).for_each(|_| state.tick());
             state.inject(paused, Fault::Pause { ticks: 8 }, plants).unwrap();
-            state.hosts.iter_mut().for_each(|host| host.daemon.is_ineligible = false);
+            state.hosts.iter_mut().for_each(|host| host.daemon.rank = Rank::Full);
             for tick in 0..40 {
                 if tick == hangs_after {
                     let hang = Fault::Stall { ticks: 50, before_effects: false };

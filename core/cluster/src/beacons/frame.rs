@@ -7,6 +7,7 @@ use standin_base::bytes::{Reader, Writer};
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Addresses, fitting_addresses, put_addresses, take_addresses};
 use standin_leases::node_list::GENERATION_SHIFT;
+use standin_leases::ranks::Rank;
 
 use super::gateway_reports;
 use crate::api::beacon_types::{BEACON_BYTES_MAX, BEACON_MAGIC};
@@ -57,6 +58,30 @@ pub enum Mark<Time> {
     Standby,
     /// The same, and none of the group's `serve-last` checks is down.
     Ready,
+    /// The same, but the sender is impaired. Releases up to 0.7.0 ignore it.
+    Impaired,
+}
+
+impl<Time> Mark<Time> {
+    /// The mark of a standby with this rank. No holder yields to one that is useless.
+    pub(super) const fn of_standby(rank: Rank) -> Option<Self> {
+        match rank {
+            Rank::Full => Some(Self::Ready),
+            Rank::LastResort => Some(Self::Standby),
+            Rank::Impaired => Some(Self::Impaired),
+            Rank::Useless | Rank::None => None,
+        }
+    }
+
+    /// The rank that it states, if it is a standby's.
+    pub(super) const fn rank(&self) -> Option<Rank> {
+        match self {
+            Self::Ready => Some(Rank::Full),
+            Self::Standby => Some(Rank::LastResort),
+            Self::Impaired => Some(Rank::Impaired),
+            Self::Held(_) | Self::Wanted | Self::Asked => None,
+        }
+    }
 }
 
 impl Mark<Instant> {
@@ -69,6 +94,7 @@ impl Mark<Instant> {
             Self::Asked => Mark::Asked,
             Self::Standby => Mark::Standby,
             Self::Ready => Mark::Ready,
+            Self::Impaired => Mark::Impaired,
         }
     }
 }
@@ -210,6 +236,7 @@ pub(super) fn encode(now: Instant, header: &Header<'_>, sections: &[(Mark<Instan
             Mark::Standby => (4, 0),
             // Release 0.4.0 reads this as a standby.
             Mark::Ready => (4, 1),
+            Mark::Impaired => (5, 0),
         };
         out.u8(kind);
         out.u32_le(millis);
@@ -248,6 +275,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<(Header<'_>, Sections<Duration>)> {
             3 => Mark::Asked,
             4 if millis == 0 => Mark::Standby,
             4 => Mark::Ready,
+            5 => Mark::Impaired,
             _ => continue,
         };
         sections.push((mark, addresses));

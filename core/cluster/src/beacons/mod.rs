@@ -55,6 +55,7 @@ use crate::addresses::local::LocalAddresses;
 use crate::api::host::Job;
 use crate::changes::Changed;
 use crate::context::Context;
+use crate::health::criteria::Criteria;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
 use crate::reachability::gateway_reports;
@@ -70,6 +71,7 @@ pub(crate) struct Parts<'a> {
     pub(crate) pace: &'a Pace,
     pub(crate) local: &'a LocalAddresses,
     pub(crate) addresses: &'a Addresses,
+    pub(crate) criteria: &'a Criteria,
     pub(crate) is_paused: bool,
     pub(crate) runs_hooks: bool,
 }
@@ -204,7 +206,8 @@ impl Beacons {
         if differs(&mut self.followed.lists, Some(leases.lists_revision())) {
             if let Some(partner) = &mut self.partner {
                 let is_leaving = |address| parts.addresses.state(address, quorum) == AddressState::Leaving;
-                partner.rule.follow(now, &leases.lists(), |one| leases.is_admitted(one), is_leaving);
+                let lists = parts.criteria.while_apart(leases.lists(), [own.address, partner.address]);
+                partner.rule.follow(now, &lists, |one| leases.is_admitted(one), is_leaving);
             }
             self.rivals.invalidate();
             self.frames_outdated = true;

@@ -97,8 +97,7 @@ type Group = Vec<(IpAddr, Slot)>;
 /// Until when the partner counts as a better holder of a group. It need not be heard where this node is cut off.
 fn partner_is_better_until(group: &Group, offer: Rank) -> Instant {
     let until = |(_, slot): &(IpAddr, Slot)| {
-        let theirs = if slot.partner_is_ready { Rank::Full } else { Rank::LastResort };
-        if theirs > offer { slot.partner_stands_by_until } else { Instant::START }
+        if slot.partner_rank > offer { slot.partner_stands_by_until } else { Instant::START }
     };
     let on_each_link = group.iter().filter(|(_, slot)| !slot.link.is_demoted).map(until).min();
     on_each_link.or_else(|| group.iter().map(until).max()).unwrap_or(Instant::START)
@@ -285,25 +284,24 @@ impl PairRule {
         // What only extends a time can wait for the timer: a poll visits every address.
         let is_routine = match mark {
             Mark::Held(_) => {
-                slot.partner_serves
-                    && matches!(slot.mark, None | Some(Mark::Standby | Mark::Ready))
-                    && !slot.is_free
+                slot.partner_serves && slot.mark.is_none_or(|own| own.rank().is_some()) && !slot.is_free
             }
             Mark::Wanted => {
                 is_alone && !slot.partner_serves && slot.conflict.is_none() && slot.held_since().is_some()
             }
-            Mark::Standby | Mark::Ready => {
-                now < slot.partner_stands_by_until && slot.partner_is_ready == (mark == Mark::Ready)
+            Mark::Standby | Mark::Ready | Mark::Impaired => {
+                now < slot.partner_stands_by_until && Some(slot.partner_rank) == mark.rank()
                     || !heard.is_mutual
             }
             Mark::Asked => true,
         };
         self.due = if is_routine { self.due } else { Instant::START };
         match mark {
-            Mark::Standby | Mark::Ready if heard.is_mutual => {
-                (slot.partner_stands_by_until, slot.partner_is_ready) = (now + grant, mark == Mark::Ready);
+            Mark::Standby | Mark::Ready | Mark::Impaired | Mark::Asked => {
+                if let Some(rank) = mark.rank().filter(|_| heard.is_mutual) {
+                    (slot.partner_stands_by_until, slot.partner_rank) = (now + grant, rank);
+                }
             }
-            Mark::Standby | Mark::Ready | Mark::Asked => {}
             Mark::Wanted if self.plants.has(Plant::WantsBlockNothing) => {}
             Mark::Wanted => {
                 slot.block(now + heard.grant, if self.is_lower { Instant::START } else { now + grant });
@@ -448,8 +446,7 @@ impl PairRule {
             slot.mark = match () {
                 () if holds => Some(Mark::Held(since)),
                 () if wants || slot.is_leaving => Some(Mark::Wanted),
-                () if is_apart && offer == Rank::Full => Some(Mark::Ready),
-                () => (is_apart && offer == Rank::LastResort).then_some(Mark::Standby),
+                () => Mark::of_standby(offer).filter(|_| is_apart),
             };
             slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
             slot.still_answers |= was_held && !holds;

@@ -64,7 +64,7 @@ pub(super) struct Slot {
     pub(super) partner_serves: bool,
     pub(super) partner_stands_by_until: Instant,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) partner_is_ready: bool,
+    pub(super) partner_rank: Rank,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) link: LinkState,
     pub(super) conflict: Option<Conflict>,

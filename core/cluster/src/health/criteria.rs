@@ -152,6 +152,20 @@ impl Criteria {
         }
     }
 
+    /// A node's lists as its `partner` compares them by beacons, which carry ranks but no scores. The node is a last resort where
+    /// its failed weighted checks would cost it an address, unless an operator has moved that there.
+    pub(crate) fn while_apart(&self, mut lists: Arc<Lists>, [node, partner]: [IpAddr; 2]) -> Arc<Lists> {
+        let outweighed = self.groups.iter().filter(|group| {
+            group.is_outweighed(node, &lists.checks, partner)
+                && !group.addresses.iter().any(|address| lists.wants.contains(address))
+        });
+        let addresses: SortedSet<IpAddr> = outweighed.flat_map(|group| &group.addresses).copied().collect();
+        if !addresses.is_empty() {
+            Arc::make_mut(&mut lists).lower(Rank::LastResort, |_, address| addresses.contains(&address));
+        }
+        lists
+    }
+
     /// Leaves each address that has scores only in the offers of the nodes that should get it.
     pub(crate) fn rank(&self, reports: &mut [(Member, Report)], ranking: &Ranking<'_>) {
         let mut changes = alloc::vec![(Vec::new(), Vec::new()); reports.len()];
@@ -199,6 +213,14 @@ impl Group {
     /// Whether the checks add less to a node's priority than they did `before`.
     pub(crate) fn has_fallen(&self, before: &CheckResults, now: &CheckResults) -> bool {
         self.weight(before).zip(self.weight(now)).is_some_and(|(before, now)| now < before)
+    }
+
+    /// Whether checks that are down cost a node the group, if all are up on the `other`. A priority alone does not.
+    fn is_outweighed(&self, node: IpAddr, results: &CheckResults, other: IpAddr) -> bool {
+        let Some((own, best)) = self.weight(results).zip(self.weight_if(|_| Some(true))) else {
+            return false;
+        };
+        self.preempt && own < best && self.score_with(node, own) < self.score_with(other, best)
     }
 
     /// What the checks add to a node's priority.

@@ -32,6 +32,7 @@ macro_rules! beacon_parts {
             pace: &$node.pace,
             local: $node.addresses.local(),
             addresses: &$node.addresses,
+            criteria: $node.health.criteria(),
             is_paused: $node.maintenance.is_paused(),
             runs_hooks: !$node.hooks.is_idle(),
         }

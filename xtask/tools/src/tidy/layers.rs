@@ -116,6 +116,7 @@ const TABLE: &[Row] = &[
         may: &[
             CLUSTER_SHARED,
             &["cluster::transport", "cluster::quorum", "cluster::reachability", "cluster::addresses"],
+            &["cluster::health"],
         ],
     },
     Row { module: "cluster::hooks", may: &[CLUSTER_SHARED, &["cluster::addresses", "cluster::health"]] },

@@ -88,6 +88,13 @@ impl<'a> Demands<'a> {
         self.preempt && others.any(|other| self.score(other, from).end() > self.score(holder, from).start())
     }
 
+    /// Whether weighted checks may have been down on a pair's holder since `from`, so that its partner's score was higher.
+    pub(super) fn may_be_outweighed(&self, holder: HostId, partner: HostId, from: Moment) -> bool {
+        self.preempt
+            && self.weights.keys().any(|check| self.is_up(holder, check, from) != Some(true))
+            && self.score(partner, from).end() > self.score(holder, from).start()
+    }
+
     /// The scores that a host may have had since `from`.
     fn score(&self, host: HostId, from: Moment) -> RangeInclusive<i32> {
         let priority = self.priority.get(&self.seen.layout.address(host)).map_or(100, |own| i32::from(*own));

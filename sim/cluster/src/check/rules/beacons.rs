@@ -234,13 +234,15 @@ impl Beacons {
             world.host(other).cluster().is_some_and(|it| it.assigned_addresses().any(|one| one == address));
         let apart_for =
             Duration(seen.hosts.longest_grant([host, other]).0 / if is_contested { 2 } else { 1 });
+        let demands = Demands::of(seen, &it.file, address);
         Some(
             seen.hosts.are_apart(host, other, before(world.now(), apart_for)?)
                 && seen.membership.is_one_cluster(from)
                 && it.stopping.is_none()
                 && Rc::ptr_eq(&it.file, &seen.hosts.get(other).file)
                 && seen.is_eligible(host, from)
-                && Demands::of(seen, &it.file, address).are_met(host, from)
+                && demands.are_met(host, from)
+                && !demands.may_be_outweighed(host, other, from)
                 && !group.is_empty()
                 && group.iter().all(is_senior),
         )
