@@ -131,9 +131,9 @@ impl Hooks {
         self.failed.retain(|one| one.address != Some(address));
         if self.states.has(address) && (!up || config.on_state.contains_key(&address)) {
             match (up, serial) {
-                (true, Some(serial)) => self.states.served(cx.now, place, serial, reason()),
+                (true, Some(serial)) => self.states.served(place, serial, reason()),
                 (true, None) => _ = self.deferred.insert(address, reason()),
-                (false, _) => self.states.released(cx.now, address, reason()),
+                (false, _) => self.states.released(address, reason()),
             }
             self.start_states(cx, config);
         }
@@ -164,7 +164,7 @@ impl Hooks {
         is_stopping: bool,
     ) {
         if !config.on_state.is_empty() {
-            self.states.follow(cx.now, config, host, is_stopping);
+            self.states.follow(config, host, is_stopping);
         }
         if !self.states.is_idle() {
             self.start_states(cx, config);
@@ -272,7 +272,7 @@ impl Hooks {
         config: &HookConfig,
         served: impl Fn(IpAddr) -> Option<(&'a Placed, Option<Serial>)>,
     ) {
-        self.states.resume(cx.now, &served);
+        self.states.resume(&served);
         if self.cleaned_up.is_empty() && self.counted[1].is_empty() && self.addresses.is_empty() {
             return;
         }

@@ -37,7 +37,6 @@ type Variables = Vec<(String, String)>;
 struct Call {
     state: State,
     variables: Variables,
-    queued: Instant,
 }
 
 /// An address that has the hook.
@@ -77,7 +76,6 @@ impl States {
     /// Follows the checks, the links and the shutdown.
     pub(super) fn follow(
         &mut self,
-        now: Instant,
         config: &HookConfig,
         (local, health): (&LocalAddresses, &HealthChecks),
         is_stopping: bool,
@@ -107,7 +105,7 @@ impl States {
             };
             entry.idle = Some(state);
             if entry.latest != Some(State::Master) && entry.latest != Some(state) {
-                self.queue(now, address, state, idle_variables(address, reason));
+                self.queue(address, state, idle_variables(address, reason));
             }
         }
     }
@@ -117,13 +115,13 @@ impl States {
     }
 
     /// The node has acquired or restored an address.
-    pub(super) fn served(&mut self, now: Instant, place: &Placed, serial: Serial, reason: String) {
-        self.queue(now, place.address, State::Master, environment(address_variables(place, serial, reason)));
+    pub(super) fn served(&mut self, place: &Placed, serial: Serial, reason: String) {
+        self.queue(place.address, State::Master, environment(address_variables(place, serial, reason)));
     }
 
-    pub(super) fn released(&mut self, now: Instant, address: IpAddr, reason: String) {
+    pub(super) fn released(&mut self, address: IpAddr, reason: String) {
         if let Some(entry) = self.entries.get(&address).filter(|it| it.latest == Some(State::Master)) {
-            self.queue(now, address, entry.idle.unwrap_or(State::Backup), idle_variables(address, reason));
+            self.queue(address, entry.idle.unwrap_or(State::Backup), idle_variables(address, reason));
         }
     }
 
@@ -146,12 +144,26 @@ impl States {
                 cx.run(cleanup(config, address, command));
             }
             let Some(command) = command else {
-                *entry = Entry { is_running: entry.is_running, ..Entry::default() };
+                // What it was last told still counts if the hook returns while that call runs.
+                let Entry { is_running, started, .. } = *entry;
+                *entry = Entry { is_running, started, ..Entry::default() };
                 continue;
             };
             entry.command.clone_from(command);
             if let Some(serial) = serial.filter(|_| entry.latest.is_none() || entry.has_failed) {
-                self.served(cx.now, place, serial, "the configuration was reloaded".into());
+                self.served(place, serial, "the configuration was reloaded".into());
+            }
+        }
+        // A hook that returns after its address has left was last told MASTER too, until its next call starts.
+        for (&address, command) in
+            config.on_state.iter().filter(|(one, _)| !before.on_state.contains_key(one))
+        {
+            if self
+                .entries
+                .get(&address)
+                .is_some_and(|it| it.started == Some(State::Master) && it.latest.is_none())
+            {
+                cx.run(cleanup(config, address, Some(command)));
             }
         }
         self.entries.retain(|address, entry| {
@@ -176,25 +188,21 @@ impl States {
     }
 
     /// Repeats MASTER for those of them that the node goes on serving.
-    pub(super) fn resume<'a>(
-        &mut self,
-        now: Instant,
-        served: impl Fn(IpAddr) -> Option<(&'a Placed, Option<Serial>)>,
-    ) {
+    pub(super) fn resume<'a>(&mut self, served: impl Fn(IpAddr) -> Option<(&'a Placed, Option<Serial>)>) {
         for address in self.cleaned_up.clone() {
             if let Some((place, Some(serial))) = served(address) {
-                self.served(now, place, serial, "the daemon was frozen".into());
+                self.served(place, serial, "the daemon was frozen".into());
             }
         }
     }
 
-    fn queue(&mut self, now: Instant, address: IpAddr, state: State, variables: Variables) {
+    fn queue(&mut self, address: IpAddr, state: State, variables: Variables) {
         self.cleaned_up.remove(&address);
         let Some(entry) = self.entries.get_mut(&address) else { return };
         if entry.waiting.len() >= QUEUED_MAX {
             entry.waiting.pop_front();
         }
-        entry.waiting.push_back(Call { state, variables, queued: now });
+        entry.waiting.push_back(Call { state, variables });
         (entry.latest, entry.has_failed) = (Some(state), false);
         if !entry.is_running {
             self.ready.insert(address);
@@ -209,7 +217,7 @@ impl States {
             && let Some(address) = self.ready.pop_first()
         {
             let Some(entry) = self.entries.get_mut(&address) else { continue };
-            let Some((state, variables)) = entry.take_next(cx.now, address) else { continue };
+            let Some((state, variables)) = entry.take_next(address) else { continue };
             let was_master = entry.started.replace(state) == Some(State::Master);
             if state == State::Master {
                 cx.run(cleanup(config, address, Some(&entry.command)));
@@ -260,11 +268,9 @@ impl Entry {
         self.is_running || !self.waiting.is_empty()
     }
 
-    fn take_next(&mut self, now: Instant, address: IpAddr) -> Option<(State, Variables)> {
-        // A MASTER that ended long ago would promote a service while another node serves.
-        while self.waiting.front()?.state == State::Master
-            && self.waiting.get(1).is_some_and(|next| now.since(next.queued) >= HookConfig::SLOW)
-        {
+    fn take_next(&mut self, address: IpAddr) -> Option<(State, Variables)> {
+        // A MASTER that has ended would promote a service while another node serves.
+        while self.waiting.front()?.state == State::Master && self.waiting.len() > 1 {
             self.waiting.pop_front();
         }
         if self.started == Some(State::Fault) && self.waiting.front()?.state == State::Master {

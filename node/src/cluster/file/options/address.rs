@@ -118,7 +118,7 @@ pub(super) const ADDRESS: &[Spec] = &[
             "the group requires is down (except with `serve-last`), or an interface of the group has no link; otherwise BACKUP.",
             "The first call waits for those checks and for `start`. BACKUP always comes between FAULT and MASTER, and is also",
             "reported if the holder's daemon is killed or frozen. Only MASTER gets the prefix, interface, serial and metric.",
-            "Calls run in order, beside the address's other hooks; a waiting MASTER is skipped 5 s after it has ended. A reload",
+            "Calls run in order, beside the address's other hooks; a waiting MASTER is skipped once it has ended. A reload",
             "calls the hook only if the address had none, or if its last call has failed.",
         ])
         .read(|value, parsed| super::commands::own_hook(value, parsed, |all| &mut all.on_state)),
