@@ -7,6 +7,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr};
 
+use standin_base::time::Instant;
+
 use crate::transport::wire::{Client, ListId};
 
 /// The most connections that a node keeps in all lists together.
@@ -37,6 +39,17 @@ struct List {
     clients: BTreeSet<Client>,
     /// The sum of the clients' digests.
     digest: u64,
+    #[cfg_attr(feature = "serde", serde(default))]
+    tickles: Option<Tickles>,
+}
+
+/// The rounds in which this node has tickled the clients of a list, in all its tenures of the address.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Tickles {
+    /// The time of the first.
+    pub(super) since: Instant,
+    pub(super) rounds: usize,
 }
 
 /// The lists that this node knows: its own and its peers'.
@@ -85,6 +98,21 @@ impl ClientLists {
 
     pub(super) fn forget(&mut self, id: ListId) {
         self.total -= self.lists.remove(&id).map_or(0, |list| list.clients.len());
+    }
+
+    pub(super) fn tickles(&self, id: ListId) -> Option<Tickles> {
+        self.lists.get(&id)?.tickles
+    }
+
+    /// Counts a round of tickles, and returns all so far.
+    pub(super) fn count_round(&mut self, id: ListId, now: Instant) -> Option<Tickles> {
+        let tickles = self.lists.get_mut(&id)?.tickles.get_or_insert(Tickles { since: now, rounds: 0 });
+        tickles.rounds += 1;
+        Some(*tickles)
+    }
+
+    pub(super) fn forget_tickles(&mut self, id: ListId) {
+        self.lists.entry(id).and_modify(|list| list.tickles = None);
     }
 
     pub(super) fn clients(&self, id: ListId) -> impl Iterator<Item = Client> {

@@ -9,7 +9,7 @@ use standin_base::address_map::AddressMap;
 use standin_base::host::Placed;
 use standin_base::time::{Duration, Instant};
 
-use super::connection_lists::ClientLists;
+use super::connection_lists::{ClientLists, Tickles};
 use crate::api::host::{Connection, Job};
 use crate::api::notice::Notice;
 use crate::context::Context;
@@ -23,6 +23,9 @@ pub const CONNECTIONS_MAX: usize = 100_000;
 const ROUNDS: [Duration; 3] = [Duration::from_millis(10), Duration::from_millis(550), Duration::from_secs(3)];
 /// The last of those intervals is repeated until so many rounds have left, which outlasts spanning tree.
 const ROUNDS_IN_ALL: usize = 14;
+/// A host that gets an address again and again never has the time for all rounds. Once it has made the first rounds of a
+/// tenure, it ends a list that it began so long ago.
+const LIFETIME: Duration = Duration::from_secs(36);
 /// With more clients only the last of the repeats is sent: a round takes four packets for each.
 const REPEATED_CLIENTS_MAX: usize = 5_000;
 /// So many rounds are sent although clients may not reach this host. The next one waits, and checks this often whether they do.
@@ -341,7 +344,9 @@ impl Resets {
                 return true;
             }
             let late = core::mem::take(&mut reset.late);
-            let interface = match clearance(list.address) {
+            let clearance = clearance(list.address);
+            let is_granted = matches!(clearance, Clearance::Granted(_));
+            let interface = match clearance {
                 Clearance::Impaired(_) if reset.round >= ROUNDS_WHILE_IMPAIRED && late.is_empty() => {
                     reset.due = cx.now + IMPAIRED_RETRY;
                     return true;
@@ -359,14 +364,23 @@ impl Resets {
                 finished.push(list);
                 return false;
             }
-            if reset.round == 0 {
+            let is_repeated = reset.round == 0 && self.lists.tickles(list).is_some();
+            if reset.round == 0 && !is_repeated {
                 cx.notice(Notice::ResettingClients { address: list.address, count: clients.len() as u32 });
             }
-            self.reset += if is_first { clients.len() as u64 } else { 0 };
+            self.reset += if is_first && !is_repeated { clients.len() as u64 } else { 0 };
+            // Late clients get all their rounds. Those of an impaired host may have reached nobody.
+            if is_first && reset.round > 0 {
+                self.lists.forget_tickles(list);
+            }
+            let tickles = is_granted.then(|| self.lists.count_round(list, cx.now)).flatten();
             let connections = clients.iter().map(|client| client.connection_to(list.address)).collect();
             cx.run(Job::Tickle { interface, connections });
             reset.round = if is_first { 1 } else { reset.round + 1 };
-            if reset.round >= ROUNDS_IN_ALL {
+            let has_expired = tickles.is_some_and(|Tickles { since, rounds }| {
+                rounds >= ROUNDS_IN_ALL || reset.round >= ROUNDS.len() && cx.now.since(since) >= LIFETIME
+            });
+            if reset.round >= ROUNDS_IN_ALL || has_expired {
                 finished.push(list);
                 return false;
             }
