@@ -5,10 +5,8 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use standin_core::cluster::{Config, Fact, Renumbering, RouteSet};
-use tokio::sync::mpsc::UnboundedSender;
+use standin_core::cluster::{Config, Renumbering, RouteSet};
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 
@@ -18,6 +16,7 @@ use super::file::host::Host;
 use super::file::reader::parse_sources;
 use super::file::sections::sections;
 use super::file::sources::Sources;
+use super::interface_choice::InterfaceChoice;
 use super::last_reload::LastReload;
 use super::restart::recorder_change;
 use super::{Address, ClusterFile};
@@ -25,13 +24,9 @@ use crate::net::Net;
 use crate::net::routes::worker::WithAddress;
 use crate::os::instance;
 use crate::os::launcher::{Launcher, Proposal};
-use crate::os::thread_pool::spawn_blocking;
 use crate::os::worker::Worker;
 use crate::runtime::cluster_key::{ClusterKey, Key, Keys};
 use crate::runtime::metrics::Metrics;
-
-/// How often the host's networks are searched for an interface that could not be chosen.
-const CHOOSE_EVERY: Duration = Duration::from_secs(1);
 
 /// A file that is valid, and fits this host.
 #[derive(Debug)]
@@ -139,9 +134,7 @@ pub(super) struct Active {
     pub(super) sources: Arc<Sources>,
     /// The floating addresses that the kernel may have.
     pub(super) floating: Arc<BTreeSet<IpAddr>>,
-    /// The addresses of this host whose interface is still to be chosen, and when that was last tried.
-    unchosen: BTreeSet<IpAddr>,
-    searched: Instant,
+    pub(super) choice: InterfaceChoice,
     pub(super) edits: Edits,
     pub(super) last_reload: LastReload,
     pub(super) key: ClusterKey,
@@ -164,8 +157,7 @@ impl Active {
             file,
             sources: Arc::clone(&loaded.sources),
             floating: Arc::default(),
-            unchosen: BTreeSet::new(),
-            searched: Instant::now(),
+            choice: InterfaceChoice::new(),
             edits,
             last_reload,
             key,
@@ -203,31 +195,10 @@ impl Active {
         self.last_reload.write();
     }
 
-    /// Reports [`Fact::InterfacesChosen`] once a missing network has come up.
-    pub(super) fn look_for_interfaces(&mut self, facts: &UnboundedSender<Fact>) {
-        if self.unchosen.is_empty() || self.searched.elapsed() < CHOOSE_EVERY {
-            return;
-        }
-        self.searched = Instant::now();
-        let (file, unchosen, facts) = (Arc::clone(&self.file), self.unchosen.clone(), facts.clone());
-        drop(spawn_blocking(move || {
-            let mut file = ClusterFile::clone(&file);
-            file.choose_interfaces(&Host::read().unwrap_or_default(), []);
-            let found = file
-                .host_specific()
-                .filter(|one| unchosen.contains(&one.address) && !one.interfaces.is_empty());
-            let chosen: BTreeMap<_, _> = found.map(|one| (one.address, one.interfaces.clone())).collect();
-            if !chosen.is_empty() {
-                let _ = facts.send(Fact::InterfacesChosen(chosen));
-            }
-        }));
-    }
-
-    /// The machine is about to get that fact.
+    /// The machine is about to be told that these interfaces have been chosen.
     pub(super) fn interfaces_chosen(&mut self, chosen: &BTreeMap<IpAddr, Vec<String>>) {
         for Address { public, .. } in &mut Arc::make_mut(&mut self.file).addresses {
-            if let Some(names) = chosen.get(&public.address).filter(|_| self.unchosen.remove(&public.address))
-            {
+            if let Some(names) = chosen.get(&public.address).filter(|_| self.choice.lacks_interface(public)) {
                 public.interfaces.clone_from(names);
                 self.interfaces.send_modify(|all| all.extend(names.iter().cloned()));
             }
@@ -266,11 +237,7 @@ impl Active {
         self.net.label(file.addresses.iter().filter_map(label).collect());
         let served =
             file.addresses.iter().filter(|one| !is_witness && file.permits(node, one.public.address));
-        self.unchosen = served
-            .clone()
-            .filter(|one| one.public.interfaces.is_empty())
-            .map(|one| one.public.address)
-            .collect();
+        self.choice.configure(node.filter(|_| !is_witness));
         // An address that this reload removes may still be in the kernel.
         let floating = file.addresses.iter().chain(&self.file.addresses).map(|one| one.public.address);
         self.floating = Arc::new(floating.collect());

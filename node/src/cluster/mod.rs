@@ -31,6 +31,7 @@ mod failed_starts;
 mod fencing;
 mod file;
 mod host_ops;
+mod interface_choice;
 mod kept_connections;
 pub mod last_reload;
 pub(crate) mod late_network;

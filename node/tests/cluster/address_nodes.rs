@@ -58,4 +58,9 @@ fn an_address_stays_on_its_nodes_and_finds_their_interfaces() {
     write(&bed, &(file("'c'") + "# a comment\n"));
     wait_until_healthy(&bed, &ALL);
     assert!(!shell(&bed, 2, &format!("{STANDIN} status")).contains("not reloaded"));
+
+    // The daemon chooses again when that interface no longer exists.
+    shell(&bed, 2, "ip link set lan2 down; ip link set lan2 name renamed up");
+    shows(2, "ip addr show renamed", "10.79.0.9/24");
+    wait_until_healthy(&bed, &ALL);
 }

@@ -80,6 +80,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::Fence(who, _)
         | Verb::Announcements(who, _)
         | Verb::Uplink(who, _)
+        | Verb::Rename(who, _)
         | Verb::Gateway(who, _)
         | Verb::DefaultRoute(who, _)
         | Verb::Firewall(who, _)
@@ -194,6 +195,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::Gateway(_, answers) => host::faults_mut(world, host).is_ignored_by_gateway = !answers,
         Verb::DefaultRoute(_, exists) => host::faults_mut(world, host).lacks_default_route = !exists,
         Verb::Uplink(_, works) => reach::set_uplink(layout, world, host, *works),
+        Verb::Rename(_, is_new) => host::rename_interface(layout, world, host, *is_new),
         Verb::Port(behind, works) => reach::set_port(layout, world, behind, *works),
         Verb::Beacons(_, dropped) => host::faults_mut(world, host).dropped_beacons = *dropped,
         Verb::Firewall(_, rule) => world.set_firewall(host, *rule),
@@ -321,6 +323,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         host::files_mut(world, host).drained = false;
         host::files_mut(world, host).drain_removed |= world.disk(host).remove(host::DRAINED);
         act_on(layout, world, host, &Verb::Uplink(Target::One(host), true));
+        host::rename_interface(layout, world, host, false);
         *host::faults_mut(world, host) = Faults::default();
         world.set_service_down(host, false);
         world.set_addresses_without_service(host, Vec::new());

@@ -32,7 +32,7 @@ use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, Translator, World};
 
 use self::commands::{record_run, run_check, run_hook};
-pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces};
+pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces, rename_interface};
 use self::routes::sync_routes;
 use self::systemd::Systemd;
 pub(super) use self::wiring::world;
@@ -104,6 +104,8 @@ pub(super) struct Files {
     started_in: Option<(HostId, u32)>,
     /// When a daemon that has started without its addresses' network looks for it again.
     next_search: Option<Moment>,
+    /// The interface that the last daemon chose at its start had been renamed.
+    starts_renamed: bool,
 }
 
 /// What is wrong with a host; it survives a reboot.
@@ -125,6 +127,8 @@ pub(super) struct Faults {
     pub(super) drops_announcements: bool,
     /// Its interfaces on the clients' network are bridges whose uplink is down.
     pub(super) lacks_uplink: bool,
+    /// Its first interface on the clients' network has another name than the layout's.
+    is_renamed: bool,
     pub(super) dropped_beacons: Dropped,
     /// The gateway does not answer its probes, but still forwards the client's packets.
     pub(super) is_ignored_by_gateway: bool,

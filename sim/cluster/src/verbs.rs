@@ -82,6 +82,8 @@ pub(super) const VERBS: &[&str] = &[
     "announcements-pass",
     "uplink-down",
     "uplink-up",
+    "interface-rename",
+    "interface-rename-back",
     "gateway-ignore",
     "gateway-answer",
     "default-route-del",
@@ -197,6 +199,8 @@ pub(crate) enum Verb {
     Announcements(Target, bool),
     /// Whether the uplink of the host's bridges works.
     Uplink(Target, bool),
+    /// Whether the host's first interface on the clients' network has another name than at first.
+    Rename(Target, bool),
     /// Whether the gateway answers the host's probes.
     Gateway(Target, bool),
     /// Whether the host has its default route.
@@ -352,6 +356,9 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
             Verb::Announcements(words.who()?, first.text == "announcements-pass")
         }
         "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
+        "interface-rename" | "interface-rename-back" => {
+            Verb::Rename(words.who()?, first.text == "interface-rename")
+        }
         "gateway-ignore" | "gateway-answer" => Verb::Gateway(words.who()?, first.text == "gateway-answer"),
         "default-route-del" | "default-route-add" => {
             Verb::DefaultRoute(words.who()?, first.text == "default-route-add")
@@ -520,6 +527,7 @@ impl Verb {
             Self::Fence(who, false) => Self::Fence(who, true),
             Self::Announcements(who, false) => Self::Announcements(who, true),
             Self::Uplink(who, false) => Self::Uplink(who, true),
+            Self::Rename(who, true) => Self::Rename(who, false),
             Self::Gateway(who, false) => Self::Gateway(who, true),
             Self::DefaultRoute(who, false) => Self::DefaultRoute(who, true),
             Self::Port(hosts, false) => Self::Port(hosts, true),

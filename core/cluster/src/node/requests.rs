@@ -382,8 +382,12 @@ impl Node {
         mut chosen: BTreeMap<IpAddr, Vec<String>>,
     ) {
         let mut config = self.settings.config.clone();
-        for one in config.addresses.iter_mut().filter(|one| one.interfaces.is_empty()) {
-            one.interfaces = chosen.remove(&one.address).unwrap_or_default();
+        for one in &mut config.addresses {
+            // An address stays on an interface that exists, even if another fits better by now.
+            let has_interface = one.interfaces.iter().any(|name| self.addresses.local().has_interface(name));
+            if let Some(names) = chosen.remove(&one.address).filter(|_| !has_interface) {
+                one.interfaces = names;
+            }
         }
         if config != self.settings.config {
             self.reconfigure(cx, config, &FirstRuns::new());

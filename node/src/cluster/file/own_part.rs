@@ -49,6 +49,13 @@ impl ClusterFile {
         self.node_interfaces.keys().filter_map(|index| Some(&self.addresses.get(*index)?.public))
     }
 
+    /// Those of them that a node may serve, and for which the file names no interface there.
+    pub(in crate::cluster) fn left_to_choose(&self, node: IpAddr) -> impl Iterator<Item = &PublicAddress> {
+        let open = self.node_interfaces.iter().filter(move |(_, by_node)| !by_node.contains_key(&node));
+        let all = open.filter_map(|(index, _)| Some(&self.addresses.get(*index)?.public));
+        all.filter(move |one| self.permits(Some(node), one.address))
+    }
+
     pub(super) fn add_node_limits(&self, config: &mut Config) {
         let specific: BTreeSet<_> = self.host_specific().map(|one| one.address).collect();
         for one in &mut config.addresses {

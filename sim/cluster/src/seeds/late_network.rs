@@ -1,4 +1,5 @@
-//! A daemon starts before its host has an address on the clients' network, so that it cannot choose an interface yet.
+//! A daemon starts before its host has an address on the clients' network, so that it cannot choose an interface yet. Or the
+//! interface that it has chosen gets another name.
 
 use standin_base::rng::Rng;
 use standin_sim_engine::kit_helpers::usual_address;
@@ -36,5 +37,15 @@ pub(super) fn late_network(it: &mut Script<'_>) {
         it.wait(10, 2_000);
     });
     it.wait(2_000, 5_000);
+    if it.rng.chance(400_000) {
+        it.during(&format!("interface-rename {host}"), |it| {
+            it.wait(10, 4_000);
+            if it.rng.chance(500_000) {
+                it.say(&format!("restart-gracefully {host}"));
+                it.wait(2_000, 4_000);
+            }
+        });
+        it.wait(2_000, 5_000);
+    }
     it.say(&format!("drain {other} for 3s"));
 }

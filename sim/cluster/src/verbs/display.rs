@@ -121,6 +121,9 @@ impl fmt::Display for Verb {
             Self::Announcements(who, pass) => {
                 write!(f, "announcements-{} {who}", if *pass { "pass" } else { "drop" })
             }
+            Self::Rename(who, is_new) => {
+                write!(f, "interface-rename{} {who}", if *is_new { "" } else { "-back" })
+            }
             Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
             Self::Gateway(who, answers) => {
                 write!(f, "gateway-{} {who}", if *answers { "answer" } else { "ignore" })

@@ -203,6 +203,15 @@ impl<M: Machine> World<M> {
         self.deliver(host, QueuedInput::OwnFact(Attachment::once(fact)));
     }
 
+    /// Gives one of a host's interfaces another name, which outlasts a reboot.
+    #[doc(hidden, alias = "internal")]
+    pub fn rename_interface(&mut self, host: HostId, old: &str, new: &str) {
+        let there = &mut self.hosts[host.index()];
+        there.wiring.rename_interface(old, new);
+        let facts = there.kernel.rename_interface(old, new);
+        self.kernel_changed(host, facts);
+    }
+
     /// The client gets no answers from a host although it has the address, because its service has stopped.
     #[doc(hidden, alias = "internal")]
     pub fn set_service_down(&mut self, host: HostId, down: bool) {

@@ -177,6 +177,21 @@ impl Kernel {
         Ok(facts)
     }
 
+    /// Gives an interface another name. It keeps its addresses, which are reported as those of a new interface.
+    pub(super) fn rename_interface(&mut self, old: &str, new: &str) -> Vec<Fact> {
+        let Ok(interface) = self.find_mut(old) else { return Vec::new() };
+        let usable = |interface: &Interface| {
+            let all = interface.addresses.iter().filter(|held| interface.vanished(held).is_some());
+            Vec::from_iter(all.map(|held| interface.placed(held)))
+        };
+        let mut facts = Vec::from_iter(usable(interface).into_iter().map(Fact::Vanished));
+        new.clone_into(&mut interface.name);
+        facts.extend([Fact::InterfaceGone { name: old.to_owned() }, interface.fact()]);
+        facts.extend(usable(interface).into_iter().map(Fact::Appeared));
+        self.changes += 1;
+        facts
+    }
+
     /// The administrator sets an interface up or down.
     ///
     /// # Errors

@@ -214,6 +214,10 @@ impl LocalAddresses {
             .map(|one| one.address)
     }
 
+    pub(crate) fn has_interface(&self, name: &str) -> bool {
+        self.kernel.has_interface(name)
+    }
+
     /// Whether the host has had an interface since the daemon started.
     pub(crate) fn has_existed(&self, interface: &str) -> bool {
         self.has_existed.contains(interface)
