@@ -133,6 +133,8 @@ pub use self::redaction::Redactor;
 /// For the model checker.
 #[doc(hidden, alias = "internal")]
 pub mod pair_rule {
+    pub use standin_leases::ranks::Rank;
+
     pub use crate::beacons::frame::Mark;
     pub use crate::beacons::pair_rule::{Heard, PairRule, Situation, Steps, Times};
 }

@@ -130,10 +130,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 6], file in 0_u32..1 << 30, clock: u64) {
-            let [cluster_started, witness, starting, stopping, storage_failed, drain_persists] = bits;
+        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 7], file in 0_u32..1 << 30, clock: u64) {
+            let [cluster_started, witness, starting, stopping, storage_failed, drain_persists, has_failed_run] = bits;
             let flags = NodeFlags::from_bits_truncate(flags);
-            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists };
+            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists, has_failed_run };
             let mut says = Advertisement::default();
             says.founded = !clock;
             let trailer = Trailer::of(&state.trailer(Instant(clock), says));
