@@ -100,6 +100,14 @@ groups:
         annotations:
           summary: "A host of {{ $labels.job }} cannot write its state directory"
           description: "A restart there forgets drains and changes of the nodes. `standin status` has the host and the error."
+      - alert: StandinRecorderStopped
+        expr: max by (job) (standin_problem{kind="recorder_stopped"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The flight recorder has stopped on a host of {{ $labels.job }}"
+          description: "An incident there could not be replayed. `standin status` has the host and the cause."
       - alert: StandinHostCannotVote
         expr: max by (job) (standin_problem{kind=~"cannot_vote|nothing_arrives"}) > 0
         for: 1m

@@ -31,6 +31,8 @@ pub(crate) struct HostFacts {
     pub(crate) cannot_restart: Option<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) cannot_store: Option<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) recorder_stopped: Option<String>,
 }
 
 impl HostFacts {
@@ -44,6 +46,7 @@ impl HostFacts {
                 | Fact::GuardMissing(_)
                 | Fact::CannotRestart(_)
                 | Fact::CannotStore(_)
+                | Fact::RecorderStopped(_)
         ));
         match fact {
             Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
@@ -53,6 +56,7 @@ impl HostFacts {
             Fact::GuardMissing(is_missing) => self.lacks_guard = is_missing,
             Fact::CannotRestart(why) => self.cannot_restart = why,
             Fact::CannotStore(why) => self.cannot_store = why,
+            Fact::RecorderStopped(why) => self.recorder_stopped = why,
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::PacketFence(state) => self.fence_failure = state.err(),
             Fact::Host(_)

@@ -6,15 +6,19 @@
 //! | byte | content |
 //! |---|---|
 //! | 0 | `standin-ring`, and the version as a u32 |
-//! | 16 | u64: the size of the file |
+//! | 16 | u64: the original size of the file |
 //! | 24, 32 | u64 each: the bytes of frames that have been reserved, and written, since the start |
 //! | 40, 48 | the same for snapshots |
 //! | 56 | u64: 1 once the daemon has shut down gracefully |
+//! | 64 | u64: 0, or the size of a larger area of snapshots, which begins that far after the file's original end |
 //! | 128 | the frame of the header |
 //!
 //! Each snapshot is a frame, followed by two u64: the position among the records at which it applies, and the frame's
 //! length. One is taken at least four times before the ring wraps around, and about once a minute while the state is
 //! small. They come from a second copy of the machine, which follows the recorded inputs on a thread of lower priority.
+//!
+//! Snapshots contain the clients' connections, so they can outgrow their area. The writer then copies them to a larger one,
+//! and goes on counting there. The old area stays intact for those who are reading it.
 
 use std::fs::File;
 use std::io;
@@ -34,6 +38,8 @@ pub const SIZES: std::ops::RangeInclusive<u64> = 256 << 10..=128 << 20;
 const HEADER_AT: usize = 128;
 /// After each snapshot: its position among the records, and its length.
 const TRAILER: usize = 16;
+/// The largest area of snapshots. It holds two with all the connections that a node may know.
+const SNAPSHOTS_MAX: u64 = 32 << 20;
 
 /// The numbers in the head: each is a little-endian `u64`, at eight times its value.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +52,7 @@ pub enum Field {
     SnapshotsWritten,
     /// 1 once the daemon has exited in order.
     Ended,
+    LargerArea,
 }
 
 impl Field {
@@ -81,10 +88,46 @@ pub fn initialise(file: &File, size: u64, header: &Header) -> io::Result<()> {
     file.write_all_at(&head[..head.len().min(HEAD)], 0)
 }
 
+/// A circular part of the file.
+#[derive(Clone, Copy, Debug)]
+struct Area {
+    start: u64,
+    capacity: u64,
+}
+
+impl Area {
+    /// That of the snapshots, given the fields [`Field::Size`] and [`Field::LargerArea`].
+    const fn of_snapshots(size: u64, larger: u64) -> Self {
+        match larger {
+            0 => Self { start: size - size / 4, capacity: size / 4 },
+            _ => Self { start: size + larger, capacity: larger },
+        }
+    }
+
+    /// The last bytes that were written to it, the oldest first.
+    fn read(self, file: &File, written: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; written.min(self.capacity) as usize];
+        file.read_exact_at(&mut bytes, self.start)?;
+        if written > self.capacity {
+            bytes.rotate_left((written % self.capacity) as usize);
+        }
+        Ok(bytes)
+    }
+
+    /// Writes at most its capacity, after so many `written` bytes.
+    fn write(self, file: &File, written: u64, bytes: &[u8]) -> io::Result<()> {
+        let at = written % self.capacity;
+        let (first, wrapped) = bytes.split_at(bytes.len().min((self.capacity - at) as usize));
+        file.write_all_at(first, self.start + at)?;
+        file.write_all_at(wrapped, self.start)
+    }
+}
+
 /// Writes the area of snapshots.
 #[derive(Debug)]
 pub struct SnapshotWriter {
     size: u64,
+    area: Area,
     written: u64,
 }
 
@@ -92,7 +135,7 @@ impl SnapshotWriter {
     /// For a new file of this size.
     #[must_use]
     pub const fn new(size: u64) -> Self {
-        Self { size, written: 0 }
+        Self { size, area: Area::of_snapshots(size, 0), written: 0 }
     }
 
     /// Adds a snapshot of the machine after so many bytes of records, with its encoded events.
@@ -106,25 +149,50 @@ impl SnapshotWriter {
         snapshot: &Record<'_>,
         events: &[u8],
     ) -> io::Result<()> {
-        let (mut entry, capacity) = (Vec::new(), self.size / 4);
+        let mut entry = Vec::new();
         snapshot.write_with(events, &mut entry);
         let length = entry.len() as u64;
         entry.extend([position, length].into_iter().flat_map(u64::to_le_bytes));
         // The previous snapshot has to stay intact while this one is written.
-        if entry.len() as u64 > capacity / 2 {
-            let needed = (entry.len() * 8).div_ceil(1 << 20);
-            return Err(io::Error::other(format!(
-                "a snapshot has {length} bytes (expected a `ring-size` of at least {needed}MiB)"
-            )));
+        if entry.len() as u64 > self.area.capacity / 2 {
+            self.enlarge(file, entry.len() as u64)?;
         }
-        let (start, end) = (self.size - capacity, self.written + entry.len() as u64);
+        let end = self.written + entry.len() as u64;
         file.write_all_at(&end.to_le_bytes(), Field::SnapshotsReserved.at() as u64)?;
-        let (first, wrapped) = entry.split_at(entry.len().min((capacity - self.written % capacity) as usize));
-        file.write_all_at(first, start + self.written % capacity)?;
-        file.write_all_at(wrapped, start)?;
+        self.area.write(file, self.written, &entry)?;
         self.written = end;
         file.write_all_at(&end.to_le_bytes(), Field::SnapshotsWritten.at() as u64)
     }
+
+    /// Moves to an area with room for at least two entries of this length.
+    fn enlarge(&mut self, file: &File, length: u64) -> io::Result<()> {
+        let larger = Area::of_snapshots(self.size, (length * 2).next_power_of_two());
+        if larger.capacity > SNAPSHOTS_MAX {
+            let most = SNAPSHOTS_MAX / 2;
+            return Err(io::Error::other(format!("a snapshot has {length} bytes, expected at most {most}")));
+        }
+        let old = self.area.read(file, self.written)?;
+        let whole: usize = entries(&old).map(|(_, frame)| frame.len() + TRAILER).sum();
+        // Takes all pages now, and gives them back if the file system has too few.
+        if let Err(error) = file.write_all_at(&vec![0; larger.capacity as usize], larger.start) {
+            file.set_len(larger.start)?;
+            return Err(error);
+        }
+        larger.write(file, self.written - whole as u64, &old[old.len() - whole..])?;
+        self.area = larger;
+        file.write_all_at(&larger.capacity.to_le_bytes(), Field::LargerArea.at() as u64)
+    }
+}
+
+/// The position and the frame of each whole snapshot at the end of these bytes, the newest first.
+fn entries(mut bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+    std::iter::from_fn(move || {
+        let (earlier, trailer) = bytes.split_last_chunk::<TRAILER>()?;
+        let begins = (earlier.len() as u64).checked_sub(number(&trailer[8..]))?;
+        let frame;
+        (bytes, frame) = earlier.split_at(begins as usize);
+        (!frame.is_empty()).then(|| (number(trailer), frame))
+    })
 }
 
 /// What a ring held at one moment.
@@ -153,26 +221,25 @@ impl Content {
         if !before.starts_with(MAGIC) || version != VERSION {
             return Err(invalid(format!("not a ring of format version {VERSION}")));
         }
+        let larger = Field::LargerArea.of(&before);
         let header = Record::read(&before[HEADER_AT..]).map_err(|damage| invalid(damage.to_string()))?;
-        let ((Record::Header(header), _), true) = (header, SIZES.contains(&size)) else {
+        let ((Record::Header(header), _), true) = (header, SIZES.contains(&size) && larger <= SNAPSHOTS_MAX)
+        else {
             return Err(invalid("the head of the ring is damaged".into()));
         };
         let (capacity, written) = (records_capacity(size), Field::RecordsWritten.of(&before));
-        let mut records = read_area(file, HEAD as u64, capacity, written)?;
-        let snapshots_written = Field::SnapshotsWritten.of(&before);
-        let mut entries = read_area(file, size - size / 4, size / 4, snapshots_written)?;
+        let mut records = Area { start: HEAD as u64, capacity }.read(file, written)?;
+        let (area, snapshots_written) =
+            (Area::of_snapshots(size, larger), Field::SnapshotsWritten.of(&before));
+        let mut bytes = area.read(file, snapshots_written)?;
         file.read_exact_at(&mut after, 0)?;
         drop_overwritten(&mut records, capacity, written, Field::RecordsReserved.of(&after));
-        drop_overwritten(&mut entries, size / 4, snapshots_written, Field::SnapshotsReserved.of(&after));
+        drop_overwritten(&mut bytes, area.capacity, snapshots_written, Field::SnapshotsReserved.of(&after));
 
-        let (start, mut rest, mut snapshots) = (written - records.len() as u64, &entries[..], Vec::new());
+        let (start, mut snapshots) = (written - records.len() as u64, Vec::new());
         let mut newer = written;
-        while let Some((earlier, trailer)) = rest.split_last_chunk::<TRAILER>()
-            && let Some(begins) = (earlier.len() as u64).checked_sub(number(&trailer[8..]))
-        {
-            let (position, frame);
-            (position, (rest, frame)) = (number(trailer), earlier.split_at(begins as usize));
-            if (start..=newer).contains(&position) && !frame.is_empty() {
+        for (position, frame) in entries(&bytes) {
+            if (start..=newer).contains(&position) {
                 snapshots.push((position, frame.to_vec()));
                 newer = position;
             }
@@ -226,16 +293,6 @@ impl Content {
         out.extend_from_slice(&self.records[done..]);
         Record::End { crashed }.write(out);
     }
-}
-
-/// The last bytes that were written to an area, the oldest first.
-fn read_area(file: &File, start: u64, capacity: u64, written: u64) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; written.min(capacity) as usize];
-    file.read_exact_at(&mut bytes, start)?;
-    if written > capacity {
-        bytes.rotate_left((written % capacity) as usize);
-    }
-    Ok(bytes)
 }
 
 fn drop_overwritten(bytes: &mut Vec<u8>, capacity: u64, written: u64, reserved: u64) {

@@ -97,7 +97,9 @@ fn a_ring_has_a_snapshot_and_all_later_records_however_often_it_wraps() {
         (SnapshotWriter::new(size), ring::records_capacity(size), Rng::new(1, 0), 0);
     for at in 0..120_u64 {
         if at.is_multiple_of(8) {
-            writer.add(&file, written, &snapshot(at, &vec![1; rng.below(20_000) as usize]), &[]).unwrap();
+            // The later ones outgrow their area several times.
+            let length = rng.below(20_000) + at.saturating_sub(60) * 5_000;
+            writer.add(&file, written, &snapshot(at, &vec![1; length as usize]), &[]).unwrap();
         }
         let mut frame = Vec::new();
         Record::Bytes { at: at + 1, link: 1, bytes: &vec![2; rng.below(10_000) as usize] }.write(&mut frame);
@@ -116,6 +118,7 @@ fn a_ring_has_a_snapshot_and_all_later_records_however_often_it_wraps() {
         set(Field::RecordsWritten, written);
     }
     assert!(written > 2 * capacity && Content::read(&file).unwrap().since(0).is_none());
-    let too_large = writer.add(&file, written, &snapshot(0, &vec![1; 40_000]), &[]).unwrap_err();
-    assert!(too_large.to_string().contains("`ring-size` of at least 1MiB"), "{too_large}");
+    assert!(file.metadata().unwrap().len() > 4 * size);
+    let too_large = writer.add(&file, written, &snapshot(0, &vec![1; 17 << 20]), &[]).unwrap_err();
+    assert!(too_large.to_string().contains("expected at most 16777216"), "{too_large}");
 }

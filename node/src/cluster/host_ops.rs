@@ -453,6 +453,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         self.extension.giving(input);
         if let Input::Fact(fact) = input {
             self.beacons.follow(fact);
+            if let Fact::Host(fact) = fact {
+                self.active.choice.follow(fact);
+            }
             if let Fact::OtherVrfs(all) = fact {
                 self.fencing.set_other_vrfs(all);
             } else if let Fact::InterfacesChosen(all) = fact {
@@ -519,13 +522,16 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             self.extension.poll(cluster, self.clock.now());
             self.work.upkeep.poll(cluster, &self.active, &self.kernel.net, self.clock);
             if cluster.node_list().is_some() {
-                self.active.look_for_interfaces(&self.facts);
+                self.active.choice.search(&self.active.file, &self.facts);
                 self.work.protection.poll(cluster, &self.active.file, self.clock.now());
             }
             if std::mem::replace(&mut self.work.lacks_guard, self.fencing.lacks_guard())
                 != self.work.lacks_guard
             {
                 let _ = self.facts.send(Fact::GuardMissing(self.work.lacks_guard));
+            }
+            if let Some(problem) = self.recorder.counts.take_news() {
+                let _ = self.facts.send(Fact::RecorderStopped(problem));
             }
             let dropped = os::log::dropped_lines();
             if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {

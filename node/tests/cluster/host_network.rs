@@ -198,7 +198,8 @@ fn a_service_outlasts_a_busy_port_and_restores_what_other_programs_change() {
     shell(&bed, 0, "ip address add 192.0.2.9/25 dev eth1 && ip address del 192.0.2.9/24 dev eth1");
     has(&bed, 0, "eth1", "192.0.2.9/24");
     shows(&bed, 0, routes, "2");
-    shows(&bed, 0, &standin("status"), "Cluster healthy");
+    shows(&bed, 0, &standin("status"), "the flight recorder has stopped on node 0");
+    shell(&bed, 0, &standin("status"));
     shell(&bed, 0, "kill $(cat /run/standin/standind.pid)");
     assert_eq!(shell(&bed, 0, "grep -c 'restoring them' /run/service.log").trim(), "2");
 }

@@ -392,7 +392,7 @@ pub enum Fact {
     GuardMissing(bool),
     /// All interfaces, with their indices, in whose VRF no floating address has been configured since the start.
     OtherVrfs(BTreeMap<String, u32>),
-    /// The host has found the interfaces of addresses that have none in the configuration.
+    /// The host has found the interfaces of addresses that have none in the configuration, or whose chosen one has gone.
     InterfacesChosen(BTreeMap<IpAddr, Vec<String>>),
     /// Why the daemon would not return to the cluster after a restart or a reboot, such as a broken file; none if it would.
     /// Other nodes get this text, so it must not quote a file.
@@ -403,6 +403,8 @@ pub enum Fact {
     Retransmissions(BTreeMap<IpAddr, u8>),
     /// The state directory and its error, if it cannot be written.
     CannotStore(Option<String>),
+    /// Why the flight recorder has stopped, although it is enabled; none if it records again.
+    RecorderStopped(Option<String>),
 }
 
 /// What the operator asks for.

@@ -105,6 +105,14 @@ problems! {
             /// The directory and its error.
             why: String,
         } => "node {node} cannot write {why}, so a restart there forgets drains and changes of `nodes`: repair that disk";
+        /// A node's flight recorder has stopped, although it is enabled.
+        "recorder_stopped" RecorderStopped {
+            /// That node.
+            node: NodeName,
+            /// The cause.
+            why: String,
+        } => "the flight recorder has stopped on node {node} ({why}), so an incident there could not be replayed: repair that, \
+            then drain the node and restart its daemon";
     }
 }
 
@@ -144,6 +152,10 @@ impl Status {
             Some(Risk::CannotStore { node: node.name(), why: node.cannot_store.clone()? })
         };
         risks.extend(self.nodes.iter().filter_map(cannot_store));
+        let recorder_stopped = |node: &NodeStatus| {
+            Some(Risk::RecorderStopped { node: node.name(), why: node.recorder_stopped.clone()? })
+        };
+        risks.extend(self.nodes.iter().filter_map(recorder_stopped));
         risks.extend(self.nodes.iter().flat_map(|node| self.service_risks(node)));
         risks
     }

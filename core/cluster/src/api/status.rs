@@ -146,6 +146,9 @@ pub struct NodeStatus {
     /// Its state directory and the error, if that cannot be written.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub cannot_store: Option<String>,
+    /// Why its flight recorder has stopped, if it has.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub recorder_stopped: Option<String>,
     /// What it reports of its units and checks, apart from their states.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub remarks: Vec<Remark>,
@@ -179,6 +182,7 @@ impl NodeStatus {
             shut_down_unix_micros: None,
             cannot_restart: None,
             cannot_store: None,
+            recorder_stopped: None,
             remarks: Vec::new(),
             version: None,
         }

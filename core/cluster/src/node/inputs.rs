@@ -210,6 +210,7 @@ impl Node {
                 fact @ (Fact::GuardMissing(_)
                 | Fact::CannotRestart(_)
                 | Fact::CannotStore(_)
+                | Fact::RecorderStopped(_)
                 | Fact::OtherVrfs(_)),
             ) => {
                 self.note_fact(cx, fact);

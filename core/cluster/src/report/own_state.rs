@@ -59,6 +59,7 @@ impl Overview<'_> {
             lacks_guard: self.host.lacks_guard,
             cannot_restart: self.host.cannot_restart.clone(),
             cannot_store: self.host.cannot_store.clone(),
+            recorder_stopped: self.host.recorder_stopped.clone(),
             withdrawn: self.quorum.lately_withdrawn().iter().copied().collect(),
             blocked_streams: transport.blocked_streams().into(),
             shared_checks: self.health.roles().shared().cloned().collect(),

@@ -106,6 +106,8 @@ pub(crate) struct Details {
     pub(crate) version: String,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) cannot_store: Option<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) recorder_stopped: Option<String>,
 }
 
 /// A stall that has ended the reporting node's lease, in microseconds. It `ended` by the clock in that node's heartbeats.
@@ -315,7 +317,8 @@ layouts! {
     Details { checks, interfaces, addresses, sections, drain_left, drained_from, udp_blocked, other_holders,
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
-        + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store }
+        + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store
+        + recorder_stopped }
     Stall { ended, length, tolerated }
     Retry { name, is_check, due, keeps_turn }
     Remark { name, is_check, kind, detail }

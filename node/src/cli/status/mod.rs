@@ -299,6 +299,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     if let Some(why) = &node.cannot_store {
         object["cannot_store"] = json!(why);
     }
+    if let Some(why) = &node.recorder_stopped {
+        object["recorder_stopped"] = json!(why);
+    }
     if !node.remarks.is_empty() {
         object["remarks"] = json!(node.remarks);
     }

@@ -131,6 +131,9 @@ fn weakness(status: &Status) -> String {
         [] if problems > 0 => {
             format!("there {}", if problems == 1 { "is a problem" } else { "are problems" })
         }
+        [] if status.typed_risks().iter().all(|risk| matches!(risk, Risk::RecorderStopped { .. })) => {
+            "a flight recorder has stopped".to_owned()
+        }
         [] => "the next fault may end that".to_owned(),
         _ => format!("{} of {} nodes have problems", failed.len(), status.nodes.len()),
     }

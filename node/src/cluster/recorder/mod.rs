@@ -94,7 +94,7 @@ impl Recorder {
         if !options.enabled {
             mapping::remove(instance::run_directory());
         } else if let Err(error) = recorder.begin(startup.clone(), wrap, clock) {
-            stopped(&error);
+            stopped(&recorder.counts, &error);
         }
         recorder
     }
@@ -192,17 +192,20 @@ impl Recorder {
             running.saver.catch_up();
         }
         if running.mapping.is_damaged() {
-            stopped(&"another program has truncated or overwritten the ring file");
+            stopped(&self.counts, &"another program has truncated or overwritten the ring file");
             self.stop();
             RUN_FILES.submit(RING, || _ = fs::remove_file(instance::run_directory().join(RING)));
         } else if let Err(why) = running.shadow.feed(now) {
-            stopped(&why);
+            stopped(&self.counts, &why);
             self.stop();
         }
     }
 
     /// Applies the options of a reloaded file as far as possible.
     pub(super) fn reloaded(&mut self, options: RecorderOptions) {
+        if !options.enabled {
+            self.counts.set_problem(None);
+        }
         if !options.enabled && self.running.is_some() {
             self.stop();
             RUN_FILES.submit(RING, || mapping::remove(instance::run_directory()));
@@ -211,7 +214,7 @@ impl Recorder {
             && options.accepts(self.ring_size())
             && let Err(error) = self.replace_ring(options)
         {
-            stopped(&error);
+            stopped(&self.counts, &error);
             self.stop();
         }
         self.running.iter().for_each(|running| running.saver.set_disk_size(options.disk_size));
@@ -282,7 +285,8 @@ fn installation() -> u64 {
     digest(format!("{identity:?}").as_bytes())
 }
 
-fn stopped(why: &dyn std::fmt::Display) {
+fn stopped(counts: &RecorderCounts, why: &dyn std::fmt::Display) {
+    counts.set_problem(Some(why.to_string()));
     LogEvent::Stopped { problem: why.to_string() }
         .log(Level::Warn, &format!("{why}; nothing is recorded, addresses are not affected"));
 }

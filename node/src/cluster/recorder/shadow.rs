@@ -192,8 +192,10 @@ impl Follower {
         });
         self.next = (self.now + interval, self.position + self.bytes_between);
         self.counts.set_up(result.is_ok());
-        if let (false, Err(problem)) = (std::mem::replace(&mut self.has_failed, result.is_err()), result) {
-            super::stopped(&problem);
+        match (std::mem::replace(&mut self.has_failed, result.is_err()), result) {
+            (false, Err(problem)) => super::stopped(&self.counts, &problem),
+            (true, Ok(())) => self.counts.set_problem(None),
+            _ => {}
         }
     }
 }

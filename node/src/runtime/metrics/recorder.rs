@@ -1,5 +1,6 @@
 //! The metrics of the flight recorder.
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::page::Page;
@@ -8,6 +9,9 @@ use super::page::Page;
 #[derive(Debug, Default)]
 pub(crate) struct RecorderCounts {
     is_up: AtomicBool,
+    /// Why it has stopped, or that it no longer has, until the machine is told.
+    #[expect(clippy::option_option, reason = "news may be that there is no problem")]
+    news: Mutex<Option<Option<String>>>,
     /// Of records, since the start.
     pub(crate) bytes: AtomicU64,
     /// Files of incidents.
@@ -19,6 +23,18 @@ pub(crate) struct RecorderCounts {
 impl RecorderCounts {
     pub(crate) fn set_up(&self, is_up: bool) {
         self.is_up.store(is_up, Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_problem(&self, problem: Option<String>) {
+        if let Ok(mut news) = self.news.lock() {
+            *news = Some(problem);
+        }
+    }
+
+    /// For the heartbeat thread, which must not wait for the others.
+    #[expect(clippy::option_option, reason = "news may be that there is no problem")]
+    pub(crate) fn take_news(&self) -> Option<Option<String>> {
+        self.news.try_lock().ok()?.take()
     }
 
     pub(super) fn write(&self, page: &mut Page) {

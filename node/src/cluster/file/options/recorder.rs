@@ -19,7 +19,9 @@ pub(super) const RECORDER: &[Spec] = &[
     Spec::new("ring-size")
         .takes("a size from \"256KiB\" to \"128MiB\"")
         .unset("3 MiB, and 1 MiB more for every 1,000 addresses", "\"8MiB\"")
-        .says(&["The memory for the most recent inputs, in /run/standin/recording. Changing it requires a restart."])
+        .says(&["The memory for the most recent inputs, in /run/standin/recording. Changing it requires a restart.",
+ "Tens of thousands of connections make the file larger, by up to 16 MiB for 100,000 of them.",
+])
         .read(|value, parsed| {
             parsed.file.recorder.ring_size = size(value, ring::SIZES)?;
             parsed.file.recorder.has_fixed_size = true;
