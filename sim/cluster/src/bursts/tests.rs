@@ -95,13 +95,13 @@ fn the_rules_accept_their_scenarios() {
 
 #[test]
 fn a_harm_that_a_repair_has_cut_short_is_matched_with_its_whole_length() {
-    // The standby can never add the address, so the holder's repair is all that ends this outage.
+    // A host that is impaired gets nothing from a `serve-last` holder, so its repair is all that ends this outage.
     let burst = burst_of(
-        "nodes 2; set vips 1; set prefer 10.1.0.10@n0\nat 4s look\nat 8s addresses-refuse n1\n\
-         at 9s address-del n0 198.18.0.1\nat 14s readdress n0\nend 16s\n",
+        "nodes 2; set vips 1; set prefer 10.1.0.10@n0; set checks web every=200ms down-after=1 up-after=1 if-down=serve-last\n\
+         at 4s look\nat 8s address-del n1 198.18.0.2\nat 9s service-stop n0 web\nat 14s readdress n1\nend 16s\n",
     );
     let finding = burst.run().unwrap().into_iter().find(|finding| finding.harm == Harm::Outage).unwrap();
-    let text = "limit a\ntext A.\nwhy B.\ncase a\ncluster any\nfaults refusal\nharm outage 8s";
+    let text = "limit a\ntext A.\nwhy B.\ncase a\ncluster any\nfaults service\nharm outage 8s";
     let case = &exceptions_file::parse(text).unwrap()[0].cases[0];
     assert!(case.matches(&burst, &finding));
     let (longer, whole) = case.exceeded(&burst, &finding).unwrap();
@@ -113,7 +113,7 @@ fn a_harm_that_a_repair_has_cut_short_is_matched_with_its_whole_length() {
 /// Neither outage ends without a repair, although a short run makes it look like a late retry.
 #[test]
 fn permanent_outages_are_known_defects_without_a_bound() {
-    for name in ["standby-with-a-failed-unit-stays", "ignored-host-is-no-last-resort"] {
+    for name in ["rank-comes-before-weights", "ignored-host-is-no-last-resort"] {
         let burst = saved(SCENARIOS, name);
         let last = judgements(&burst).into_iter().rfind(|one| one.finding.harm == Harm::Outage).unwrap();
         let (exception, case) = last.known.unwrap();

@@ -32,6 +32,18 @@ pub(super) struct Departure {
     pub(super) gap: Range<Moment>,
 }
 
+/// The ends of the tenures of these `holders` before the run's.
+pub(super) fn departures(holders: &[(Range<Moment>, Option<HostId>)], end: Moment) -> Vec<Departure> {
+    let tenures = Vec::from_iter(holders.iter().filter_map(|(time, host)| Some((time, (*host)?))));
+    let ended = tenures.iter().enumerate().filter(|(_, (time, _))| time.end < end);
+    let departure = |(index, (time, holder)): (usize, &(&Range<Moment>, HostId))| {
+        let next = tenures.get(index + 1);
+        let gap = time.end..next.map_or(end, |(time, _)| time.start);
+        Departure { holder: *holder, successor: next.map(|(_, host)| *host), gap }
+    };
+    ended.map(departure).collect()
+}
+
 impl Case<'_> {
     pub(super) fn moves(&self) -> Vec<Finding> {
         let start_up = START_UP + self.ideal.long_timing();
@@ -40,7 +52,7 @@ impl Case<'_> {
         let mut findings = Vec::new();
         let mut last_planned = None;
         let mut troubled = 0;
-        for departure @ Departure { holder, successor, gap } in &self.departures() {
+        for departure @ Departure { holder, successor, gap } in &departures(&self.holders, self.end) {
             let left = gap.start;
             if left < first + start_up || !self.was_sound(*holder, left) {
                 continue;
@@ -95,17 +107,6 @@ impl Case<'_> {
             });
         }
         findings
-    }
-
-    pub(super) fn departures(&self) -> Vec<Departure> {
-        let tenures = Vec::from_iter(self.holders.iter().filter_map(|(time, host)| Some((time, (*host)?))));
-        let ended = tenures.iter().enumerate().filter(|(_, (time, _))| time.end < self.end);
-        let departure = |(index, (time, holder)): (usize, &(&Range<Moment>, HostId))| {
-            let next = tenures.get(index + 1);
-            let gap = time.end..next.map_or(self.end, |(time, _)| time.start);
-            Departure { holder: *holder, successor: next.map(|(_, host)| *host), gap }
-        };
-        ended.map(departure).collect()
     }
 
     /// Whether no fault gives a holder a reason to stop at this moment, not even one that has just been repaired.
@@ -246,7 +247,7 @@ impl Case<'_> {
             is_noticed(time) || silences.iter().any(|it| (it.start..=it.end).contains(&time.start))
         });
         absences.extend(silences);
-        for Departure { holder, successor, gap } in self.departures() {
+        for Departure { holder, successor, gap } in departures(&self.holders, self.end) {
             let faults = self.actual.during(gap.start..gap.start);
             let is_unfit = faults.has(host, (UNFIT - Trouble::STARTING) | Trouble::ROUTE | Trouble::WORSE);
             if holder == host && successor != Some(host) && gap.end <= until && is_unfit {

@@ -1,5 +1,7 @@
 //! What the oracle knows of a run, besides the client's history: the faults, the connections and the status's verdict.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -34,6 +36,8 @@ pub(crate) struct Record {
     pub(super) unit_failures: Vec<UnitFailure>,
     /// For each host, when the runs of its checks have begun to fail or to pass.
     pub(super) turns: Vec<Vec<Turn>>,
+    /// Whose kernel has had each address from when on; of two, the earlier one. Clients cannot tell that while services are down.
+    pub(super) places: BTreeMap<IpAddr, Vec<(Moment, Option<HostId>)>>,
     pub(super) sessions: Vec<Session>,
     /// When a host's status was not healthy, [`RECOVERY`] after the last repair.
     pub(super) alarms: Vec<(Moment, HostId)>,
@@ -82,6 +86,7 @@ impl Record {
             periods: Timeline::default(),
             unit_failures: Vec::new(),
             turns: vec![Vec::new(); layout.hosts.len()],
+            places: BTreeMap::new(),
             sessions: Vec::new(),
             alarms: Vec::new(),
             waiting_moves: Vec::new(),
@@ -98,6 +103,7 @@ impl Record {
             self.update(world);
         } else if !news.is_empty() {
             self.follow_connections(world);
+            self.follow_places(world);
         }
     }
 
@@ -151,6 +157,17 @@ impl Record {
         self.follow_connections(world);
         self.follow_moves(world);
         self.follow_checks(world);
+        self.follow_places(world);
+    }
+
+    fn follow_places(&mut self, world: &World<impl Simulated>) {
+        for &address in world.watched() {
+            let known = self.places.entry(address).or_default();
+            let last = known.last().and_then(|(_, host)| *host);
+            let has_it = |host: &HostId| world.host(*host).powered && world.host(*host).kernel.holds(address);
+            let place = last.into_iter().chain(world.members()).find(has_it);
+            known.extend((place != last).then(|| (world.now(), place)));
+        }
     }
 
     fn follow_checks(&mut self, world: &World<impl Simulated>) {

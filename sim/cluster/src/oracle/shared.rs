@@ -1,7 +1,7 @@
 //! A failure that hosts share moves nothing: `docs/reference/placement-rules.md`, Shared failures.
 //!
 //! The rule speaks of the runs of checks, which hosts make out of step. So this one reads when those have begun to fail and to
-//! pass on each host, besides the faults.
+//! pass on each host, besides the faults. And it reads whose kernel has the address, because no client gets an answer meanwhile.
 
 use std::ops::Range;
 
@@ -12,10 +12,10 @@ use standin_sim_engine::world::time::Moment;
 
 use super::faults::Trouble;
 use super::ideal::{AT_ONCE, UNFIT};
-use super::moves::Departure;
+use super::moves::{Departure, departures};
 use super::policy::{START_UP, is_starting};
 use super::rules::Case;
-use super::timeline::before;
+use super::timeline::{before, spans};
 use super::{Finding, Harm};
 
 /// What else takes an address from its holder.
@@ -46,7 +46,8 @@ impl Case<'_> {
             );
             Some(Finding { evident: gap.end, ..self.finding(Harm::Shared, gap.start..gap.start, &what) })
         };
-        self.departures().iter().filter_map(finding).collect()
+        let places = self.record.places.get(&self.needs.address).into_iter().flatten().copied();
+        departures(&spans(places, self.end), self.end).iter().filter_map(finding).collect()
     }
 
     /// One of the checks that are down on the holder, if the successor shares the failure of each throughout a time.
