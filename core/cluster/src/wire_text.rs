@@ -32,7 +32,7 @@ fn beacon(bytes: &[u8]) -> Option<String> {
         Mark::Held(_) => "holds",
         Mark::Wanted => "wants",
         Mark::Asked => "asks who serves",
-        Mark::Standby | Mark::Impaired => "could serve",
+        Mark::Standby | Mark::Outweighed | Mark::Impaired => "could serve",
         Mark::Ready => "stands by for",
     };
     for alike in sections.chunk_by(|one, next| verb(&one.0) == verb(&next.0)) {

@@ -24,7 +24,22 @@ const BEGIN: Instant = Instant(20);
 const CALM: Instant = Instant(34);
 const END: Instant = Instant(46);
 /// The ranks of a host that offers the address.
-const RANKS: [Rank; 4] = [Rank::Useless, Rank::Impaired, Rank::LastResort, Rank::Full];
+const RANKS: [Fitness; 5] = [
+    Fitness { rank: Rank::Useless, ..FULL },
+    Fitness { rank: Rank::Impaired, ..FULL },
+    Fitness { rank: Rank::LastResort, ..FULL },
+    Fitness { has_its_weights: false, ..FULL },
+    FULL,
+];
+const FULL: Fitness = Fitness { rank: Rank::Full, has_its_weights: true };
+
+/// How well a host could serve, the worst first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Fitness {
+    rank: Rank,
+    /// No failed weighted check would cost it the address.
+    has_its_weights: bool,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Message {
@@ -52,7 +67,7 @@ struct Daemon {
     incarnation: Instant,
     /// Its lease and grant are so much longer than those of the search.
     extension: Duration,
-    rank: Rank,
+    fitness: Fitness,
     is_assigned: bool,
     /// A leader has just assigned the address, whatever the rule says.
     is_ordered: bool,
@@ -93,7 +108,7 @@ enum Fault {
     Assign,
     Unassign,
     Drain,
-    Rank(Rank),
+    Becomes(Fitness),
     Heartbeats(Path),
     BeaconDelayChanges,
     Restart { with_notice: bool },
@@ -113,7 +128,7 @@ impl Daemon {
         let mut rule = PairRule::new(is_lower, plants);
         rule.configure(vec![vec![ADDRESS]]);
         rule.listen(now + TIMES.grant, |_| true);
-        Self { rule, started: now, incarnation: now, last_input: now, rank: Rank::Full, ..Self::default() }
+        Self { rule, started: now, incarnation: now, last_input: now, fitness: FULL, ..Self::default() }
     }
 
     fn grant(&self) -> Duration {
@@ -196,7 +211,11 @@ impl Daemon {
         if is_leaving && !self.is_assigned {
             lists.leaving = std::mem::take(&mut lists.offers);
         }
-        lists.lower(self.rank, |_, _| true);
+        let Fitness { rank, has_its_weights } = self.fitness;
+        lists.lower(rank, |_, _| true);
+        self.rule.follow_weights(
+            &(rank == Rank::Full && !has_its_weights).then_some(ADDRESS).into_iter().collect(),
+        );
         self.rule.follow(now, &lists, |_| self.is_admitted, |_| is_leaving);
         let steps = self.rule.poll(now, &self.situation());
         self.is_admitted = (self.is_admitted || !steps.acquire.is_empty()) && steps.release.is_empty();
@@ -268,10 +287,10 @@ impl State {
                 host.daemon.assign(now, false);
                 host.daemon.leaves_at = Some(now + UNITS_STOP);
             }
-            Fault::Rank(rank) if runs && rank != host.daemon.rank => {
-                host.daemon.rank = rank;
-                host.was_outranked |= other.daemon.rank > rank.max(Rank::Useless);
-                other.was_outranked |= rank > other.daemon.rank.max(Rank::Useless);
+            Fault::Becomes(fitness) if runs && fitness != host.daemon.fitness => {
+                host.daemon.fitness = fitness;
+                host.was_outranked |= other.daemon.fitness > fitness;
+                other.was_outranked |= fitness > other.daemon.fitness;
             }
             Fault::Heartbeats(path) if path != host.path => host.path = path,
             Fault::BeaconDelayChanges => host.has_slow_beacons ^= true,
@@ -294,7 +313,7 @@ impl State {
             Fault::Assign
             | Fault::Unassign
             | Fault::Drain
-            | Fault::Rank(_)
+            | Fault::Becomes(_)
             | Fault::Heartbeats(_)
             | Fault::Stall { .. }
             | Fault::Pause { .. } => return None,
@@ -344,7 +363,7 @@ impl Model for Search {
             let mut faults = vec![Fault::Assign, Fault::Unassign, Fault::Drain, Fault::BeaconDelayChanges];
             // A longer pause ends the lease, as a stall does.
             faults.push(Fault::Pause { ticks: 4 });
-            faults.extend(RANKS.map(Fault::Rank));
+            faults.extend(RANKS.map(Fault::Becomes));
             faults.extend([Path::Clear, Path::Cut, Path::Stuck].map(Fault::Heartbeats));
             for flag in [false, true] {
                 faults.push(Fault::Restart { with_notice: flag });
@@ -436,7 +455,7 @@ fn without_heartbeats_the_better_rank_serves() {
         [0, 1].into_iter().flat_map(|at| RANKS.map(|own| RANKS.map(|theirs| (at, own, theirs)))).flatten()
     {
         let mut state = serving_pair(holder, Path::Cut, plants);
-        (state.hosts[holder].daemon.rank, state.hosts[1 - holder].daemon.rank) = (own, theirs);
+        (state.hosts[holder].daemon.fitness, state.hosts[1 - holder].daemon.fitness) = (own, theirs);
         for _ in 0..TIMES.grant.times(6).0 {
             state.tick();
             assert!(state.holders() <= 1, "{own:?} beside {theirs:?}");
@@ -477,7 +496,7 @@ fn an_earlier_pause_does_not_end_the_listening() {
         for (paused, hangs_after) in (0..8).flat_map(|ticks| [(0, ticks), (1, ticks)]) {
             let mut state = first.clone();
             for host in &mut state.hosts {
-                host.daemon.rank = Rank::None;
+                host.daemon.fitness = Fitness::default();
                 // As with real timings, a whole acquisition then fits into a pause that does not end the lease.
                 host.daemon.extension = LEASE;
             }
@@ -486,7 +505,7 @@ fn an_earlier_pause_does_not_end_the_listening() {
             state.hosts.iter_mut().for_each(|host| host.path = Path::Cut);
             (0..20).for_each(|_| state.tick());
             state.inject(paused, Fault::Pause { ticks: 8 }, plants).unwrap();
-            state.hosts.iter_mut().for_each(|host| host.daemon.rank = Rank::Full);
+            state.hosts.iter_mut().for_each(|host| host.daemon.fitness = FULL);
             for tick in 0..40 {
                 if tick == hangs_after {
                     let hang = Fault::Stall { ticks: 50, before_effects: false };

@@ -111,8 +111,8 @@ problems! {
             node: NodeName,
             /// The cause.
             why: String,
-        } => "the flight recorder has stopped on node {node} ({why}), so an incident there could not be replayed: repair that, \
-            then drain the node and restart its daemon";
+        } => "the flight recorder has stopped on node {node} ({why}), so an incident there could not be replayed: repair that; \
+            if this stays, drain the node and restart its daemon";
     }
 }
 

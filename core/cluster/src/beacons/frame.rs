@@ -60,25 +60,54 @@ pub enum Mark<Time> {
     Ready,
     /// The same, but the sender is impaired. Releases up to 0.7.0 ignore it.
     Impaired,
+    /// As `Ready`, but failed weighted checks would cost the sender the group. Releases up to 0.7.0 take it for that.
+    Outweighed,
 }
 
-impl<Time> Mark<Time> {
-    /// The mark of a standby with this rank. No holder yields to one that is useless.
-    pub(super) const fn of_standby(rank: Rank) -> Option<Self> {
+/// How well a node of a pair could serve a group, the worst first. These are the leader's ranks, and a trace of its scores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) enum Fitness {
+    /// No holder yields to it, so its beacons do not say that it stands by.
+    #[default]
+    Useless,
+    Impaired,
+    LastResort,
+    Outweighed,
+    Full,
+}
+
+impl Fitness {
+    pub(super) const fn of(rank: Rank, is_outweighed: bool) -> Self {
         match rank {
-            Rank::Full => Some(Self::Ready),
-            Rank::LastResort => Some(Self::Standby),
-            Rank::Impaired => Some(Self::Impaired),
-            Rank::Useless | Rank::None => None,
+            Rank::None | Rank::Useless => Self::Useless,
+            Rank::Impaired => Self::Impaired,
+            Rank::LastResort => Self::LastResort,
+            Rank::Full if is_outweighed => Self::Outweighed,
+            Rank::Full => Self::Full,
         }
     }
 
-    /// The rank that it states, if it is a standby's.
-    pub(super) const fn rank(&self) -> Option<Rank> {
+    /// The mark of such a standby.
+    pub(super) const fn mark<Time>(self) -> Option<Mark<Time>> {
         match self {
-            Self::Ready => Some(Rank::Full),
-            Self::Standby => Some(Rank::LastResort),
-            Self::Impaired => Some(Rank::Impaired),
+            Self::Useless => None,
+            Self::Impaired => Some(Mark::Impaired),
+            Self::LastResort => Some(Mark::Standby),
+            Self::Outweighed => Some(Mark::Outweighed),
+            Self::Full => Some(Mark::Ready),
+        }
+    }
+}
+
+impl<Time> Mark<Time> {
+    /// What it states, if it is a standby's.
+    pub(super) const fn fitness(&self) -> Option<Fitness> {
+        match self {
+            Self::Impaired => Some(Fitness::Impaired),
+            Self::Standby => Some(Fitness::LastResort),
+            Self::Outweighed => Some(Fitness::Outweighed),
+            Self::Ready => Some(Fitness::Full),
             Self::Held(_) | Self::Wanted | Self::Asked => None,
         }
     }
@@ -95,6 +124,7 @@ impl Mark<Instant> {
             Self::Standby => Mark::Standby,
             Self::Ready => Mark::Ready,
             Self::Impaired => Mark::Impaired,
+            Self::Outweighed => Mark::Outweighed,
         }
     }
 }
@@ -236,6 +266,7 @@ pub(super) fn encode(now: Instant, header: &Header<'_>, sections: &[(Mark<Instan
             Mark::Standby => (4, 0),
             // Release 0.4.0 reads this as a standby.
             Mark::Ready => (4, 1),
+            Mark::Outweighed => (4, 2),
             Mark::Impaired => (5, 0),
         };
         out.u8(kind);
@@ -274,6 +305,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<(Header<'_>, Sections<Duration>)> {
             2 => Mark::Wanted,
             3 => Mark::Asked,
             4 if millis == 0 => Mark::Standby,
+            4 if millis == 2 => Mark::Outweighed,
             4 => Mark::Ready,
             5 => Mark::Impaired,
             _ => continue,

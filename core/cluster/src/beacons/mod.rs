@@ -206,7 +206,10 @@ impl Beacons {
         if differs(&mut self.followed.lists, Some(leases.lists_revision())) {
             if let Some(partner) = &mut self.partner {
                 let is_leaving = |address| parts.addresses.state(address, quorum) == AddressState::Leaving;
-                let lists = parts.criteria.while_apart(leases.lists(), [own.address, partner.address]);
+                let lists = leases.lists();
+                partner
+                    .rule
+                    .follow_weights(&parts.criteria.outweighed(&lists, [own.address, partner.address]));
                 partner.rule.follow(now, &lists, |one| leases.is_admitted(one), is_leaving);
             }
             self.rivals.invalidate();

@@ -18,7 +18,7 @@ use standin_leases::ranks::Rank;
 use standin_leases::timing::Timing;
 use standin_leases::{Plant, Plants};
 
-use super::frame::Mark;
+use super::frame::{Fitness, Mark};
 use super::pair_slot::{Conflict, LinkState, Slot};
 
 /// The notice at `timing = "normal"` and longer ones.
@@ -95,9 +95,9 @@ pub struct Heard {
 type Group = Vec<(IpAddr, Slot)>;
 
 /// Until when the partner counts as a better holder of a group. It need not be heard where this node is cut off.
-fn partner_is_better_until(group: &Group, offer: Rank) -> Instant {
+fn partner_is_better_until(group: &Group, own: Fitness) -> Instant {
     let until = |(_, slot): &(IpAddr, Slot)| {
-        if slot.partner_rank > offer { slot.partner_stands_by_until } else { Instant::START }
+        if slot.partner_fitness > own { slot.partner_stands_by_until } else { Instant::START }
     };
     let on_each_link = group.iter().filter(|(_, slot)| !slot.link.is_demoted).map(until).min();
     on_each_link.or_else(|| group.iter().map(until).max()).unwrap_or(Instant::START)
@@ -222,6 +222,13 @@ impl PairRule {
         }
     }
 
+    /// Takes in which addresses failed weighted checks would cost this node. To be called before [`follow`](Self::follow).
+    pub fn follow_weights(&mut self, outweighed: &Addresses) {
+        for (address, slot) in self.groups.iter_mut().flatten() {
+            slot.is_outweighed = outweighed.contains(address);
+        }
+    }
+
     /// Follows the lists that this node's heartbeats report. [`marks`](Self::marks) may change.
     pub fn follow(
         &mut self,
@@ -284,22 +291,22 @@ impl PairRule {
         // What only extends a time can wait for the timer: a poll visits every address.
         let is_routine = match mark {
             Mark::Held(_) => {
-                slot.partner_serves && slot.mark.is_none_or(|own| own.rank().is_some()) && !slot.is_free
+                slot.partner_serves && slot.mark.is_none_or(|own| own.fitness().is_some()) && !slot.is_free
             }
             Mark::Wanted => {
                 is_alone && !slot.partner_serves && slot.conflict.is_none() && slot.held_since().is_some()
             }
-            Mark::Standby | Mark::Ready | Mark::Impaired => {
-                now < slot.partner_stands_by_until && Some(slot.partner_rank) == mark.rank()
+            Mark::Standby | Mark::Ready | Mark::Outweighed | Mark::Impaired => {
+                now < slot.partner_stands_by_until && Some(slot.partner_fitness) == mark.fitness()
                     || !heard.is_mutual
             }
             Mark::Asked => true,
         };
         self.due = if is_routine { self.due } else { Instant::START };
         match mark {
-            Mark::Standby | Mark::Ready | Mark::Impaired | Mark::Asked => {
-                if let Some(rank) = mark.rank().filter(|_| heard.is_mutual) {
-                    (slot.partner_stands_by_until, slot.partner_rank) = (now + grant, rank);
+            Mark::Standby | Mark::Ready | Mark::Outweighed | Mark::Impaired | Mark::Asked => {
+                if let Some(fitness) = mark.fitness().filter(|_| heard.is_mutual) {
+                    (slot.partner_stands_by_until, slot.partner_fitness) = (now + grant, fitness);
                 }
             }
             Mark::Wanted if self.plants.has(Plant::WantsBlockNothing) => {}
@@ -409,9 +416,9 @@ impl PairRule {
         let claimed_until = if is_blocked { self.claimed_until } else { Instant::START };
         let blocked_until = slots().map(|slot| slot.blocked_until).fold(claimed_until, Instant::max);
         let defers_until = slots().map(|slot| slot.defers_until).fold(claimed_until, Instant::max);
-        let offer = slots().map(|slot| slot.offer).min().unwrap_or_default();
-        let is_kept = self.is_paused && offer == Rank::LastResort;
-        let stands_by_until = if is_kept { Instant::START } else { partner_is_better_until(group, offer) };
+        let own = slots().map(|slot| Fitness::of(slot.offer, slot.is_outweighed)).min().unwrap_or_default();
+        let is_kept = self.is_paused && own >= Fitness::LastResort;
+        let stands_by_until = if is_kept { Instant::START } else { partner_is_better_until(group, own) };
         let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
         let is_apart = now >= it.apart_at;
         let is_lost = group.iter().any(|(address, slot)| {
@@ -446,7 +453,7 @@ impl PairRule {
             slot.mark = match () {
                 () if holds => Some(Mark::Held(since)),
                 () if wants || slot.is_leaving => Some(Mark::Wanted),
-                () => Mark::of_standby(offer).filter(|_| is_apart),
+                () => own.mark().filter(|_| is_apart),
             };
             slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
             slot.still_answers |= was_held && !holds;

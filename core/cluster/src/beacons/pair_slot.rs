@@ -5,7 +5,7 @@ use core::net::IpAddr;
 use standin_base::time::Instant;
 use standin_leases::ranks::Rank;
 
-use super::frame::Mark;
+use super::frame::{Fitness, Mark};
 use super::pair_rule::Steps;
 
 /// What the [gateway](super::gateway) of an address's link has decided.
@@ -33,6 +33,9 @@ pub(super) struct Conflict {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Slot {
     pub(super) offer: Rank,
+    /// Failed weighted checks would cost this node the address.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) is_outweighed: bool,
     pub(super) is_assigned: bool,
     pub(super) is_leaving: bool,
     /// It has been given up, but still answers under the same lease.
@@ -64,7 +67,7 @@ pub(super) struct Slot {
     pub(super) partner_serves: bool,
     pub(super) partner_stands_by_until: Instant,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) partner_rank: Rank,
+    pub(super) partner_fitness: Fitness,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) link: LinkState,
     pub(super) conflict: Option<Conflict>,

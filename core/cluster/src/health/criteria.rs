@@ -152,18 +152,14 @@ impl Criteria {
         }
     }
 
-    /// A node's lists as its `partner` compares them by beacons, which carry ranks but no scores. The node is a last resort where
-    /// its failed weighted checks would cost it an address, unless an operator has moved that there.
-    pub(crate) fn while_apart(&self, mut lists: Arc<Lists>, [node, partner]: [IpAddr; 2]) -> Arc<Lists> {
-        let outweighed = self.groups.iter().filter(|group| {
+    /// The addresses that a node's failed weighted checks would cost it beside a healthy `partner`, unless an operator has
+    /// moved them there.
+    pub(crate) fn outweighed(&self, lists: &Lists, [node, partner]: [IpAddr; 2]) -> SortedSet<IpAddr> {
+        let groups = self.groups.iter().filter(|group| {
             group.is_outweighed(node, &lists.checks, partner)
                 && !group.addresses.iter().any(|address| lists.wants.contains(address))
         });
-        let addresses: SortedSet<IpAddr> = outweighed.flat_map(|group| &group.addresses).copied().collect();
-        if !addresses.is_empty() {
-            Arc::make_mut(&mut lists).lower(Rank::LastResort, |_, address| addresses.contains(&address));
-        }
-        lists
+        groups.flat_map(|group| &group.addresses).copied().collect()
     }
 
     /// Leaves each address that has scores only in the offers of the nodes that should get it.

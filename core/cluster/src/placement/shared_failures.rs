@@ -1,8 +1,8 @@
 //! A check that fails on several hosts together gives none of them an advantage over the holder.
 //!
 //! Hosts run their checks out of step, so one of them notices a shared outage last, and one its end first. Two hosts *share* a
-//! failure if their runs began to fail within `every` + `timeout` of each other, and were failing at the same time. For the
-//! addresses of one, the other's check then counts as down:
+//! failure if their runs began to fail within `every` + `timeout` of each other, and were failing at the same time. While the
+//! check is down on a holder, it then counts as down on the other host too, for that holder's addresses:
 //!
 //! 1. while its last run has failed;
 //! 2. with `serve-last` or a weight, also until the holder has had time for one more run, and to come up if that passes.
@@ -18,7 +18,7 @@ use core::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
-use standin_leases::lists::Addresses;
+use standin_leases::lists::{Addresses, Lists};
 use standin_leases::message::Report;
 use standin_leases::ranks::Rank;
 use standin_leases::{Leases, Member};
@@ -77,6 +77,8 @@ struct Streak {
     ended: Option<Instant>,
     is_failing: bool,
     heard: Heard,
+    /// Until when the check may be what lowers the host's rank: [`Instant::NEVER`] while it is known to be down.
+    down_until: Instant,
     /// How far apart its failed runs were when the check last went down. Runs that time out are slow.
     pace: Duration,
 }
@@ -85,6 +87,8 @@ struct Streak {
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Heard {
+    /// For a check of the whole host, they say only that the host is unhealthy, which may have another cause.
+    may_be_down: bool,
     is_down: bool,
     /// The last run of this check, or of another, has failed.
     may_be_failing: bool,
@@ -168,7 +172,9 @@ impl SharedFailures {
                 let Some(lists) = report.and_then(|(_, report)| report.lists.as_mut()) else { continue };
                 let rank = if check.serve_last { Rank::LastResort } else { Rank::None };
                 Arc::make_mut(lists).lower(rank, |lists, address| {
-                    addresses.contains(&address) && !lists.wants.contains(&address)
+                    addresses.contains(&address)
+                        && !lists.holds.contains(&address)
+                        && !lists.wants.contains(&address)
                 });
             }
         }
@@ -196,7 +202,8 @@ pub(super) fn addresses_by_holder(
 ) -> BTreeMap<Member, Vec<IpAddr>> {
     let mut held: BTreeMap<Member, Vec<IpAddr>> = BTreeMap::new();
     for address in config.addresses.iter().map(|one| one.address) {
-        let present = reports.iter().find(|(_, report)| report.lists().holds.contains(&address));
+        let has_it = |lists: &Lists| lists.holds.contains(&address) || lists.leaving.contains(&address);
+        let present = reports.iter().find(|(_, report)| has_it(report.lists()));
         let last = || reports.iter().find(|(member, _)| Some(*member) == last_holder(address));
         if let Some((holder, report)) = present.or_else(last)
             && report.leased
@@ -211,11 +218,12 @@ pub(super) fn addresses_by_holder(
 
 impl Followed {
     fn find_waits(&self, now: Instant, check: &CheckConfig) -> Vec<Wait> {
+        let holders: Vec<_> = self.streaks.iter().filter(|(_, streak)| now < streak.down_until).collect();
         let mut waits = Vec::new();
-        for (&other, streak) in self.streaks.iter().filter(|(_, streak)| streak.began.is_some()) {
-            for (&holder, holders) in self.streaks.iter().filter(|(holder, _)| **holder != other) {
-                if let Some(until) = streak.counts_as_down_until(holders, check).filter(|until| now < *until)
-                {
+        for (&other, streak) in self.streaks.iter() {
+            for &(&holder, theirs) in holders.iter().filter(|(holder, _)| **holder != other) {
+                let until = streak.counts_as_down_until(theirs, check).map(|it| it.min(theirs.down_until));
+                if let Some(until) = until.filter(|until| now < *until) {
                     waits.push(Wait { other, holder, is_failing: streak.ended.is_none(), until });
                 }
             }
@@ -231,9 +239,18 @@ impl Streak {
             return Self::default();
         };
         let is_failing = status.failures > 0;
-        let heard = heard.unwrap_or(Heard { is_down: status.up == Some(false), may_be_failing: is_failing });
+        let is_down = status.up == Some(false);
+        let heard = heard.unwrap_or(Heard { may_be_down: is_down, is_down, may_be_failing: is_failing });
         let has_recovered =
-            self.heard.is_down && !heard.is_down || self.heard.may_be_failing && !heard.may_be_failing;
+            self.is_down() && !heard.may_be_down || self.heard.may_be_failing && !heard.may_be_failing;
+        // Heartbeats and details report a change in either order, so the other gets a moment to follow.
+        let may_have_changed = self.is_down() || is_failing && !self.heard.may_be_down;
+        self.down_until = match () {
+            () if !heard.may_be_down => Instant::START,
+            () if heard.is_down || is_down => Instant::NEVER,
+            () if may_have_changed => now + SLACK,
+            () => self.down_until,
+        };
         if is_failing && !self.is_failing {
             self.began = self.ended.take().map(|_| now);
         } else if !is_failing || has_recovered {
@@ -246,6 +263,10 @@ impl Streak {
         Self { is_failing, heard, ..self }
     }
 
+    fn is_down(&self) -> bool {
+        self.down_until == Instant::NEVER
+    }
+
     /// Until when this host's check counts as down, if it shares a failure with the `holder`.
     fn counts_as_down_until(&self, holder: &Self, check: &CheckConfig) -> Option<Instant> {
         let round = check.every + check.timeout;
@@ -256,7 +277,7 @@ impl Streak {
         }
         let Some(ended) = self.ended else {
             // Once it is down its own report counts, since its file may differ. The time guards against outdated details.
-            return (!self.heard.is_down).then(|| began + round.times(check.down_after.into()));
+            return (!self.is_down()).then(|| began + round.times(check.down_after.into()));
         };
         let one_run = holder.pace.clamp(check.every, round) + SLACK;
         let Some(passed) = holder.ended.filter(|passed| *passed < ended + one_run) else {
@@ -269,9 +290,11 @@ impl Streak {
 
 impl Heard {
     fn of(peer: &Peer, check: &str) -> Self {
-        // For a check of the whole host, heartbeats say only whether any is down.
-        let is_unhealthy = peer.state.flags.contains(NodeFlags::UNHEALTHY);
-        let is_down = result_of(&peer.lists.checks, check).map_or(is_unhealthy, |up| !up);
-        Self { is_down, may_be_failing: peer.state.has_failed_run }
+        let up = result_of(&peer.lists.checks, check);
+        Self {
+            may_be_down: up.map_or(peer.state.flags.contains(NodeFlags::UNHEALTHY), |up| !up),
+            is_down: up == Some(false),
+            may_be_failing: peer.state.has_failed_run,
+        }
     }
 }

@@ -83,7 +83,7 @@ impl Round {
                 (1, age) if age == 0 || !it.has(MAJORITY) => (Mark::Held, age),
                 (2, 0) if it.has(PAIRED) => (Mark::Wanted, 0),
                 (3, 0) => (Mark::Asked, 0),
-                (4, 0 | 1) | (5, 0) if it.has(PAIRED) => (Mark::Standby, 0),
+                (4, 0..=2) | (5, 0) if it.has(PAIRED) => (Mark::Standby, 0),
                 _ => return None,
             };
             it.sections.push((mark, Duration::from_millis(age.into()), take_addresses(&mut from).ok()?));

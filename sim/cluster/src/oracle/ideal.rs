@@ -127,15 +127,19 @@ impl<'l> Ideal<'l> {
         budget
     }
 
+    /// How long the slowest check takes to go down, or to come up.
+    pub(super) fn check_time(self) -> Duration {
+        let checks = self.config().checks.iter();
+        checks.map(|it| it.every.times(it.down_after.max(it.up_after).into())).max().unwrap_or_default()
+    }
+
     /// How long a cluster may take to notice these faults, or their repair, and to fail over.
     pub(super) fn reaction(self, faults: &Faults) -> Duration {
-        let checks = self.config().checks.iter();
-        let check = checks.map(|check| check.every.times(check.down_after.max(check.up_after).into())).max();
         let has_partial_links = self
             .nodes()
             .any(|host| self.has_quorum(faults, host, Trouble::DAEMON) && self.misses_a_leader(faults, host));
         let delays = [
-            (faults.any_has(Trouble::SERVICE | Trouble::WEIGHT), check.unwrap_or_default()),
+            (faults.any_has(Trouble::SERVICE | Trouble::WEIGHT), self.check_time()),
             (faults.any_has(Trouble::UNIT), UNIT_CRASH),
             (faults.any_has(Trouble::REFUSAL), REFUSED_ADDRESS),
             (has_partial_links, SINGLE_LINKS + self.long_timing()),

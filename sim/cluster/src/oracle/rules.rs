@@ -155,7 +155,11 @@ impl<'r> Case<'r> {
     /// How long an outage may last in which the serious faults stay the same.
     fn budget(&self, time: &Range<Moment>) -> Duration {
         let from = before(time.start, self.ideal.failover());
-        let reactions = self.assumed.within(from..time.start).map(|(_, faults)| self.ideal.reaction(faults));
+        // A slow check may still be down although its service has returned before that.
+        let checked = self.actual.within(before(time.start, self.ideal.check_time())..time.start);
+        let checked = checked.filter(|(_, faults)| faults.any_has(Trouble::SERVICE | Trouble::WEIGHT));
+        let recent = self.assumed.within(from..time.start).chain(checked);
+        let reactions = recent.map(|(_, faults)| self.ideal.reaction(faults));
         let earlier = before(time.start, Duration(1));
         let last = before(time.end, Duration(1)).max(time.start);
         let due = last.min(time.start + self.ideal.failover());

@@ -92,7 +92,11 @@ impl Case<'_> {
                 && (faults.has(holder, OTHER_REASONS) || self.ideal.may_lose_its_lease(faults, holder))
         });
         let is_starting = is_starting(&self.actual, gap.start, START_UP + self.ideal.long_timing());
+        // A move may have begun towards a third host whose runs were still passing.
+        let fails_meanwhile = |turn: &Turn| (before(gap.start, AT_ONCE)..gap.end).contains(&turn.at);
+        let mut third = self.ideal.servers().filter(|host| *host != holder && Some(*host) != successor);
         has_trouble
+            || third.any(|host| self.record.turns[host.index()].iter().any(fails_meanwhile))
             || successor.is_some_and(|host| self.may_be_chosen(holder, host, gap.end, is_starting))
             || !self.requested_targets(gap.end).is_empty()
     }
