@@ -2,7 +2,6 @@
 //!
 //! This file parses the command line. Each command has a file of its own, and reaches the daemon through `client`.
 
-use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -270,7 +269,7 @@ pub fn main() -> ExitCode {
     match run(&arguments) {
         Ok(status) => ExitCode::from(status),
         Err(Failure { status, what }) => {
-            let _ = writeln!(io::stderr(), "standin: {}", instance::in_message(what));
+            table::error(&instance::in_message(what));
             ExitCode::from(status)
         }
     }

@@ -113,6 +113,16 @@ pub(super) fn sentence(text: impl Display) {
     if terminal::is_terminal() { item(text) } else { say(text) }
 }
 
+/// An error. A terminal gets wrapped lines, apart from indented ones, which are commands to copy or quotations of a file.
+pub(super) fn error(text: &str) {
+    let text = format!("standin: {text}");
+    let wrapped = |line: &str| match terminal::error_width().filter(|_| !line.starts_with(' ')) {
+        Some(columns) => wrap::within(line, columns, 2, Break::Word).join("\n"),
+        None => line.to_owned(),
+    };
+    let _ = writeln!(io::stderr(), "{}", Vec::from_iter(text.split('\n').map(wrapped)).join("\n"));
+}
+
 /// A line. Its reader may go away (`| head`), which is no error.
 pub(crate) fn say(line: impl Display) {
     write_lines(&[instance::in_commands(line.to_string())]);

@@ -1,7 +1,8 @@
 //! The terminal that standard output goes to, if any: its width, its colours, and questions.
 
 use std::env;
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal, Write as _};
+use std::os::fd::AsFd;
 
 use super::failure::{Failure, Outcome};
 
@@ -23,9 +24,18 @@ pub(super) fn is_terminal() -> bool {
 
 /// The columns to fill; none for a pipe or a file.
 pub(super) fn width() -> Option<usize> {
-    let measured = || terminal_size::terminal_size_of(io::stdout()).map(|(width, _)| usize::from(width.0));
+    width_of(io::stdout())
+}
+
+/// The same for standard error.
+pub(super) fn error_width() -> Option<usize> {
+    width_of(io::stderr())
+}
+
+fn width_of(stream: impl AsFd + IsTerminal) -> Option<usize> {
+    let measured = || terminal_size::terminal_size_of(&stream).map(|(width, _)| usize::from(width.0));
     let declared = || env::var("COLUMNS").ok()?.parse().ok();
-    is_terminal().then(|| measured().or_else(declared).unwrap_or(80).clamp(WIDTH_MIN, WIDTH_MAX))
+    stream.is_terminal().then(|| measured().or_else(declared).unwrap_or(80).clamp(WIDTH_MIN, WIDTH_MAX))
 }
 
 /// Text in a bold colour, unless that is unwanted (`NO_COLOR`) or cannot be shown.

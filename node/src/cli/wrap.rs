@@ -70,10 +70,15 @@ pub(super) fn table<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
 
 /// The same, with the lines of each row apart.
 pub(super) fn table_rows<const N: usize>(rows: &[[String; N]]) -> Vec<Vec<String>> {
-    table_within(rows, columns())
+    table_within(rows, columns(), terminal::is_terminal())
 }
 
-fn table_within<const N: usize>(rows: &[[String; N]], columns: usize) -> Vec<Vec<String>> {
+/// With `lifts_remarks`, a short last cell stays on its row's first line, where it cannot be read as the end of a long text.
+fn table_within<const N: usize>(
+    rows: &[[String; N]],
+    columns: usize,
+    lifts_remarks: bool,
+) -> Vec<Vec<String>> {
     let mut starts = [0; N];
     for column in 1..N {
         let ends = rows.iter().map(|row| starts[column - 1] + width(&row[column - 1]) + 2);
@@ -95,7 +100,16 @@ fn table_within<const N: usize>(rows: &[[String; N]], columns: usize) -> Vec<Vec
                 indent = if start + CELL_MIN <= columns { start } else { 4 };
             }
         }
-        within(&line, columns, indent, Break::Clause)
+        let (remark, room) = (&row[N - 1], columns.saturating_sub(width(&row[N - 1]) + 2));
+        let text = line.strip_suffix(remark.as_str()).unwrap_or_default().trim_end();
+        if !lifts_remarks || remark.is_empty() || width(text) <= room || room < starts[N - 2] + 20 {
+            return within(&line, columns, indent, Break::Clause);
+        }
+        let (first, rest) = text.split_at(line_end(text, room, Break::Word));
+        let first = first.replace(char::is_control, " ");
+        let first = format!("{first}{}{remark}", " ".repeat(room + 2 - width(&first)));
+        let rest = within(&format!("{:indent$}{}", "", rest.trim_start()), columns, indent, Break::Word);
+        [first].into_iter().chain(rest).collect()
     };
     rows.iter().map(aligned).collect()
 }
@@ -131,6 +145,7 @@ mod tests {
                 let lines = table_within(
                     &[["NAME", "ADDRESS", "STATE", ""].map(str::to_owned), row.clone()],
                     columns,
+                    false,
                 )
                 .concat();
                 assert!(lines.iter().all(|line| width(line) <= columns), "{lines:#?}");
@@ -140,6 +155,19 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn on_a_terminal_a_remark_stays_on_the_first_line() {
+        let state = "unhealthy: check web is down: cat: /run/web: No such file or directory";
+        let rows = [["NODE", "ADDRESS", "STATE", ""], ["0", "10.0.0.1", state, "leads"]];
+        assert_eq!(
+            table_within(&rows.map(|row| row.map(str::to_owned)), 80, true)[1],
+            [
+                "0     10.0.0.1  unhealthy: check web is down: cat: /run/web: No such file  leads",
+                "                or directory"
+            ]
+        );
     }
 
     #[test]
