@@ -51,6 +51,16 @@ fn address_down_runs_once_and_in_order_if_the_daemon_is_killed_or_frozen() {
 }
 
 #[test]
+fn roots_checks_get_a_home_although_the_daemon_has_none() {
+    let Some(bed) = hosts("home", 1) else { return };
+    let check = "[[check]]\nname = 'home'\ncommand = 'echo $HOME >/run/events'\n";
+    write(&bed, &(nodes_line(&[0]) + &section(&bed.addresses()[0]) + check));
+    let standind = env!("CARGO_BIN_EXE_standind");
+    shell(&bed, 0, &format!("env -u HOME setsid -f {standind} --config {} >/dev/null 2>&1", crate::FILE));
+    expect_events(&bed, shell(&bed, 0, "getent passwd 0 | cut -d : -f 6").trim());
+}
+
+#[test]
 fn a_daemon_that_a_hook_has_started_survives_its_timeout_and_may_print() {
     let hooks = "address-up = 'setsid -f sh -c \"until [ -e /run/go ]; do sleep 0.1; done; echo; echo alive >/run/events\"; \
                  echo stuck; timeout 700 sleep 603'\n[commands]\ntimeout = '2s'\n";

@@ -6,6 +6,7 @@ use std::ffi::CString;
 use std::io::{self, PipeReader, PipeWriter};
 use std::os::fd::{AsRawFd as _, OwnedFd, RawFd};
 use std::os::unix::ffi::OsStrExt as _;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{env, ptr};
 
@@ -127,9 +128,22 @@ pub(super) fn sibling(words: &[&str], socket: &OwnedFd) -> io::Result<()> {
     Ok(())
 }
 
+/// The home directory of the daemon's user. It is read from the file alone, because a user database on the network may hang.
+static HOME: LazyLock<Option<String>> = LazyLock::new(|| {
+    let (users, own) = (std::fs::read("/etc/passwd").ok()?, nix::unistd::geteuid().to_string());
+    String::from_utf8_lossy(&users).lines().find_map(|line| {
+        let [_, _, id, _, _, home, ..] = Vec::from_iter(line.split(':'))[..] else { return None };
+        (id == own).then(|| home.to_owned())
+    })
+});
+
 fn environment(program: &Program) -> io::Result<Vec<CString>> {
     let mut all: BTreeMap<_, _> = env::vars_os().collect();
     all.retain(|name, _| !crate::os::systemd::VARIABLES.iter().any(|own| name == own));
+    // systemd sets none for a service without `User`, and programs such as kubectl look for their files there.
+    if let Some(home) = &*HOME {
+        all.entry("HOME".into()).or_insert_with(|| home.into());
+    }
     all.extend(program.environment.iter().map(|(name, value)| (name.into(), value.into())));
     all.iter()
         .map(|(name, value)| Ok(CString::new([name.as_bytes(), value.as_bytes()].join(&b'='))?))
