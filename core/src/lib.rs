@@ -47,9 +47,10 @@ pub mod cluster {
         LastMove, LinkConfig, LinkRoutes, Maintenance, MoveRecord, MoveStage, NodeFlags, NodeName,
         NodeStatus, Notice, Order, OtherHolder, PATHS_MAX, PEER_PORT, PORT, PRIORITY_DEFAULT, PathStatus,
         PeerKey, Probe, Problem, ProgramProbe, Redactor, Remark, RemarkKind, Request, RequestId,
-        RequestOrigin, Response, Risk, RouteFailure, RouteSet, SCORES, Score, ServiceOutage, ServiceState,
-        ServiceStatus, SharedFailure, Startup, Status, TimingProfile, TimingStatus, UnitState, Warning,
-        is_peer_port, plan, problem_kinds, rounded_up, summarise,
+        RequestOrigin, Response, Risk, RouteFailure, RouteFinding, RouteQuery, RouteSet, RouterState,
+        RouterStatus, SCORES, Score, ServiceOutage, ServiceState, ServiceStatus, SharedFailure, Startup,
+        Status, TimingProfile, TimingStatus, UnitState, Warning, is_peer_port, plan, problem_kinds,
+        rounded_up, summarise,
     };
     #[doc(hidden, alias = "internal")]
     pub use standin_cluster::{

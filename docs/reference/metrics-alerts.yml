@@ -19,6 +19,13 @@ groups:
         annotations:
           summary: "An address of {{ $labels.job }} is on a host where its service does not work"
           description: "`standin status` names the address, the host, and the unit or check."
+      - alert: StandinRouterUnreachable
+        expr: max by (job, kind) (standin_problem{kind=~"no_route|router_silent"}) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Clients in other networks may not reach an address of {{ $labels.job }}: {{ $labels.kind }}"
+          description: "`standin status` names the address and its holder. Run `standin check --router` there."
       - alert: StandinClusterSilent
         expr: sum by (job) (up{job=~"standin.*"}) == 0
         for: 1m

@@ -49,6 +49,7 @@ pub(super) enum Purpose {
     /// Listing the routes of this interface after its addresses have changed.
     ListRoutes(String),
     StateHook(IpAddr),
+    WatchRouters,
 }
 
 /// The jobs whose results are awaited.

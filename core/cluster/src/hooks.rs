@@ -1,7 +1,7 @@
 //! The order in which hooks run. Addresses never wait for them.
 //!
 //! The hooks of one address run one after the other, and so do those of the whole node. An address's hook also waits
-//! for the node's hooks that were queued before it. `node-lost` is queued under the lost node's address. It neither
+//! for the node's hooks that were queued before it, except those of checks. `node-lost` is queued under the lost node's address. It neither
 //! delays other hooks nor waits for them.
 //!
 //! `at-once` limits the running `address-up` hooks, and separately the `address-down` hooks. So that slow hooks do not hold
@@ -10,6 +10,7 @@
 //!
 //! `on-state` has queues of its own, in `states`. It waits only for `start`.
 
+mod checks;
 mod states;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -21,7 +22,9 @@ use core::net::IpAddr;
 use standin_base::host::Placed;
 use standin_base::time::{Duration, Instant};
 
+use self::checks::ReportedChecks;
 use self::states::States;
+use crate::addresses::Addresses;
 use crate::addresses::local::LocalAddresses;
 use crate::addresses::serials::Serial;
 use crate::api::config::{Config, HookConfig};
@@ -93,6 +96,7 @@ pub(super) struct Hooks {
     /// Until when a shutdown waits for hooks, beyond its usual limit.
     awaited_until: Option<Instant>,
     states: States,
+    checks: ReportedChecks,
 }
 
 impl Hooks {
@@ -111,6 +115,30 @@ impl Hooks {
         };
         if let Some(command) = command {
             self.queue(cx, config, None, name, job(config, name, command, [("REASON", reason)]));
+        }
+    }
+
+    /// Queues the next `check-down` or `check-up`. One at a time keeps a hundred failing checks from crowding out other hooks.
+    pub(super) fn follow_checks(
+        &mut self,
+        cx: &mut Context<'_>,
+        config: &HookConfig,
+        health: &HealthChecks,
+        addresses: &Addresses,
+    ) {
+        if config.check_down.is_none() && config.check_up.is_none() {
+            self.checks = ReportedChecks::default();
+        } else if self.node.is_empty()
+            && let Some((name, check, reason)) = self.checks.next(health, addresses)
+            && let Some(command) = if name == checks::UP { &config.check_up } else { &config.check_down }
+        {
+            self.queue(
+                cx,
+                config,
+                None,
+                name,
+                job(config, name, command, [("CHECK", check), ("REASON", reason)]),
+            );
         }
     }
 
@@ -461,7 +489,9 @@ impl Hooks {
     fn may_start(&self, now: Instant, config: &HookConfig, hook: &Hook) -> bool {
         let has_room = self.counted[usize::from(hook.is_down())].len() < config.at_once as usize;
         let is_next = || {
-            self.node.front().is_none_or(|first| hook.serial < first.serial)
+            let mut awaited =
+                self.node.iter().filter(|one| ![checks::DOWN, checks::UP].contains(&one.name.as_str()));
+            awaited.next().is_none_or(|first| hook.serial < first.serial)
                 || config.timeout > SHORT_TIMEOUT && hook.is_overdue(now)
         };
         hook.job.is_some() && (hook.name == NODE_LOST || has_room && is_next())
@@ -497,6 +527,8 @@ fn command_of<'a>(config: &'a HookConfig, failed: &FailedHook) -> Option<&'a Str
         ("fit", config.fit.as_ref()),
         ("unfit", config.unfit.as_ref()),
         ("node-lost", config.node_lost.as_ref()),
+        (checks::DOWN, config.check_down.as_ref()),
+        (checks::UP, config.check_up.as_ref()),
         (UP[0], config.address_up.as_ref()),
         (UP[1], own(&config.own_up)),
         (DOWN[0], config.address_down.as_ref()),

@@ -22,6 +22,7 @@
 //! | `report/` | the status, its warnings, why a node does not serve, log levels | `Alerts` |
 //! | `history/` | the record of moves and their downtime | `Moves` |
 //! | `commands/` | `move`, `force-quorum`, `reload`, and forwarding to another node | `Commands` |
+//! | `router_watch/` | reports an address whose route or router is missing; only `node/` may use it | `RouterWatch` |
 //! | `node/` | the running node: routes each input to a part, then settles what follows from it | `Node` |
 //! | `boot` | from the first input until the node takes part | `Boot` |
 //! | `fence_instructor` | what a host tells its packet fence and its guard after each input | `FenceInstructor` |
@@ -64,6 +65,7 @@ mod quorum;
 mod reachability;
 mod redaction;
 mod report;
+mod router_watch;
 mod settings;
 mod shutdown;
 mod stored;
@@ -108,6 +110,7 @@ pub use self::api::notice::Notice;
 pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
 pub use self::api::risks::Risk;
+pub use self::api::router_types::{RouteFinding, RouteQuery, RouterState, RouterStatus};
 pub use self::api::scenario_settings::ScenarioSettings;
 pub use self::api::service_types::{
     HolderCheckConfig, Remark, RemarkKind, START_PROVEN_AFTER, ServiceOutage, ServiceState, ServiceStatus,

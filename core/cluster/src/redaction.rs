@@ -61,6 +61,8 @@ impl Redactor {
             own_up,
             own_down,
             on_state,
+            check_down,
+            check_up,
             timeout: _,
             at_once: _,
         } = &mut config.hooks;
@@ -69,7 +71,7 @@ impl Redactor {
             .chain(own_down.values_mut())
             .chain(on_state.values_mut())
             .for_each(|text| self.text(text));
-        let hooks = [address_up, address_down, start, fit, unfit, node_lost];
+        let hooks = [address_up, address_down, start, fit, unfit, node_lost, check_down, check_up];
         hooks.into_iter().flatten().chain(config.sections.values_mut()).for_each(|text| self.text(text));
     }
 

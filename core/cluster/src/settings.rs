@@ -32,6 +32,9 @@ pub(crate) struct Settings {
     /// [`Startup::announces_in_parts`].
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) announces_in_parts: bool,
+    /// [`Startup::watches_routes`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) watches_routes: bool,
     /// [`Startup::version`].
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) version: String,
@@ -53,6 +56,7 @@ impl Settings {
             can_keep_sockets: startup.kept_connections.is_some(),
             lists_routes: startup.lists_routes,
             announces_in_parts: startup.announces_in_parts,
+            watches_routes: startup.watches_routes,
             version: startup.version.clone(),
             indices: indices(&startup.config),
             limits: startup.config.node_limits(),

@@ -288,7 +288,8 @@ pub(super) fn notes(status: &Status) -> BTreeSet<String> {
     notes
 }
 
-/// Advice for each ordinary check that is down on a standby of an address with units, and up on its holder.
+/// Advice for each ordinary check that is down on a standby of an address with units, and up on its holder, unless
+/// it has passed on a standby before.
 pub(super) fn holder_check_advice(status: &Status) -> BTreeSet<String> {
     let mut advice = BTreeSet::new();
     for one in
@@ -299,7 +300,9 @@ pub(super) fn holder_check_advice(status: &Status) -> BTreeSet<String> {
             on_holder.filter(|it| it.up == Some(true) && (!it.for_addresses || one.checks.contains(&it.name)))
         {
             let mut all = status.nodes.iter().flat_map(|node| &node.checks);
-            if all.any(|it| it.name == check.name && it.up == Some(false)) {
+            if !status.standby_checks.contains(&check.name)
+                && all.any(|it| it.name == check.name && it.up == Some(false))
+            {
                 advice.insert(format!(
                     "Next step: if check {} tests a service in `units`, give it `only-on-holder = true`.",
                     check.name

@@ -44,6 +44,7 @@ use crate::clock::Clock;
 use crate::net::Which;
 use crate::net::announcements::Announcement;
 use crate::net::gateways::{self, RouteLister};
+use crate::net::router_probe;
 use crate::net::routes::worker::RouteWorker;
 use crate::os::blocking::{on_file, within};
 use crate::os::instance;
@@ -380,6 +381,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     job,
                     gateways::ask(kernel.net, interface, gateway, source).map(Done::GatewayProbed),
                 );
+            }
+            Job::WatchRouters(queries) => {
+                self.spawn(job, router_probe::watch(kernel.net, queries).map(Done::Routers));
             }
             Job::RecordMoves(moves) => self.record_moves(moves),
             Job::Respond(request, response) => self.respond(request, response),

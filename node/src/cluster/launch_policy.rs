@@ -124,6 +124,8 @@ fn permits(file: &ClusterFile) -> BTreeSet<Permit> {
         own_up,
         own_down,
         on_state,
+        check_down,
+        check_up,
         timeout,
         at_once: _,
     } = &file.commands;
@@ -134,11 +136,18 @@ fn permits(file: &ClusterFile) -> BTreeSet<Permit> {
         .chain(own_down.values())
         .chain(on_state.values());
     let hooks = hooks.map(|text| commands::hook("", text.clone(), Vec::new(), *timeout));
+    let of_checks = [check_down, check_up].into_iter().flatten().flat_map(|text| {
+        let hook = |name: &String| {
+            commands::hook("", text.clone(), vec![("STANDIN_CHECK".into(), name.clone())], *timeout)
+        };
+        file.checks.iter().map(move |check| hook(&check.name))
+    });
     let claims = file
         .claims
         .values()
         .flat_map(|claim| ACTIONS.map(|action| claims::program(claim, action, Duration::ZERO)));
-    let programs = hooks.chain(claims).chain(file.checks.iter().filter_map(probes::program_of));
+    let programs =
+        hooks.chain(of_checks).chain(claims).chain(file.checks.iter().filter_map(probes::program_of));
     let units =
         file.address_checks.values().flat_map(|it| &it.units).map(|(name, _)| Permit::Unit(name.clone()));
     let by_node = file.node_interfaces.values().flat_map(BTreeMap::values);

@@ -138,9 +138,13 @@ impl ClusterFile {
             own_up,
             own_down,
             on_state,
+            check_down,
+            check_up,
             ..
         } = &self.commands;
-        let general = [address_up, address_down, start, unfit, fit, node_lost].into_iter().flatten();
+        let general = [address_up, address_down, start, unfit, fit, node_lost, check_down, check_up]
+            .into_iter()
+            .flatten();
         let hooks: BTreeSet<_> =
             general.chain(own_up.values()).chain(own_down.values()).chain(on_state.values()).collect();
         let config = self.to_config();
@@ -163,11 +167,14 @@ impl ClusterFile {
             own_up,
             own_down,
             on_state,
+            check_down,
+            check_up,
             ..
         } = &self.commands;
         let mut hooks = vec![("start", start.as_ref()), ("node-lost", node_lost.as_ref())];
         if !is_witness {
             hooks.extend([("fit", fit.as_ref()), ("unfit", unfit.as_ref())]);
+            hooks.extend([("check-down", check_down.as_ref()), ("check-up", check_up.as_ref())]);
             hooks.extend([("address-up", address_up.as_ref()), ("address-down", address_down.as_ref())]);
             for address in self.addresses.iter().map(|one| &one.public.address) {
                 hooks.extend([

@@ -116,6 +116,7 @@ fn start(
     startup.cluster_started = started_mark::read();
     startup.version = crate::VERSION.into();
     startup.lists_routes = true;
+    startup.watches_routes = true;
     startup.announces_in_parts = true;
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);

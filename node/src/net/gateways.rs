@@ -53,6 +53,14 @@ impl RouteLister {
     }
 }
 
+/// Whether the host has a default gateway on an interface, apart from those of the daemon's own routes. Blocks.
+pub(crate) fn has_default_gateway(interface: &str) -> io::Result<bool> {
+    let (mut next_hops, mut routes) = (NextHops::default(), LinkRoutes::default());
+    next_hops.refresh()?;
+    next_hops.add_to(&mut routes, nix::net::if_::if_nametoindex(interface)?);
+    Ok(!routes.default_gateways.is_empty())
+}
+
 /// The index of an interface, and the host's own addresses there.
 fn own_addresses(
     state: &KernelState,

@@ -42,6 +42,7 @@ mod private_text;
 mod reload;
 mod resets;
 mod router_check;
+mod router_watch;
 mod samba;
 mod silent_faults;
 mod stalls;

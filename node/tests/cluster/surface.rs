@@ -19,6 +19,8 @@ use crate::{FILE, LIMIT, STANDIN, hosts, nodes_line, section, shell, wait_until_
 const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
 const METRICS: &str = "127.0.0.1:4380";
 const HOOKS: [&str; 6] = ["address-up", "address-down", "start", "unfit", "fit", "node-lost"];
+const INTERFACE: &str = "interface = \"eth1\"\n";
+const UNWATCHED: &str = "watch-router = false\n";
 /// Labels whose values are fixed words, which queries name.
 const WORD_LABELS: [&str; 4] = ["cause", "state", "answer", "kind"];
 
@@ -68,6 +70,8 @@ fn start_cluster(fields: &mut Entries) -> Testbed {
     for host in 1..=4 {
         text = text.replace(&format!("\"10.77.0.{host}\""), &format!("['10.77.0.{host}', '10.78.0.{host}']"));
     }
+    // Otherwise a note about the missing route would appear after some seconds.
+    text = text.replace(INTERFACE, &format!("{INTERFACE}{UNWATCHED}"));
     let dump = |name: &str| format!("'env >/run/env.$$ && mv /run/env.$$ /run/hook-{name}'");
     text += &format!("[[check]]\nname = 'web'\ncommand = {}\n[commands]\n", dump("check"));
     text.extend(HOOKS.map(|hook| format!("{hook} = {}\n", dump(hook))));
@@ -122,7 +126,7 @@ fn shrink(bed: &Testbed, fields: &mut Entries) {
     let last = bed.addresses().last().unwrap();
     let text = text
         .replace(", ['10.77.0.4', '10.78.0.4']", "")
-        .replace(&format!("[[address]]\naddress = \"{last}/16\"\ninterface = \"eth1\"\n"), "");
+        .replace(&format!("[[address]]\naddress = \"{last}/16\"\n{INTERFACE}{UNWATCHED}"), "");
     std::thread::scope(|scope| {
         for node in 0..4 {
             fs::write(bed.folder(node).join("etc/standin.toml"), &text).unwrap();

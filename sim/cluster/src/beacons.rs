@@ -4,7 +4,7 @@ pub(crate) mod capture;
 
 use standin_base::machine::JobId;
 use standin_base::time::Duration;
-use standin_cluster::{Beacon, Cluster, Done, Fact, GatewayProbe, Job};
+use standin_cluster::{Beacon, Cluster, Done, Fact, GatewayProbe, Job, RouteFinding};
 use standin_sim_engine::kit_helpers::SECOND_INTERFACE;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::{HostId, Net};
@@ -12,7 +12,7 @@ use standin_sim_engine::world::ids::{HostId, Net};
 use self::capture::{FOLLOWED, Mark, Round};
 use crate::daemon::{RunsCluster as _, Simulated, reported_leases};
 use crate::host::{self, Faults};
-use crate::reach::{link_routes, reaches_gateway};
+use crate::reach::{find_route, link_routes, reaches_gateway};
 use crate::settings::Layout;
 
 /// How long a daemon takes to empty its socket.
@@ -22,6 +22,7 @@ const LISTING: Duration = Duration(50);
 /// How long the gateway takes to answer, and how long a daemon waits for that.
 const GATEWAY_ANSWERS: Duration = Duration::from_millis(1);
 const GATEWAY_TIMEOUT: Duration = Duration::from_millis(180);
+const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Which of a host's beacons the network drops.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -81,6 +82,16 @@ pub(crate) fn start_job(
             let result = ask_gateway(layout, world, host);
             let takes = if result == GatewayProbe::Silent { GATEWAY_TIMEOUT } else { GATEWAY_ANSWERS };
             world.finish_after(host, job, takes, Done::GatewayProbed(result));
+        }
+        Job::WatchRouters(queries) => {
+            let findings = Vec::from_iter(queries.iter().map(|query| find_route(layout, world, host, query)));
+            let is_silent = findings.iter().any(|finding| matches!(finding, RouteFinding::Silent(_)));
+            world.finish_after(
+                host,
+                job,
+                if is_silent { PING_TIMEOUT } else { LISTING },
+                Done::Routers(findings),
+            );
         }
         other => return Some(other),
     }

@@ -45,6 +45,8 @@ pub(super) struct HookLog {
     pub(super) runs: Vec<HookRun>,
     cleanups: BTreeSet<IpAddr>,
     pub(super) states: BTreeMap<IpAddr, StateCalls>,
+    /// The checks whose last hook was `check-down`.
+    pub(super) checks_down: BTreeSet<String>,
 }
 
 impl HookLog {
@@ -71,6 +73,10 @@ impl HookLog {
         let has_cleanup = address.is_some_and(|address| self.cleanups.contains(&address));
         if let Some(address) = address.filter(|_| name == HookConfig::OWN_DOWN) {
             self.set_cleanup(address, false);
+        }
+        if let Some((_, check)) = environment.iter().find(|(name, _)| name == "STANDIN_CHECK") {
+            self.checks_down.remove(check);
+            self.checks_down.extend((name == "check-down").then(|| check.clone()));
         }
         let fails = !matches!(done, Done::Command(CommandEnd::Exited(0), _));
         self.runs.push(HookRun { name, address, time, fails, has_cleanup });

@@ -3,6 +3,7 @@
 mod announcements;
 mod commands;
 mod driver;
+mod findings;
 mod history;
 mod loading;
 mod routes;
@@ -32,6 +33,8 @@ use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, Translator, World};
 
 use self::commands::{record_run, run_check, run_hook};
+use self::findings::find_holders;
+pub(super) use self::findings::{interface_problems, packet_fence_state};
 pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces, rename_interface};
 use self::routes::sync_routes;
 use self::systemd::Systemd;
@@ -57,8 +60,6 @@ const GRANT_LIMIT: &str = "grant-limit";
 pub(super) const SERIAL: &str = "serial";
 /// The exit status of a daemon whose file has an error.
 const BAD_CONFIG: u8 = 78;
-/// Why a packet fence that was defeated is not effective.
-const FENCE_DEFEATED: &str = "another program's filter runs first";
 /// How many hooks a host remembers.
 const HOOKS_KEPT: usize = 256;
 
@@ -330,6 +331,7 @@ impl Translator<Cluster> for Layout {
         startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));
         startup.lists_routes = true;
         startup.announces_in_parts = true;
+        startup.watches_routes = self.watches_routes;
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }
@@ -578,33 +580,4 @@ impl<M: Simulated> HostModel<M> for Layout {
         let machine = daemon.cluster();
         (machine.death_notice(), self.plants.has(Plant::NoticeBeforeFence))
     }
-}
-
-/// What a daemon finds when it reads its packet fence back.
-pub(super) fn packet_fence_state(
-    layout: &Layout,
-    world: &World<impl Simulated>,
-    host: HostId,
-) -> Result<(), String> {
-    match () {
-        () if layout.no_packet_fence.contains(&host) => Err("the kernel has no CLS_BPF".to_owned()),
-        () if world.host(host).fence_defeated => Err(FENCE_DEFEATED.to_owned()),
-        () => Ok(()),
-    }
-}
-
-/// What a daemon finds when it looks at its bridges.
-pub(super) fn interface_problems(interfaces: &[String], lacks_uplink: bool) -> Fact {
-    let bridges = interfaces.iter().filter(|_| lacks_uplink);
-    Fact::InterfaceProblems(bridges.map(|name| (name.clone(), "has no working uplink".to_owned())).collect())
-}
-
-fn find_holders(world: &mut World<impl Simulated>, host: HostId, places: &[host::Placed]) -> Done {
-    let holder = |place: &host::Placed| {
-        let other = driver::answering(world, host, place.address).next()?;
-        Some(driver::holder(place.address, driver::mac(other)))
-    };
-    let holders: Vec<_> = places.iter().filter_map(holder).collect();
-    activity_mut(world, host).unanswered_probes += u32::from(holders.is_empty());
-    Done::Holders(Ok(holders))
 }

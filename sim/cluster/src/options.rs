@@ -92,9 +92,12 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("hooks-at-once", "a number from 1 to 1024"),
     ("address-hooks", "`all`, `none`, or addresses with commas between them"),
     ("state-hooks", "`all`, `none`, or addresses with commas between them"),
+    ("check-hooks", "`true` or `false`: the hooks `check-down` and `check-up`"),
+    ("watch-router", "`true`, `false`, `none`, or `10.1.0.10 true` with commas between them"),
 ];
 
 pub(crate) const HOOKS: [&str; 6] = HookConfig::NAMES;
+pub(crate) const CHECK_HOOKS: [&str; 2] = ["check-down", "check-up"];
 pub(crate) const FENCES: [(Fence, &str); 3] =
     [(Fence::Packets, "packets"), (Fence::Guard, "guard"), (Fence::Kernel, "kernel")];
 
@@ -261,6 +264,12 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             config.hooks.on_state =
                 hooked(config, value)?.into_iter().map(|one| (one, "state".into())).collect();
         }
+        "check-hooks" => {
+            let is_set = switch(value)?;
+            [config.hooks.check_down, config.hooks.check_up] =
+                CHECK_HOOKS.map(|name| is_set.then(|| name.into()));
+        }
+        "watch-router" => set_watch_router(config, value)?,
         "address-hooks" => {
             let all = hooked(config, value)?;
             [config.hooks.own_up, config.hooks.own_down] =
@@ -545,6 +554,17 @@ fn set_claims(config: &mut Config, value: &str) -> Option<()> {
     command.words = vec![name.to_owned()];
     for one in &mut config.addresses {
         one.claim = (which == "all" || listed.contains(&one.address)).then(|| command.clone());
+    }
+    Some(())
+}
+
+fn set_watch_router(config: &mut Config, value: &str) -> Option<()> {
+    let for_all = switch(value);
+    config.addresses.iter_mut().for_each(|one| one.watch_router = for_all);
+    for item in items(value).filter(|_| for_all.is_none()) {
+        let (address, word) = item.split_once(' ')?;
+        let is_set = switch(word.trim())?;
+        entry(config, address)?.into_iter().for_each(|one| one.watch_router = Some(is_set));
     }
     Some(())
 }

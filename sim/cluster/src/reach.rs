@@ -5,7 +5,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use standin_cluster::LinkRoutes;
+use standin_cluster::{LinkRoutes, RouteFinding, RouteQuery};
 use standin_sim_engine::kit_helpers::{second_address, usual_address};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::fault::{CutScope, Fault};
@@ -96,6 +96,29 @@ pub(crate) fn link_routes(
     }
     routes.next_hops = routes.default_gateways.clone();
     Some(routes)
+}
+
+/// What a holder finds when it looks up the route of an address, and perhaps pings the gateway.
+pub(crate) fn find_route(
+    layout: &Layout,
+    world: &World<impl Simulated>,
+    host: HostId,
+    query: &RouteQuery,
+) -> RouteFinding {
+    let (address, gateway) = (query.address, if query.address.is_ipv4() { GATEWAY } else { IPV6_GATEWAY });
+    if layout.lacks_gateway || address.is_ipv4() && !has_default_route(layout, world, host) {
+        RouteFinding::NoRoute
+    } else if !query.pings {
+        if layout.routed_elsewhere.contains(&host) {
+            RouteFinding::RouteElsewhere
+        } else {
+            RouteFinding::Route
+        }
+    } else if reaches_gateway(layout, world, host) && world.client_served_by(address) == Some(host) {
+        RouteFinding::Answered(Some(gateway))
+    } else {
+        RouteFinding::Silent(Some(gateway))
+    }
 }
 
 /// Addresses in 2001:db8::/32 stand for those that a router's advertisements give.

@@ -38,6 +38,10 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
         "true or false: a host has its default route only while it holds an address, as hooks may arrange",
     ),
     (
+        "watch-routes",
+        "true or false: holders watch the routes of addresses without `watch-router`, as real daemons do",
+    ),
+    (
         "router-limit",
         "the ARP packets a second that the client accepts, from 1 to 10000; it then trusts its cache for hours",
     ),
@@ -111,6 +115,8 @@ pub struct Layout {
     pub(super) routed_elsewhere: Vec<HostId>,
     /// Only holders have a default route.
     pub(super) holder_route: bool,
+    /// Addresses without `watch-router` are watched. Otherwise scenarios of earlier releases would change their traces.
+    pub(super) watches_routes: bool,
     pub(super) plants: Plants,
     pub(super) keeps_permits: bool,
     pub(super) restraint: Restraint,
@@ -220,6 +226,7 @@ impl Layout {
             }
             "dual-stack" => self.dual_stack = switch(value)?,
             "routed-elsewhere" => self.routed_elsewhere = options::host_list(value, count)?,
+            "watch-routes" => self.watches_routes = switch(value)?,
             "holder-route" => self.holder_route = switch(value)?,
             "cables" => self.one_cable = choice(value, "2", "1")? || self.one_network,
             "provider-latency" => {

@@ -340,6 +340,9 @@ pub struct AddressConfig {
     /// How long after its arrival its units must be active. With none, systemd's timeouts decide.
     #[cfg_attr(feature = "serde", serde(default))]
     pub start_timeout: Option<Duration>,
+    /// Whether its holder reports a router that does not answer. With none it reports only a route that it has lost.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub watch_router: Option<bool>,
 }
 
 impl AddressConfig {
@@ -366,6 +369,7 @@ impl AddressConfig {
             stop_timeout: Duration::from_secs(10),
             holder_checks: Vec::new(),
             start_timeout: None,
+            watch_router: None,
         }
     }
 
@@ -526,6 +530,10 @@ pub struct HookConfig {
     pub own_down: BTreeMap<IpAddr, String>,
     /// Their `on-state` hooks, which run when the address's state on this node changes.
     pub on_state: BTreeMap<IpAddr, String>,
+    /// Runs when a check that marks no role has gone down on this node.
+    pub check_down: Option<String>,
+    /// Runs when that check is up again.
+    pub check_up: Option<String>,
 }
 
 impl HookConfig {
@@ -556,6 +564,8 @@ impl Default for HookConfig {
             own_up: BTreeMap::new(),
             own_down: BTreeMap::new(),
             on_state: BTreeMap::new(),
+            check_down: None,
+            check_up: None,
         }
     }
 }

@@ -16,6 +16,7 @@ use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
 use super::probe::ProgramProbe;
+use super::router_types::{RouteFinding, RouteQuery};
 use super::service_types::UnitState;
 use super::status::{KeyStatus, OtherHolder};
 
@@ -223,6 +224,10 @@ pub enum Job {
         /// The packet.
         part: AnnouncementPart,
     },
+    /// Look up the route from each address to other networks, and ping the first router where asked: [`Done::Routers`], within
+    /// 2.5 s. Only for addresses with `watch-router = true`, unless the host sets
+    /// [`Startup::watches_routes`](crate::Startup::watches_routes).
+    WatchRouters(Vec<RouteQuery>),
 }
 
 /// A packet of an announcement.
@@ -271,6 +276,8 @@ pub enum Done {
     GatewayProbed(GatewayProbe),
     /// None if the interface does not exist, or the routes cannot be read.
     LinkRoutes(Option<Box<LinkRoutes>>),
+    /// A finding for each query of [`Job::WatchRouters`], in their order.
+    Routers(Vec<RouteFinding>),
 }
 
 /// How a check or hook ended.

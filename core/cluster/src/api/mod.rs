@@ -15,6 +15,7 @@ pub(crate) mod probe;
 pub(crate) mod problem_counts;
 mod problems;
 pub(crate) mod risks;
+pub(crate) mod router_types;
 pub(crate) mod scenario_settings;
 pub(crate) mod service_types;
 pub(crate) mod startup;

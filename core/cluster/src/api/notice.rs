@@ -340,6 +340,18 @@ notices! {
     /// The other running nodes are too few for a majority. Start one more, or see "Switch two of three hosts off" in the maintenance guide.
     "stop-ends-quorum" Warn StopEndsQuorum { left: u32, voters: u32 } [left, voters] =>
         "this stop leaves {left} of {voters} voting nodes, which is no majority: no address will be served until another node starts";
+    /// This host has had no route from these addresses to other networks for 30 s. Restore the default route or its policy
+    /// rule, or move them. If all clients are on the link, set `watch-router = false`.
+    "no-route" Warn NoRoute { addresses: Vec<IpAddr> } [addresses] =>
+        "there is no route from {} to other networks: clients there may get no answer",
+        summarise(addresses.iter().copied()).unwrap_or_default();
+    /// The first router has not answered these addresses for 30 s. Run `standin check --router` on this host.
+    "router-silent" Warn RouterSilent { addresses: Vec<IpAddr> } [addresses] =>
+        "the router does not answer {}: clients in other networks may get no answer",
+        summarise(addresses.iter().copied()).unwrap_or_default();
+    /// What `no-route` or `router-silent` has reported no longer applies.
+    "router-risk-ended" Info RouterRiskEnded { addresses: Vec<IpAddr> } [addresses] =>
+        "{}", summarise(addresses.iter().copied()).unwrap_or_default();
 }
 
 words! {

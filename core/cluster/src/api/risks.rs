@@ -9,8 +9,11 @@ use core::net::IpAddr;
 use standin_base::kinds::problems;
 
 use super::problems::name_nodes;
+use super::router_types::{RouterState, RouterStatus};
 use super::service_types::{Remark, RemarkKind};
-use super::status::{AddressStatus, FailingCheck, NodeName, NodeStatus, Problem, Status, Warning, summarise};
+use super::status::{
+    AddressStatus, FailingCheck, NodeName, NodeStatus, Problem, Status, Warning, rounded_up, summarise,
+};
 use super::timing_status::Misfit;
 
 /// For so many minutes a failover counts as recent.
@@ -113,6 +116,29 @@ problems! {
             why: String,
         } => "the flight recorder has stopped on node {node} ({why}), so an incident there could not be replayed: repair that; \
             if this stays, drain the node and restart its daemon";
+        /// A holder has had no route from addresses to other networks for 30 s.
+        "no_route" NoRoute {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// For how long.
+            seconds: u32,
+        } => "node {node} has had no route from {} to other networks for {}",
+            summarise(addresses.iter().copied()).unwrap_or_default(), rounded_up(*seconds);
+        /// The first router has not answered addresses with `watch-router = true` for 30 s.
+        "router_silent" RouterSilent {
+            /// Their holder.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+            /// The router; none on a point-to-point link.
+            router: Option<IpAddr>,
+            /// For how long.
+            seconds: u32,
+        } => "the router{} has not answered {} on node {node} for {}",
+            router.map(|router| format!(" {router}")).unwrap_or_default(),
+            summarise(addresses.iter().copied()).unwrap_or_default(), rounded_up(*seconds);
     }
 }
 
@@ -138,7 +164,8 @@ impl Status {
     /// What would be down if one more node were lost, and what keeps failing over.
     #[must_use]
     pub fn typed_risks(&self) -> Vec<Risk> {
-        let mut risks = self.quorum_risks();
+        let mut risks = self.router_risks();
+        risks.extend(self.quorum_risks());
         // With one serving node by design, having no second is no news.
         if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {
             let groups = self.group_candidates(|one, node| {
@@ -158,6 +185,28 @@ impl Status {
         risks.extend(self.nodes.iter().filter_map(recorder_stopped));
         risks.extend(self.nodes.iter().flat_map(|node| self.service_risks(node)));
         risks
+    }
+
+    /// One for each holder, cause and router. They come first, because clients may be down already.
+    fn router_risks(&self) -> Vec<Risk> {
+        let mut groups = BTreeMap::<_, (Vec<_>, u32)>::new();
+        for one in &self.addresses {
+            if let Some((node, RouterStatus { state, router, seconds })) = one.node.zip(one.router)
+                && matches!(state, RouterState::NoRoute | RouterState::RouterSilent)
+            {
+                let (addresses, longest) = groups.entry((node, state, router)).or_default();
+                addresses.push(one.address);
+                *longest = seconds.unwrap_or_default().max(*longest);
+            }
+        }
+        let risk = |((node, state, router), (addresses, seconds))| {
+            let node = self.node(node)?.name();
+            Some(match state == RouterState::NoRoute {
+                true => Risk::NoRoute { node, addresses, seconds },
+                false => Risk::RouterSilent { node, addresses, router, seconds },
+            })
+        };
+        groups.into_iter().filter_map(risk).collect()
     }
 
     fn service_risks(&self, of: &NodeStatus) -> impl Iterator<Item = Risk> {

@@ -130,6 +130,7 @@ impl ScenarioSettings {
                 stop_timeout,
                 holder_checks,
                 start_timeout,
+                watch_router,
             } = one;
             self.add("vips", format!("{address}/{prefix}"));
             interface_counts.push(links.first().map_or(interfaces, |first| &first.interfaces).len());
@@ -170,6 +171,9 @@ impl ScenarioSettings {
             if let Some(limit) = start_timeout {
                 self.add("start-timeout", format!("{address} {limit}"));
             }
+            if let Some(value) = watch_router {
+                self.add("watch-router", format!("{address} {value}"));
+            }
             if claim.is_some() {
                 self.add("claims", address);
             }
@@ -196,6 +200,8 @@ impl ScenarioSettings {
             own_up,
             own_down,
             on_state,
+            check_down,
+            check_up,
         } = hooks;
         let commands = [address_up, address_down, start, fit, unfit, node_lost];
         for (name, command) in HookConfig::NAMES.iter().zip(commands) {
@@ -211,6 +217,7 @@ impl ScenarioSettings {
                 self.add("state-hooks", one.address);
             }
         }
+        self.add_unless_default("check-hooks", &(check_down.is_some() || check_up.is_some()), &false);
         let default = HookConfig::default();
         self.add_unless_default("hook-timeout", timeout, &default.timeout);
         self.add_unless_default("hooks-at-once", at_once, &default.at_once);

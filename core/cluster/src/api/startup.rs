@@ -67,6 +67,9 @@ pub struct Startup {
     /// The host can do [`Job::AnnouncePart`](crate::Job::AnnouncePart). Otherwise each repetition is a whole announcement.
     #[cfg_attr(feature = "serde", serde(default))]
     pub announces_in_parts: bool,
+    /// Addresses that leave `watch-router` unset get [`Job::WatchRouters`](crate::Job::WatchRouters) too.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub watches_routes: bool,
     /// The daemon's version, which all nodes show in their status.
     #[cfg_attr(feature = "serde", serde(default))]
     pub version: String,
@@ -105,6 +108,7 @@ impl Startup {
             cluster_started: None,
             lists_routes: false,
             announces_in_parts: false,
+            watches_routes: false,
             // Not the crate's version: a release would then change every simulated trace.
             version: "unknown".into(),
             stored_serial: Err(FileError::Missing),

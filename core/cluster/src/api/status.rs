@@ -14,6 +14,7 @@ use super::config::Fence;
 pub use super::held_back::{HeldBack, SharedFailure};
 use super::host_name::HostName;
 pub use super::key_status::{KeyStatus, PeerKey};
+use super::router_types::RouterStatus;
 use super::service_types::{Remark, ServiceOutage, ServiceStatus};
 use super::timing_status::TimingStatus;
 
@@ -80,6 +81,10 @@ pub struct Status {
     /// The nodes that get no addresses yet, because they have had the same failure as the holder.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
     pub shared_failures: Vec<SharedFailure>,
+    /// If the file has `units`: the checks that have passed on a standby, and so do not test those.
+    #[doc(hidden, alias = "internal")]
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
+    pub standby_checks: Vec<String>,
 }
 
 /// The latest node list that a host knows.
@@ -296,6 +301,9 @@ pub struct AddressStatus {
     /// Why it is not [available](Self::is_available) on the node that serves it.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub service_outage: Option<ServiceOutage>,
+    /// What its holder knows of the way to clients in other networks; none if it has not reported that.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub router: Option<RouterStatus>,
 }
 
 /// A check of an address that is down on a node.
@@ -367,6 +375,7 @@ impl AddressStatus {
             last_move: None,
             services: Vec::new(),
             service_outage: None,
+            router: None,
         }
     }
 

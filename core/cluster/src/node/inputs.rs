@@ -32,6 +32,7 @@ use crate::placement::offers::OwnReport;
 use crate::quorum::timing::Pace;
 use crate::quorum::{Joining, Quorum};
 use crate::report::Alerts;
+use crate::router_watch::RouterWatch;
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::transport::Transport;
@@ -98,6 +99,7 @@ impl Node {
             moves: Moves::resume(startup),
             commands: Commands::default(),
             hooks: Hooks::default(),
+            router_watch: RouterWatch::default(),
             shutdown: Shutdown::Running,
             objections: None,
         };
@@ -345,6 +347,9 @@ impl Node {
             }
             (Purpose::ProbeGateway(interface), Done::GatewayProbed(result)) => {
                 self.beacons.gateway_probed(cx.now, &interface, result, &beacon_parts!(self));
+            }
+            (Purpose::WatchRouters, Done::Routers(findings)) => {
+                self.changes.record(self.router_watch.finished(cx, &findings));
             }
             (purpose, done) => panic!("the driver has answered a job for {purpose:?} with {done:?}"),
         }

@@ -78,6 +78,7 @@ use crate::placement::offers::OwnReport;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
 use crate::report::Alerts;
+use crate::router_watch::{self, RouterWatch};
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::transport::Transport;
@@ -128,6 +129,8 @@ pub(crate) struct Node {
     moves: Moves,
     commands: Commands,
     hooks: Hooks,
+    #[cfg_attr(feature = "serde", serde(default))]
+    router_watch: RouterWatch,
     shutdown: Shutdown,
     /// What the answer to the last heartbeat has to call taken, and that heartbeat's incarnation.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -194,6 +197,8 @@ impl Node {
         status.shared_failures = self.assignment.shared_failures(now, &status, &reports, inputs);
         self.moves.recent().add_to_status(now, &mut status, &self.host);
         self.moves.add_service_outages(now, &mut status, &overview!(self), &self.transport);
+        status.standby_checks = self.alerts.standby_checks.names().cloned().collect();
+        router_watch::reports::add_to_status(now, &mut status, self.router_watch.encoded(), &self.peers);
         status
     }
 
@@ -208,7 +213,9 @@ impl Node {
     }
 
     fn details_message(&self, now: Instant) -> Message {
-        Message::Details { details: overview!(self).details(now, &self.transport).into() }
+        Message::Details {
+            details: overview!(self).details(now, &self.transport, self.router_watch.encoded()).into(),
+        }
     }
 
     pub(crate) fn lease_end(&self) -> Option<Instant> {

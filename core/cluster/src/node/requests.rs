@@ -373,6 +373,7 @@ impl Node {
             self.changes.record(self.host.set_failed_hook(None));
         }
         self.changes.record(Changed::STATE.when(!forgets_all));
+        self.changes.record(self.router_watch.reloaded(cx.now, &self.settings, &self.addresses));
     }
 
     /// Completes the active configuration.

@@ -190,8 +190,11 @@ impl Node {
         self.changes.record(self.transport.poll_blocked(cx, &self.settings, &self.peers));
         if !self.shutdown.has_begun() {
             self.changes.record(self.health.poll_roles(cx, &self.settings, &self.peers));
+            self.hooks.follow_checks(cx, &self.settings.config.hooks, &self.health, &self.addresses);
+            self.changes.record(self.router_watch.poll(cx, &self.settings, &self.addresses));
         }
         self.alerts.poll_check_alarms(cx, &overview!(self));
+        self.alerts.standby_checks.poll(cx.now, &overview!(self));
         self.alerts.poll_deferred_warnings(
             cx,
             &self.settings,
@@ -338,7 +341,7 @@ impl Node {
         ));
         let before = self.own.update_eligibility(&self.health, &self.addresses, &self.maintenance);
         self.moves.checks_changed(cx.now, self.quorum.me(), &before, self.own.results());
-        let details = overview!(self).details(cx.now, &self.transport);
+        let details = overview!(self).details(cx.now, &self.transport, self.router_watch.encoded());
         if self.own.update_details(cx.now, details) {
             self.send_details(cx);
         }

@@ -7,12 +7,14 @@ mod connectivity;
 mod log_levels;
 mod obstacles;
 mod own_state;
+mod standby_checks;
 mod status;
 mod status_warnings;
 pub(crate) mod view;
 
 use self::check_alarms::DownEverywhere;
 use self::log_levels::Deferred;
+use self::standby_checks::StandbyChecks;
 use crate::addresses::Addresses;
 use crate::beacons::Beacons;
 use crate::health::HealthChecks;
@@ -44,4 +46,6 @@ pub(crate) struct Overview<'a> {
 pub(crate) struct Alerts {
     deferred: Deferred,
     down_everywhere: DownEverywhere,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) standby_checks: StandbyChecks,
 }

@@ -28,7 +28,7 @@ impl Overview<'_> {
         }
     }
 
-    pub(crate) fn details(&self, now: Instant, transport: &Transport) -> Details {
+    pub(crate) fn details(&self, now: Instant, transport: &Transport, router_watch: &[u8]) -> Details {
         Details {
             checks: self.health.checks().statuses().cloned().collect(),
             failed_checks: self.health.checks().last_failures().cloned().collect(),
@@ -60,6 +60,7 @@ impl Overview<'_> {
             cannot_restart: self.host.cannot_restart.clone(),
             cannot_store: self.host.cannot_store.clone(),
             recorder_stopped: self.host.recorder_stopped.clone(),
+            router_watch: router_watch.into(),
             withdrawn: self.quorum.lately_withdrawn().iter().copied().collect(),
             blocked_streams: transport.blocked_streams().into(),
             shared_checks: self.health.roles().shared().cloned().collect(),

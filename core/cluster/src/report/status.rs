@@ -81,6 +81,7 @@ impl Overview<'_> {
             held_back: Vec::new(),
             recent_offers: Vec::new(),
             shared_failures: Vec::new(),
+            standby_checks: Vec::new(),
             node_lists: self.differing_lists(now),
             waits_to_join: self.quorum.advertisement(now).abstains
                 && self.quorum.leases().lease_end().is_none(),

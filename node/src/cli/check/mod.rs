@@ -25,7 +25,7 @@ pub(crate) struct Check {
     /// Also run the health checks that are commands, which may have side effects
     #[arg(long, conflicts_with = "no_host")]
     run_checks: bool,
-    /// Exit with 78 after a warning, except those about a pair's beacons, a disabled service and nodes that are not started yet
+    /// Exit with 78 after a warning, except those about beacons, a competing route, a disabled service and nodes that are not started yet
     #[arg(long)]
     strict: bool,
     /// Instead, test by pings whether the router reaches the addresses that this host holds; needs root
@@ -73,30 +73,34 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
         if !checks.is_empty() {
             object["checks"] = json!(checks);
         }
+        if !findings.advice.is_empty() {
+            object["advice"] = json!(findings.advice);
+        }
         if !findings.units.is_empty() {
             object["units"] = json!(findings.units);
         }
         table::print_json(object);
     } else {
-        wrong.iter().for_each(table::say);
-        warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
+        wrong.iter().for_each(table::sentence);
+        warnings.iter().for_each(|warning| table::sentence(format_args!("warning: {warning}")));
         if wrong.is_empty() {
-            checks.iter().filter(|check| !check.is_warning).for_each(table::say);
-            findings.units.iter().for_each(table::say);
-            fragments.iter().for_each(|path| table::say(format_args!("includes: {path}")));
-            node_name.iter().for_each(|name| table::say(format_args!("this node: {name}")));
+            findings.advice.iter().for_each(|advice| table::sentence(format_args!("advice: {advice}")));
+            checks.iter().filter(|check| !check.is_warning).for_each(table::sentence);
+            findings.units.iter().for_each(table::sentence);
+            fragments.iter().for_each(|path| table::sentence(format_args!("includes: {path}")));
+            node_name.iter().for_each(|name| table::sentence(format_args!("this node: {name}")));
             for (name, addresses) in &findings.interfaces {
                 let addresses = summarise(addresses.iter().copied()).unwrap_or_default();
-                table::say(format_args!("interface: {name} for {addresses}"));
+                table::sentence(format_args!("interface: {name} for {addresses}"));
             }
             if let Some(FenceHere { uses, why, .. }) = fence {
                 let why = why.as_ref().map(|why| format!("; packets cannot be dropped: {why}"));
-                table::say(format_args!("fence: {uses}{}", why.unwrap_or_default()));
+                table::sentence(format_args!("fence: {uses}{}", why.unwrap_or_default()));
             }
-            timing.iter().for_each(|timing| table::say(format_args!("timing: {timing}")));
+            timing.iter().for_each(|timing| table::sentence(format_args!("timing: {timing}")));
             match key {
-                Some(key) => table::say(format_args!("key: {}", key.display())),
-                None => table::say(format_args!("key: {}", key::NONE)),
+                Some(key) => table::sentence(format_args!("key: {}", key.display())),
+                None => table::sentence(format_args!("key: {}", key::NONE)),
             }
             let host = match findings.warnings.len() {
                 0 if no_host => String::new(),
@@ -104,7 +108,7 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
                 _ if strict => ", but `--strict` fails because of the warnings above".to_owned(),
                 _ => ", but see the warnings above".to_owned(),
             };
-            table::say(format_args!("{} is valid{host}.", path.display()));
+            table::sentence(format_args!("{} is valid{host}.", path.display()));
         }
     }
     Ok(if right { WELL } else { CONFIG })

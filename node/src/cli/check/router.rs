@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{Status, summarise};
+use standin_core::cluster::{RouterState, Status, summarise};
 
 use super::router_text;
 use crate::cli::client::Client;
@@ -30,7 +30,10 @@ pub(super) fn check(only: Option<IpAddr>, socket: Option<&Path>, as_json: bool) 
             json!({ "right": right, "addresses": Vec::from_iter(findings.iter().map(to_json)) }),
         );
     } else {
-        router_text::print(&findings);
+        let state = |one: &Finding| Some(before.address(one.address)?.router?.state);
+        let is_watched =
+            |state| matches!(state, RouterState::Answers | RouterState::TooMany | RouterState::LinkLocal);
+        router_text::print(&findings, findings.iter().all(|one| state(one).is_some_and(is_watched)));
     }
     Ok(well_if(right))
 }
@@ -107,5 +110,6 @@ const fn name(doubt: Doubt) -> &'static str {
         Doubt::Translated => "translated",
         Doubt::OtherInterface => "other_interface",
         Doubt::Moved => "moved",
+        Doubt::NullRouted => "null_routed",
     }
 }

@@ -14,7 +14,7 @@ use crate::net::router_probe::{ADDRESSES_MAX, Delivery, Doubt, Finding, Path, Ve
 const LISTED_MAX: usize = 8;
 
 /// Prints a paragraph for the addresses that share a verdict and a path. Faults are last, next to the prompt.
-pub(super) fn print(findings: &[Finding]) {
+pub(super) fn print(findings: &[Finding], is_watched: bool) {
     let mut groups = BTreeMap::<_, Vec<&Finding>>::new();
     for one in findings {
         groups.entry((one.verdict, one.destination, &one.path)).or_default().push(one);
@@ -38,6 +38,12 @@ pub(super) fn print(findings: &[Finding]) {
             "Next step: if clients still get no answer, check this host's firewall, where the service listens, and \
              the router's filters.",
         );
+        if !is_watched && findings.iter().any(|one| one.verdict == Verdict::Answered) {
+            table::paragraph(
+                "Advice: if clients come through this router, repeat the test on each host while it holds the address. If \
+                 all are answered, set `watch-router = true` in its section, so that the status reports when that ends.",
+            );
+        }
     }
 }
 
@@ -108,6 +114,13 @@ fn explain(first: &Finding, addresses: &str) -> (String, Option<String>) {
         Verdict::CannotTell(Doubt::OtherInterface) => {
             (format!("{router} reaches {addresses}, but it may not be the clients' router."), compare())
         }
+        Verdict::CannotTell(Doubt::NullRouted) => (
+            format!(
+                "there is a route from {addresses} to other networks, but none to the documentation ranges, such as \
+                 {destination}. This test sends pings nowhere else."
+            ),
+            from_client(),
+        ),
         Verdict::CannotTell(Doubt::Moved) => (
             format!("{addresses} left this host during the test."),
             Some(format!("see `standin why {address}`, and repeat the test on the holder.")),

@@ -59,7 +59,7 @@ impl Hosts {
         let (nodes, key) = (Vec::from_iter(nodes).join(", "), instance::KEY);
         let text = format!(
             "nodes = {{ {nodes} }}\nkey-file = \"{key}\"\n\n\
-             [[address]]\naddress = \"{VIRTUAL_IP}/24\"\ninterface = \"eth0\"\nprefer = [\"a\"]\n"
+             [[address]]\naddress = \"{VIRTUAL_IP}/24\"\ninterface = \"eth0\"\nprefer = [\"a\"]\nwatch-router = false\n"
         );
         fs::write(instance::CONFIG, text)
     }

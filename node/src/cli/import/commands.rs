@@ -51,7 +51,7 @@ pub(super) fn commands(hosts: &[Host], owners: &[IpAddr], sends_mail: bool) -> S
         Section::new("[commands]", instances().next().map_or_else(Place::default, |one| one.place))
             // keepalived sets no limit, and this is the longest.
             .optional("timeout", has_scripts.then(|| quoted("1h")));
-    for event in ["address-up", "address-down", "unfit", "fit"] {
+    for event in ["address-up", "address-down", "unfit", "fit", "check-down", "check-up"] {
         section = section.optional(event, sends_mail.then(|| quoted(&format!("{MAILER} {event}"))));
     }
     section.optional("start", start.as_deref().map(quoted))

@@ -4,12 +4,14 @@
 //! failure is a warning, unless addresses name the check and it has `alarm = "never"` or `role = true`, or the local daemon knows it as
 //! a role that another node has now.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
 use standin_core::cluster::{Alarm, CheckConfig, CheckStatus, Config, Status, summarise};
 
 use crate::cli::rehearsal::may_need_units;
+use crate::cli::services;
 use crate::cluster::{ClusterFile, Trial, TrialEnd};
 
 /// What is known about one check. Prints as a line.
@@ -85,7 +87,7 @@ pub(crate) fn run(
             }
             TrialEnd::Unknown(why) => (None, true, format!("not run: {why}")),
         };
-        let result = result + holder_advice(&config, check);
+        let result = result + holder_advice(&config, check, running, up == Some(true));
         let passed = if failure.is_some() { Some(false) } else { up };
         CheckResult { name: check.name.clone(), up, passed, failure, result, is_warning, target_warning }
     };
@@ -147,11 +149,20 @@ fn may_be_down(config: &Config, check: &CheckConfig, running: Option<&Status>) -
 }
 
 /// A further sentence about an ordinary check that may test units, which start only after it has passed.
-fn holder_advice(config: &Config, check: &CheckConfig) -> &'static str {
+fn holder_advice(
+    config: &Config,
+    check: &CheckConfig,
+    running: Option<&Status>,
+    passes: bool,
+) -> &'static str {
+    let mut units = config.addresses.iter().flat_map(|one| &one.units).collect::<BTreeSet<_>>().into_iter();
+    let mut passes_without_units = || passes && units.all(|unit| services::unit_state(unit) == "inactive");
     if config.checks.contains(check)
         && !check.alarm_is_explicit
         && !check.role
         && may_need_units(config, check)
+        && running.is_none_or(|status| !status.standby_checks.contains(&check.name))
+        && !passes_without_units()
     {
         ". If it tests a service in `units`, give it `only-on-holder = true`, or no standby can take over"
     } else {

@@ -7,6 +7,7 @@
 //! | a check tests the floating address that depends on it | the content of scripts. Only `check` and `plan` resolve host names | `plan`, `reload`, the log |
 //! | a file in `standin.d` does not end in `.toml` | hidden files, and endings such as `~`, `.bak` and `.disabled` | `plan` |
 
+mod client_links;
 pub(super) mod health;
 mod ipv6;
 mod network_manager;
@@ -15,7 +16,7 @@ mod peers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{self, ErrorKind, Write as _};
+use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 
@@ -44,6 +45,8 @@ pub(crate) struct Findings {
     pub(crate) warnings: Vec<String>,
     /// Warnings that a correct setup has too.
     pub(crate) expected: Vec<String>,
+    /// How a correct setup could be safer.
+    pub(crate) advice: Vec<String>,
     /// The result of each health check.
     pub(crate) checks: Vec<CheckResult>,
     /// How each unit would be watched.
@@ -134,8 +137,7 @@ pub(crate) fn run(path: &Path, scope: Scope<'_>) -> Findings {
 /// What the daemon here sees, if one runs. ctdbd answers too, but it is another program.
 pub(super) fn running(socket: Option<&Path>) -> Option<Status> {
     let status = Client::open(socket).ok()?.status();
-    let status =
-        status.inspect_err(|failure| _ = writeln!(io::stderr(), "standin: {}", failure.what)).ok()?;
+    let status = status.inspect_err(|failure| super::table::error(&failure.what)).ok()?;
     let has_ctdbd = || other_programs::running().iter().any(|program| program.name == "ctdbd");
     (status.config_file.is_some() || !has_ctdbd()).then_some(status)
 }
@@ -215,6 +217,9 @@ fn on_this_host(
         findings.warnings.extend(file.network_warnings());
         findings.warnings.extend(network_manager::warnings(file));
         findings.warnings.extend(subnet_warnings(file, &host, running));
+        findings.expected.extend(client_links::beaten_routes(file, &host));
+        findings.expected.extend(client_links::unasked_gateways(file, own, &host, running));
+        findings.advice.extend(client_links::heartbeat_advice(file, own, &host));
         findings.checks = health::run(file, running, may_run);
         findings.warnings.extend(findings.checks.iter().flat_map(CheckResult::warnings));
         let list = if expected.contains(&Kind::OtherHolder) {

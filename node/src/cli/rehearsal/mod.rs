@@ -379,6 +379,7 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         check_options: _,
         claims: _,
         claim_options: _,
+        watch_router: _,
     } = file;
     translated.omit_if(!node_interfaces.is_empty(), "differences between the hosts' interfaces");
     translated.omit_if(key_file.is_some(), "`key-file`");

@@ -6,6 +6,7 @@ pub(super) mod last_moves;
 pub(super) mod next_steps;
 pub(super) mod node_lists;
 mod overview;
+mod routers;
 pub(super) mod verdict;
 pub(super) mod versions;
 
@@ -39,6 +40,10 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
     advice.extend(pending_renumbering(status).map(|change| format!("Note: {change}.")));
     advice.extend(services::notes(status));
     advice.extend(failbacks::notes(status));
+    let is_overview = !as_json && (is_verbose || terminal::is_terminal());
+    if !is_overview {
+        advice.extend(routers::notes(status).iter().map(|note| format!("Note: {note}")));
+    }
     if as_json {
         let mut object = json!({
             "well": status.is_healthy(),
@@ -107,7 +112,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
             object["advice"] = advice.into();
         }
         table::print_json(object);
-    } else if is_verbose || terminal::is_terminal() {
+    } else if is_overview {
         overview::print(status, moves, &advice, is_verbose);
     } else {
         print_nodes(status);
@@ -408,6 +413,9 @@ fn address_json(status: &Status, address: &AddressStatus) -> Value {
     if let Some(claim) = &address.claim {
         object["claim"] = json!(claim);
     }
+    if let Some(router) = &address.router {
+        object["router"] = json!(router);
+    }
     if !address.scores.is_empty() {
         object["scores"] = json!(address.scores);
     }
@@ -513,6 +521,8 @@ fn summary(status: &Status) -> String {
             "All addresses are served. A changed file is waiting for its reload."
         } else if is_safe {
             "Cluster healthy."
+        } else if routers::unreached(status).is_some() {
+            "All addresses are served, but clients in other networks may not reach some: see above."
         } else {
             "All addresses are served, but some are at risk: see above."
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use standin_core::cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
 
-use super::beacons;
+use super::{beacons, routers};
 use crate::cli::{key, nodes, services};
 use crate::config::words::joined;
 
@@ -27,7 +27,9 @@ pub(super) fn all(status: &Status) -> Vec<String> {
         let names = joined(nodes.iter().map(|node| node.name()), ", ");
         format!("Next step for node{} {names}: {step}.", if nodes.len() == 1 { "" } else { "s" })
     };
-    steps.into_iter().map(sentence).chain(services::holder_check_advice(status)).collect()
+    let for_routers = status.typed_risks().into_iter().filter_map(|risk| routers::next_step(status, &risk));
+    let for_routers = for_routers.map(|step| format!("Next step: {step}."));
+    for_routers.chain(steps.into_iter().map(sentence)).chain(services::holder_check_advice(status)).collect()
 }
 
 /// The steps for one node's problems.

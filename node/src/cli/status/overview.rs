@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use standin_core::cluster::{NodeName, NodeStatus, Risk, Status, Warning};
 
 use super::last_moves::{self, ShownMove};
-use super::{beacons, next_steps, node_lists, verdict, versions};
+use super::{beacons, next_steps, node_lists, routers, verdict, versions};
 use crate::cli::terminal::Colour;
 use crate::cli::{key, nodes, services, status, table};
 use crate::cluster::protection;
@@ -70,6 +70,7 @@ fn print_details(now: &Status, moves: &BTreeMap<IpAddr, ShownMove>) {
     table::item(status::NODE_NUMBERS);
     table::item(status::majority(now));
     beacons::lines(now).iter().for_each(table::item);
+    routers::lines(now).iter().for_each(table::item);
     status::fences(now).iter().for_each(table::item);
     versions::agreement(now).iter().for_each(table::item);
 }
@@ -101,9 +102,12 @@ fn findings(now: &Status, advice: &[String]) -> Vec<Finding> {
         });
         all.extend(next_steps::for_warning(now, warning).as_deref().map(next_step));
     }
-    let risks =
-        now.typed_risks().into_iter().map(|risk| ((), node_of_risk(&risk), describe_risk(now, &risk)));
-    all.extend(merged(risks).into_iter().map(|((), text)| ("At risk", Colour::Yellow, format!("{text}."))));
+    let risks = now.typed_risks();
+    for (risk, text) in merged(risks.iter().map(|risk| (risk, node_of_risk(risk), describe_risk(now, risk))))
+    {
+        all.push(("At risk", Colour::Yellow, format!("{text}.")));
+        all.extend(routers::next_step(now, risk).as_deref().map(next_step));
+    }
     for text in services::holder_check_advice(now) {
         all.push(("Next step", Colour::Green, text.trim_start_matches("Next step: ").to_owned()));
     }
@@ -202,6 +206,7 @@ fn notes(now: &Status) -> Vec<String> {
     if protection::lacks_beacons(now) {
         all.extend(beacons::lines(now));
     }
+    all.extend(routers::notes(now));
     all.extend(status::fences(now).into_iter().skip(1));
     all.extend(status::timing_advice(now));
     all.extend(key::advice(now));

@@ -99,7 +99,10 @@ fn sentence(status: &Status, level: Level) -> String {
             format!("the service of {} is {}.", down.unwrap_or_default(), status::activity(status))
         }
         (Level::Maintenance, _) => format!("{}; {served}.", maintenance(status)),
-        (Level::Risk, _) => format!("{served}, but {}.", weakness(status)),
+        (Level::Risk, _) => match status::routers::unreached(status) {
+            Some(addresses) => format!("clients in other networks may not reach {addresses}."),
+            None => format!("{served}, but {}.", weakness(status)),
+        },
         (Level::Unknown, _) => "this node has no quorum, but others have one; ask them.".to_owned(),
         (Level::Outage, None) => "an address is on two hosts (split brain).".to_owned(),
         (Level::Outage, Some(down)) if status.knows_holders() => format!("clients get no service at {down}."),

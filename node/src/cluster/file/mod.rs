@@ -121,6 +121,8 @@ pub struct ClusterFile {
     pub recorder: RecorderOptions,
     /// The IPv6 addresses with `deprecated = false`.
     pub preferred_addresses: BTreeSet<IpAddr>,
+    /// The option `watch-router` of the addresses that have it.
+    pub watch_router: BTreeMap<IpAddr, bool>,
 }
 
 /// An address that the cluster serves.
@@ -216,6 +218,10 @@ pub struct Commands {
     pub own_down: BTreeMap<IpAddr, String>,
     /// The option `on-state` of the addresses that have it.
     pub on_state: BTreeMap<IpAddr, String>,
+    /// Run when a check that marks no role has gone down on this node.
+    pub check_down: Option<String>,
+    /// Run when that check is up again.
+    pub check_up: Option<String>,
 }
 
 /// The port on which nodes with this option `port` listen.
@@ -295,7 +301,10 @@ impl ClusterFile {
         config.checks = self.checks.iter().map(Check::to_config).collect();
         self.add_address_checks(&mut config);
         self.add_node_limits(&mut config);
-        config.addresses.iter_mut().for_each(|one| one.claim = self.claims.get(&one.address).cloned());
+        for one in &mut config.addresses {
+            one.claim = self.claims.get(&one.address).cloned();
+            one.watch_router = self.watch_router.get(&one.address).copied();
+        }
         config.claims = self.claim_options;
         let (
             hooks,
@@ -311,12 +320,14 @@ impl ClusterFile {
                 own_up,
                 own_down,
                 on_state,
+                check_down,
+                check_up,
             },
         ) = (&mut config.hooks, self.commands.clone());
         (hooks.address_up, hooks.address_down) = (address_up, address_down);
         (hooks.start, hooks.unfit, hooks.fit, hooks.timeout) = (start, unfit, fit, timeout);
         (hooks.at_once, hooks.own_up, hooks.own_down) = (at_once.unwrap_or(hooks.at_once), own_up, own_down);
-        hooks.on_state = on_state;
+        (hooks.on_state, hooks.check_down, hooks.check_up) = (on_state, check_down, check_up);
         (hooks.node_lost, config.port) = (node_lost, self.port);
         config
     }

@@ -90,7 +90,8 @@ impl Section {
             Self::Check => &[
                 "A health check decides whether this node may serve addresses. It has exactly one of `command`, \
                  `process`, `http`,",
-                "`tcp` and `file`. Repeat the section for each check. Checks run in parallel.",
+                "`tcp` and `file`. Repeat the section for each check. Checks run in parallel. A command gets the daemon's",
+                "environment, and always HOME.",
             ],
             Self::Commands => &[
                 "Hooks that this node runs with `/bin/sh -c`. The environment has the cause in STANDIN_REASON and, \

@@ -1,12 +1,14 @@
-//! For `standin check --router`: finds out whether the first router reaches this host's floating addresses.
+//! For `standin check --router` and `watch-router`: finds out whether the first router reaches this host's floating addresses.
 //!
 //! A ping with a hop limit of 1 is routed like a reply to a distant client, and ends at the first router. That router's
 //! error message returns like a client's request. `paths` finds the routes, `pings` sends and receives, and `rounds`
-//! decides what to send and what follows from the answers.
+//! decides what to send and what follows from the answers. `watch` does the same once for the daemon.
 
 mod paths;
 mod pings;
 mod rounds;
+mod routes;
+mod watch;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,6 +17,7 @@ use std::net::IpAddr;
 use self::paths::Host;
 pub(crate) use self::paths::{Delivery, Path};
 use self::pings::Pinger;
+pub(crate) use self::watch::watch;
 
 /// At most so many addresses send pings. Each takes an entry in the router's neighbour cache, of which Linux has 1,024.
 pub(crate) const ADDRESSES_MAX: usize = 200;
@@ -63,6 +66,8 @@ pub(crate) enum Doubt {
     OtherInterface,
     /// The address has left this host.
     Moved,
+    /// There is a route to other networks, but none to the documentation ranges, which alone may be pinged.
+    NullRouted,
 }
 
 /// Tests the `held` addresses, and returns a finding for each. All `floating` ones are unfit as the host's own.

@@ -2,33 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
-use netlink_packet_core::{NLM_F_ACK, Parseable as _};
-use netlink_packet_route::AddressFamily;
 use netlink_packet_route::address::AddressFlags;
-use netlink_packet_route::route::{RouteAttribute, RouteMessage, RouteType};
 use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
-use nix::libc;
 use standin_core::address_options::is_link_local;
 
+use super::routes::{self, Source, full_length, has_neighbours};
 use super::{Doubt, Finding, Verdict};
 use crate::net::duplicate_address::shown;
-use crate::net::netlink::{Link, Message, Netlink, bytes, flags, is_usable, local};
-use crate::net::next_hops::next_hops;
+use crate::net::netlink::{Link, Netlink, flags, is_usable, local};
 use crate::net::share_network;
-
-/// Documentation addresses. Test networks use these ranges too, so there is a choice.
-const IPV4_DESTINATIONS: [IpAddr; 3] = [
-    IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1)),
-    IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1)),
-    IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)),
-];
-const IPV6_DESTINATIONS: [IpAddr; 2] = [
-    IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1)),
-    IpAddr::V6(Ipv6Addr::new(0x3fff, 0, 0, 0, 0, 0, 0, 1)),
-];
 
 /// The first hop of a route.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,8 +59,6 @@ pub(super) struct Host {
     floating: BTreeMap<IpAddr, Local>,
     /// In the kernel's order, so primary addresses come first.
     own: Vec<Local>,
-    /// For IPv4 and for IPv6.
-    destinations: [IpAddr; 2],
 }
 
 impl Host {
@@ -91,15 +74,9 @@ impl Host {
                 is_deprecated: flags(&message).contains(AddressFlags::Deprecated),
             })
         });
-        let all = Vec::from_iter(usable);
-        let distant = |choice: &[IpAddr]| {
-            let is_distant = |to: &&IpAddr| !all.iter().any(|one| one.has_in_subnet(**to));
-            *choice.iter().find(is_distant).unwrap_or(&choice[0])
-        };
-        let destinations = [distant(&IPV4_DESTINATIONS), distant(&IPV6_DESTINATIONS)];
-        let (floating, own): (Vec<_>, _) = all.into_iter().partition(|one| floating.contains(&one.address));
+        let (floating, own): (Vec<_>, _) = usable.partition(|one| floating.contains(&one.address));
         let floating = floating.into_iter().map(|one| (one.address, one)).collect();
-        Ok(Self { netlink, links, floating, own, destinations })
+        Ok(Self { netlink, links, floating, own })
     }
 
     /// All addresses, own and floating.
@@ -109,7 +86,7 @@ impl Host {
 
     /// What the routes alone show. An address with a path has the verdict of one that sends no ping.
     pub(super) fn look_up(&mut self, address: IpAddr) -> io::Result<Finding> {
-        let destination = self.destinations[usize::from(address.is_ipv6())];
+        let destination = routes::destinations(address)[0];
         let without_path = |verdict| Ok(Finding { address, destination, path: None, verdict });
         if is_link_local(address) {
             return without_path(Verdict::LinkLocal);
@@ -117,12 +94,13 @@ impl Host {
         let Some(&source) = self.floating.get(&address) else {
             return without_path(Verdict::CannotTell(Doubt::Moved));
         };
-        let vrf = self
-            .links
-            .get(&source.index)
-            .and_then(|link| if link.layers.is_vrf { Some(link.index) } else { link.layers.vrf });
-        let Some((index, router)) = self.route(address, destination, vrf)? else {
+        let vrf = self.links.get(&source.index).and_then(routes::vrf_of);
+        let from = Source { address, vrf };
+        let Some(route) = from.route_to_others(&mut self.netlink)? else {
             return without_path(Verdict::NoRoute);
+        };
+        let Some((destination, (index, router))) = from.ping_destination(&mut self.netlink, route)? else {
+            return without_path(Verdict::CannotTell(Doubt::NullRouted));
         };
         let link = self.links.get(&index).ok_or(Errno::ENODEV)?;
         let path = Path {
@@ -134,37 +112,6 @@ impl Host {
             vrf: vrf.and_then(|index| Some(self.links.get(&index)?.name.clone())),
         };
         Ok(Finding { address, destination, path: Some(path), verdict: Verdict::TooMany })
-    }
-
-    /// The interface and the gateway that `ip route get TO from FROM` shows, so policy rules apply.
-    fn route(
-        &mut self,
-        from: IpAddr,
-        to: IpAddr,
-        vrf: Option<u32>,
-    ) -> io::Result<Option<(u32, Option<IpAddr>)>> {
-        let mut request = RouteMessage::default();
-        request.header.address_family = if to.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
-        request.header.source_prefix_length = full_length(from);
-        request.header.destination_prefix_length = full_length(to);
-        request.attributes =
-            vec![RouteAttribute::Source(from.into()), RouteAttribute::Destination(to.into())];
-        request.attributes.extend(vrf.map(RouteAttribute::Oif));
-        let read = |message: &Message<'_>| {
-            let route =
-                RouteMessage::parse(message.body).ok().filter(|it| it.header.kind == RouteType::Unicast)?;
-            let index = route.attributes.iter().find_map(|attribute| {
-                if let RouteAttribute::Oif(index) = attribute { Some(*index) } else { None }
-            })?;
-            Some((index, next_hops(index, &route.attributes).first().map(|(_, gateway)| *gateway)))
-        };
-        // Only the acknowledgement ends an answer that is no dump.
-        match self.netlink.list(libc::RTM_GETROUTE, NLM_F_ACK, &bytes(&request), read) {
-            Ok(mut routes) => Ok(routes.pop()),
-            // No route, or one of the types `unreachable`, `prohibit` and `blackhole`.
-            Err(Errno::ENETUNREACH | Errno::EHOSTUNREACH | Errno::EACCES | Errno::EINVAL) => Ok(None),
-            Err(error) => Err(error.into()),
-        }
     }
 
     /// The own address on an interface that the router is most likely to answer.
@@ -180,9 +127,7 @@ impl Host {
 
     fn delivery(&self, source: Local, through: &Link) -> Delivery {
         if source.index != through.index {
-            let has_neighbours =
-                |link: &&Link| !(link.loopback || link.layers.is_dummy || link.layers.is_vrf);
-            let other = self.links.get(&source.index).filter(has_neighbours);
+            let other = self.links.get(&source.index).filter(|link| has_neighbours(link));
             return other.map_or(Delivery::Routed, |link| Delivery::OtherInterface(link.name.clone()));
         }
         let is_in_subnet = source.bits < full_length(source.address)
@@ -195,8 +140,4 @@ impl Local {
     fn has_in_subnet(&self, other: IpAddr) -> bool {
         share_network(self.address, other, self.bits)
     }
-}
-
-const fn full_length(address: IpAddr) -> u8 {
-    if address.is_ipv4() { 32 } else { 128 }
 }

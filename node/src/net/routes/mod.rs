@@ -49,6 +49,11 @@ pub(crate) fn halves(address: IpAddr, bits: u8) -> Option<[String; 2]> {
 }
 
 impl Route {
+    /// Whether it names a gateway.
+    pub(crate) fn has_gateway(&self) -> bool {
+        !super::next_hops::next_hops(0, &self.message.attributes).is_empty() || !self.next_hops.is_empty()
+    }
+
     /// The route with this value for `$STANDIN_METRIC`.
     pub(crate) fn with_metric(&self, metric: Option<u32>) -> Self {
         let mut route = self.clone();

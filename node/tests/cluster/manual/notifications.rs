@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::Value;
 use standin_testbed::assert_in_time;
 
-use super::{Reader, has_programs, section};
+use super::{Reader, blocks, has_programs, section};
 use crate::LIMIT;
 use crate::common::bed::wait;
 
@@ -52,10 +52,50 @@ fn missing_and_invalid_settings_are_reported() {
         ("true", "cannot read /etc/standin/notify.conf"),
         ("echo PAUSE=1 >notify.conf", "has no destination"),
         ("echo MAIL_TO=root PAUSE=soon >notify.conf", "PAUSE is 'soon'"),
+        (r"printf 'PAUSE=0\nURL=http://127.0.0.1/?key=k&token=t\n' >notify.conf", "line 2: cannot read URL"),
+        (r"printf 'PAUSE=0\r\nMAIL_TO=a@x, b@x\r\n' >notify.conf", "line 2: cannot read MAIL_TO"),
+        (r"printf 'URL=\rPAUSE=0\rmailto = a@x\r' >notify.conf", "line 3: cannot read MAIL_TO"),
+        (r#"printf 'PAUSE=0\nMAIL_TO="a@x' >notify.conf"#, "line 2: cannot read MAIL_TO"),
+        (r"printf 'set -u\n[ -e x ] && . x\nURL=a&b=c\nreturn' >notify.conf", "line 3: cannot read URL"),
+        (r"printf 'URL=a\nURL=\nMAIL_TO=${UNSET:-}' >notify.conf", "has no destination"),
     ] {
         let output = reader.execute(0, &format!("cd /etc/standin; {prepare}; {SCRIPT} test"));
         assert!(output.status == 78 && output.err.contains(message), "{output:?}");
     }
+}
+
+#[test]
+fn a_standbys_check_is_mailed_but_no_role_even_if_the_webhook_cannot_be_read() {
+    let Some(mut reader) = Reader::new("guide-standby", 2) else { return };
+    reader.substitute("sendmail", "cat >>/run/shared/mail");
+    let hooks =
+        section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", SCRIPT);
+    reader.configure(
+        "# /etc/standin/standin.toml\nnodes = [\"10.0.0.1\", \"10.0.0.2\"]\ntiming = '3s'\n\
+         [[address]]\naddress = '10.0.0.10/24'\ninterface = 'eth0'\nchecks = ['web', 'primary']\n\
+         [[check]]\nname = 'web'\ncommand = 'test ! -e /run/sick'\nevery = '200ms'\nalarm = 'any-down'\n\
+         [[check]]\nname = 'primary'\ncommand = 'test -e /run/primary'\nrole = true\n",
+    );
+    reader.configure(blocks(&hooks).iter().find(|(language, _)| *language == "toml").unwrap().1);
+    let settings =
+        r"printf '\357\273\277MAIL_TO=ops@example.com\r\nURL=http://127.0.0.1/?a&b=c\r\nPAUSE=0\r\n'";
+    reader.on(0, "touch /run/primary");
+    reader.run(
+        &format!("# On every host\n{settings} >/etc/standin/notify.conf; systemctl start standin"),
+        None,
+    );
+    let expect = |line: &str| reader.run("# On any host\ncat /run/shared/mail", Some(line));
+    expect("… address-up 10.0.0.10: …");
+    reader.on(1, "touch /run/sick");
+    expect("… check-down: check web is down: exited with status 1");
+    reader.on(1, "rm /run/sick");
+    expect("… check-up: check web is up");
+    let mail = reader.on(0, "cat /run/shared/mail");
+    assert!(
+        mail.starts_with("To: ops@example.com\n") && !mail.contains("check-down: check primary"),
+        "{mail}"
+    );
+    reader.run("# On any host\nstandin status --nagios", Some("…line 2: cannot read URL…"));
 }
 
 fn follow_the_guide(name: &str, addresses: usize) {
@@ -65,6 +105,12 @@ fn follow_the_guide(name: &str, addresses: usize) {
     let Some(mut reader) = Reader::new(name, 4) else { return };
     reader.substitute("sendmail", SENDMAIL);
     reader.substitute("webhook-server", WEBHOOK);
+    // RHEL 8 has curl 7.61.
+    let newer = "*--retry-all-errors* | *--json* | *--fail-with-body* | *--no-progress-meter*";
+    reader.substitute(
+        "curl",
+        &format!("case $* in {newer}) exit 2 ;; esac; PATH=${{PATH#*:}} exec curl \"$@\""),
+    );
     reader.substitute("logger", r#"echo "$*" >>/run/shared/errors"#);
     let mut file =
         "# /etc/standin/standin.toml\nnodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]\n".to_owned();

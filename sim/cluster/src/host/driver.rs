@@ -9,7 +9,8 @@ use standin_leases::{Plant, Plants};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::{HostId, Net};
 
-use super::{FENCE_DEFEATED, State, faults};
+use super::findings::FENCE_DEFEATED;
+use super::{State, faults};
 use crate::daemon::Simulated;
 
 /// How many claims fit into the socket of a daemon that does not read them.

@@ -21,6 +21,7 @@ mod lasting;
 mod late_network;
 mod leaders;
 mod lost_lists;
+mod lost_router;
 mod maintenance;
 mod membership;
 mod neighbours;
@@ -78,7 +79,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 81] = [
+const SEQUENCES: [Sequence; 82] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -208,6 +209,7 @@ const SEQUENCES: [Sequence; 81] = [
     sequence(late_network::NAME, |_| 0, late_network::late_network),
     sequence(requests::NAME, |_| 0, requests::awkward_requests),
     sequence(unit_faults::NAME, |_| 0, unit_faults::unit_faults),
+    sequence(lost_router::NAME, |_| 0, lost_router::lost_router),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -261,6 +263,7 @@ pub(super) fn draw_sequences(
     late_network::draw(&mut script, rng.clone().bits(), &allowed);
     requests::draw(&mut script, rng.clone().bits(), &allowed);
     unit_faults::draw(&mut script, rng.clone().bits(), &allowed);
+    lost_router::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

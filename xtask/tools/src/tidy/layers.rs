@@ -185,6 +185,11 @@ const TABLE: &[Row] = &[
             ],
         ],
     },
+    // It only reports, so no row but that of `node` may name it.
+    Row {
+        module: "cluster::router_watch",
+        may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::addresses"]],
+    },
     Row {
         module: "cluster::node",
         may: &[
@@ -203,6 +208,7 @@ const TABLE: &[Row] = &[
                 "cluster::report",
                 "cluster::history",
                 "cluster::commands",
+                "cluster::router_watch",
                 "cluster::Cluster",
             ],
         ],

@@ -339,6 +339,10 @@ impl Services {
         self.indices.keys().copied()
     }
 
+    pub(crate) fn has_any_units(&self) -> bool {
+        self.groups.iter().any(|group| !group.units.is_empty())
+    }
+
     pub(crate) fn has_units(&self, address: IpAddr) -> bool {
         self.group_of(address).is_some_and(|group| !group.units.is_empty())
     }

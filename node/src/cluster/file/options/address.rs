@@ -122,6 +122,18 @@ pub(super) const ADDRESS: &[Spec] = &[
             "calls the hook only if the address had none, or if its last call has failed.",
         ])
         .read(|value, parsed| super::commands::own_hook(value, parsed, |all| &mut all.on_state)),
+    Spec::new("watch-router")
+        .takes("true or false")
+        .unset("a route that the holder has lost is reported, and no packet is sent", "true")
+        .says(&[
+            "What the holder reports about the way to clients in other networks; it never moves the address. Set true once",
+            "`standin check --router` is answered on every host: it is then a risk if the route or the router's answers are",
+            "missing for 30 s. With false nothing is watched. See docs/guides/reachability.md.",
+        ])
+        .read(|value, parsed| {
+            let address = parsed.address().public.address;
+            value.yes_no().map(|is_set| _ = parsed.file.watch_router.insert(address, is_set))
+        }),
     Spec::new("deprecated")
         .takes("true or false")
         .default("true")

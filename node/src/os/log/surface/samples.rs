@@ -68,7 +68,8 @@ enums! {
         ForcedQuorumEnded, SerialIssued { addresses, serial }, SerialNotRead { problem }, SerialNotStored { error },
         MetricCarried { serial }, MetricExhausted { serial }, AddressFenced { address }, DaemonDied { node, at },
         GrantLimitNotStored { error }, PartnerServes { at }, Yielding { addresses, at }, OtherCluster { addresses, at },
-        PermitRefused { addresses, at }, PermitLost { addresses }, StopEndsQuorum { left, voters };
+        PermitRefused { addresses, at }, PermitLost { addresses }, StopEndsQuorum { left, voters },
+        NoRoute { addresses }, RouterSilent { addresses }, RouterRiskEnded { addresses };
     cluster::Fence => Packets, Guard, Kernel;
     cluster::FlagsCause => Monitor, Ban, BanEnd, Itself, Told(what);
     cluster::RequestOrigin => Client, Node(what);

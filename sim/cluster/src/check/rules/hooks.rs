@@ -1,7 +1,7 @@
 //! Hooks keep their order and their limit, an address's own hooks are covered by a cleanup, states are true, and failures are shown.
 
 use standin_base::time::Duration;
-use standin_cluster::{HookConfig, Warning};
+use standin_cluster::{Alarm, HookConfig, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -12,6 +12,7 @@ use crate::check::{Rule, TICK, Verdict};
 use crate::daemon::Simulated;
 use crate::hooks::HookRun;
 use crate::host;
+use crate::options::is_for_addresses;
 
 const SHOWN_WITHIN: Duration = Duration::from_secs(2);
 
@@ -87,6 +88,39 @@ fn check_states(seen: &Observer, world: &World<impl Simulated>, host: HostId) ->
     Ok(())
 }
 
+/// Compares the last `check-down` or `check-up` of each check with its service. Checks whose role is guessed are left out.
+fn check_reports(seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
+    let it = seen.hosts.get(host);
+    let Some(activity) = host::activity(world, host).filter(|_| it.file.hooks.check_down.is_some()) else {
+        return Ok(());
+    };
+    let Some(from) = before(world.now(), seen.hosts.reaction() + SHOWN_WITHIN) else { return Ok(()) };
+    // The last reload may have changed what a check's name means.
+    let is_settled = seen.hosts.steady(from).contains(host)
+        && it.loaded < from
+        && activity.hook_log.runs.iter().rev().take(2).all(|run| run.time.end < from);
+    for check in it.file.checks.iter().filter(|_| is_settled) {
+        let is_service = !is_for_addresses(&it.file, &check.name) || check.alarm == Alarm::AnyDown;
+        let is_reported = activity.hook_log.checks_down.contains(&check.name);
+        let is_wrong = match it.eligibility.is_up(&check.name, from) {
+            Some(true) => is_reported,
+            Some(false) => {
+                is_service && !is_reported && it.file.checks_for(seen.layout.address(host)).contains(check)
+            }
+            None => false,
+        };
+        if is_wrong {
+            let what = format!(
+                "{host} has not run check-{} for {}",
+                if is_reported { "up" } else { "down" },
+                check.name
+            );
+            return Err(Violation::liveness("failing-check-is-reported", what));
+        }
+    }
+    Ok(())
+}
+
 impl Rule for Hooks {
     const NAME: &'static str = "hooks";
     const PROMISE: &'static str =
@@ -98,6 +132,7 @@ impl Rule for Hooks {
             let (it, runs) =
                 (seen.hosts.get(host), host::activity(world, host).map_or(&[][..], |it| &it.hook_log.runs));
             check_states(seen, world, host)?;
+            check_reports(seen, world, host)?;
             let new = runs
                 .iter()
                 .enumerate()

@@ -33,6 +33,7 @@ mod reachable;
 mod recovery;
 mod reloads;
 mod routed_clients;
+mod router_watch;
 mod serials;
 mod served;
 mod service_status;
@@ -112,5 +113,6 @@ fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
         RuleChecker::<sockets::Sockets>::boxed(&observer, false),
         RuleChecker::<last_holder::LastHolder>::boxed(&observer, false),
         RuleChecker::<life_cycle::LifeCycle>::boxed(&observer, false),
+        RuleChecker::<router_watch::RouterWatch>::boxed(&observer, false),
     ]
 }

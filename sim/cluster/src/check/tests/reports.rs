@@ -17,6 +17,10 @@ pub(super) const PROOFS: &[Proof] = &[
     ("recorded-move-happened", || move_is_invented(Some(2), Some(0))),
     ("recorded-move-happened", || move_is_invented(None, Some(0))),
     ("recorded-move-happened", || move_is_invented(Some(0), None)),
+    ("routed-outage-is-reported", || watch_differs("true", Some(false), "default-route-del all")),
+    ("routed-outage-is-reported", || watch_differs("none", Some(false), "default-route-del all")),
+    ("router-risk-is-true", || watch_differs("none", Some(true), "gateway-ignore all")),
+    ("failing-check-is-reported", check_hook_is_not_run),
 ];
 
 /// The reason that a report gives, and the action behind it. Without one, n0 loses power.
@@ -31,6 +35,26 @@ fn status_differs_from_the_hosts() -> Option<&'static str> {
     cluster.0.world.inject(&Fault::PowerOff(Target::One(HostId(2))));
     cluster.pass_secretly();
     cluster.broken_within(1)
+}
+
+/// The file has `option`, and the daemons use another value.
+fn watch_differs(option: &str, used: Option<bool>, fault: &str) -> Option<&'static str> {
+    let mut cluster = CalmCluster::new(&[("watch-routes", "true"), ("watch-router", option)]);
+    assert_eq!(cluster.broken_within(35), None);
+    for host in (0..3).map(HostId) {
+        cluster.configure_secretly(host, |config| {
+            config.addresses.iter_mut().for_each(|one| one.watch_router = used);
+        });
+    }
+    cluster.act(fault);
+    cluster.broken_within(45)
+}
+
+fn check_hook_is_not_run() -> Option<&'static str> {
+    let mut cluster = CalmCluster::new(&[("checks", "web"), ("check-hooks", "true")]);
+    cluster.configure_secretly(HostId(2), |config| config.hooks.check_down = None);
+    cluster.act("check-fail n2 web");
+    cluster.broken_within(30)
 }
 
 fn hosts_do_not_answer(hosts: [u32; 2]) -> Option<&'static str> {

@@ -1,0 +1,288 @@
+//! The option `watch-router`: a holder reports an address that clients in other networks may not reach.
+//!
+//! It only reports. A host cannot know where the clients are, so a move could take a working address away. Therefore only
+//! `node` may use this module, and the other nodes get its findings as bytes that only `reports` can read.
+//!
+//! Each holder judges itself alone, since working hosts differ in their routes.
+
+pub(crate) mod reports;
+#[cfg(test)]
+mod tests;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::address_options::is_link_local;
+use standin_base::time::{Duration, Instant};
+
+use self::reports::Report;
+use crate::addresses::Addresses;
+use crate::api::host::Job;
+use crate::api::notice::Notice;
+use crate::api::router_types::{RouteFinding, RouteQuery, RouterState};
+use crate::changes::Changed;
+use crate::context::{Context, Purpose};
+use crate::settings::Settings;
+
+/// Never shorten this: a Linux router without a route stops answering pings that come every second.
+const EVERY: Duration = Duration::from_millis(2_500);
+/// So many misses in a row are a risk.
+const MISSES: u32 = 12;
+/// With the option unset, a route is expected once it has lasted this long.
+const LASTING: Duration = Duration::from_secs(30);
+/// The most addresses that send pings, since routers limit their answers.
+const PINGS_MAX: usize = 20;
+/// The most other addresses that are looked up in a round, unless they are new or missing, or one has changed. That bounds the idle cost.
+const LOOKUPS_MAX: usize = 50;
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct RouterWatch {
+    /// The addresses that this node serves.
+    served: BTreeMap<IpAddr, Watched>,
+    /// The revision of the held addresses that `served` follows.
+    revision: u64,
+    /// The addresses that have had a lasting route here since the configuration was loaded, even if they have left.
+    routed: BTreeSet<IpAddr>,
+    /// When the next round begins; none while nothing is watched.
+    due: Option<Instant>,
+    rounds: usize,
+    /// The queries of the round that is under way.
+    running: Option<Vec<IpAddr>>,
+    /// The next round looks up every address.
+    looks_up_all: bool,
+    /// What the other nodes are told.
+    encoded: Vec<u8>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+enum Mode {
+    /// The option is unset.
+    LostRoute,
+    /// It is true.
+    Router,
+    /// It is false, or the address is link-local.
+    Off,
+}
+
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Watched {
+    mode: Mode,
+    pings: bool,
+    /// It stands for the rounds that skip this address.
+    finding: Option<RouteFinding>,
+    /// Since when there has been a route by the address's own link.
+    route_since: Option<Instant>,
+    /// The misses in a row, and when the first was.
+    misses: Option<(u32, Instant)>,
+}
+
+impl Watched {
+    const fn new(mode: Mode) -> Self {
+        Self { mode, pings: false, finding: None, route_since: None, misses: None }
+    }
+
+    /// Counts a round. Returns whether its route has lasted.
+    fn count(&mut self, now: Instant, was_routed: bool) -> bool {
+        let is_miss = match self.finding {
+            Some(RouteFinding::NoRoute) => self.mode == Mode::Router || was_routed,
+            Some(RouteFinding::Silent(_)) => true,
+            _ => false,
+        };
+        let (count, since) = self.misses.unwrap_or((0, now));
+        self.misses = is_miss.then_some((count.saturating_add(1), since));
+        let has_route = self.mode == Mode::LostRoute && self.finding == Some(RouteFinding::Route);
+        self.route_since = self.route_since.or(Some(now)).filter(|_| has_route);
+        self.route_since.is_some_and(|since| now.since(since) >= LASTING)
+    }
+
+    fn is_risk(&self) -> bool {
+        self.misses.is_some_and(|(count, _)| count >= MISSES)
+    }
+
+    /// None until the first lookup.
+    fn report(&self, address: IpAddr, was_routed: bool) -> Option<Report> {
+        let plain = |state| Report { state, router: None, since: None };
+        if self.mode == Mode::Off {
+            return Some(plain(if is_link_local(address) {
+                RouterState::LinkLocal
+            } else {
+                RouterState::Off
+            }));
+        }
+        let missing = |risk, router| Report {
+            state: if self.is_risk() { risk } else { RouterState::Missing },
+            router,
+            since: self.misses.map(|(_, since)| since.0),
+        };
+        Some(match self.finding? {
+            RouteFinding::Unknown => plain(RouterState::Unknown),
+            RouteFinding::Answered(router) => Report { router, ..plain(RouterState::Answers) },
+            RouteFinding::Silent(router) => missing(RouterState::RouterSilent, router),
+            RouteFinding::NoRoute if self.misses.is_some() => missing(RouterState::NoRoute, None),
+            RouteFinding::NoRoute => plain(RouterState::NeverRouted),
+            RouteFinding::Route | RouteFinding::RouteElsewhere if self.mode == Mode::Router => {
+                plain(if self.pings { RouterState::NotSent } else { RouterState::TooMany })
+            }
+            RouteFinding::Route | RouteFinding::RouteElsewhere if was_routed => {
+                plain(RouterState::RouteWatched)
+            }
+            RouteFinding::Route => plain(RouterState::NewRoute),
+            RouteFinding::RouteElsewhere => plain(RouterState::OtherInterface),
+        })
+    }
+}
+
+/// None if the host leaves this address alone.
+fn mode_of(settings: &Settings, address: IpAddr) -> Option<Mode> {
+    let option = settings.address_of(settings.endpoint.ip(), address)?.watch_router;
+    let mode = match option {
+        None if !settings.watches_routes => return None,
+        _ if is_link_local(address) => Mode::Off,
+        None => Mode::LostRoute,
+        Some(true) => Mode::Router,
+        Some(false) => Mode::Off,
+    };
+    Some(mode)
+}
+
+impl RouterWatch {
+    /// Follows the addresses that come and go, and begins a round if one is due.
+    pub(crate) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        settings: &Settings,
+        addresses: &Addresses,
+    ) -> Changed {
+        let revision = addresses.local().held_revision();
+        let mut changed = Changed::NOTHING;
+        if core::mem::replace(&mut self.revision, revision) != revision {
+            changed = self.follow(cx.now, settings, addresses.local().held().map(|place| place.address));
+        }
+        if self.running.is_none() && self.due.is_some_and(|due| cx.now >= due) {
+            let interface_of = |address| {
+                let place = addresses.local().place(address).filter(|_| addresses.serves(address))?;
+                Some(place.interface.clone())
+            };
+            self.begin_round(cx, interface_of);
+        }
+        changed
+    }
+
+    /// A reload forgets which routes are expected, so that an operator can accept the removal of one.
+    pub(crate) fn reloaded(&mut self, now: Instant, settings: &Settings, addresses: &Addresses) -> Changed {
+        self.forget_routes();
+        self.follow(now, settings, addresses.local().held().map(|place| place.address))
+    }
+
+    fn forget_routes(&mut self) {
+        self.routed.clear();
+        for one in self.served.values_mut().filter(|one| one.mode == Mode::LostRoute) {
+            (one.route_since, one.misses) = (None, None);
+        }
+    }
+
+    fn follow(&mut self, now: Instant, settings: &Settings, held: impl Iterator<Item = IpAddr>) -> Changed {
+        let mut before = core::mem::take(&mut self.served);
+        for (address, mode) in held.filter_map(|address| Some((address, mode_of(settings, address)?))) {
+            let known = before.remove(&address).filter(|one| one.mode == mode);
+            self.served.insert(address, known.unwrap_or(Watched::new(mode)));
+        }
+        for (at, one) in self.served.values_mut().filter(|one| one.mode == Mode::Router).enumerate() {
+            one.pings = at < PINGS_MAX;
+        }
+        // The first round leaves time for the routes that follow an address.
+        let is_watching = self.served.values().any(|one| one.mode != Mode::Off);
+        self.due = self.due.or(Some(now + EVERY)).filter(|_| is_watching);
+        self.publish()
+    }
+
+    /// `interface_of` has none for an address that is not served yet, or no longer.
+    fn begin_round(&mut self, cx: &mut Context<'_>, interface_of: impl Fn(IpAddr) -> Option<String>) {
+        (self.due, self.rounds) = (Some(cx.now + EVERY), self.rounds.wrapping_add(1));
+        // An address whose claim is unverified gets no lookup, so its last miss must not go on counting.
+        for (_, one) in self
+            .served
+            .iter_mut()
+            .filter(|(address, one)| one.misses.is_some() && interface_of(**address).is_none())
+        {
+            (one.finding, one.misses) = (None, None);
+        }
+        let watched = || self.served.iter().filter(|(_, one)| one.mode != Mode::Off);
+        let turns = if self.looks_up_all { 1 } else { watched().count().div_ceil(LOOKUPS_MAX).max(1) };
+        let (mut pings, mut lookups) = (Vec::new(), Vec::new());
+        for (at, (&address, one)) in watched().enumerate() {
+            if (one.pings
+                || one.finding.is_none()
+                || one.misses.is_some()
+                || at % turns == self.rounds % turns)
+                && let Some(interface) = interface_of(address)
+            {
+                let query = RouteQuery { address, interface, pings: one.pings };
+                if one.pings { &mut pings } else { &mut lookups }.push(query);
+            }
+        }
+        // A router that limits its answers must not drop those to the same address in every round.
+        let first = self.rounds % pings.len().max(1);
+        pings.rotate_left(first);
+        pings.append(&mut lookups);
+        if !pings.is_empty() {
+            self.running = Some(pings.iter().map(|query| query.address).collect());
+            cx.start(Purpose::WatchRouters, Job::WatchRouters(pings));
+        }
+    }
+
+    /// The host has answered a round's queries.
+    pub(crate) fn finished(&mut self, cx: &mut Context<'_>, findings: &[RouteFinding]) -> Changed {
+        let has_route = |finding| finding != RouteFinding::NoRoute;
+        self.looks_up_all = false;
+        for (address, finding) in self.running.take().into_iter().flatten().zip(findings) {
+            if let Some(one) = self.served.get_mut(&address).filter(|one| one.mode != Mode::Off) {
+                // Addresses mostly share their route.
+                let before = one.finding.replace(*finding);
+                self.looks_up_all |= before.is_some_and(|before| has_route(before) != has_route(*finding));
+            }
+        }
+        let (mut unrouted, mut unanswered, mut restored) = (Vec::new(), Vec::new(), Vec::new());
+        for (&address, one) in &mut self.served {
+            let was_risk = one.is_risk();
+            if one.count(cx.now, self.routed.contains(&address)) {
+                self.routed.insert(address);
+            }
+            match (was_risk, one.is_risk()) {
+                (false, true) if one.finding == Some(RouteFinding::NoRoute) => unrouted.push(address),
+                (false, true) => unanswered.push(address),
+                (true, false) => restored.push(address),
+                (false, false) | (true, true) => {}
+            }
+        }
+        if !unrouted.is_empty() {
+            cx.notice(Notice::NoRoute { addresses: unrouted });
+        }
+        if !unanswered.is_empty() {
+            cx.notice(Notice::RouterSilent { addresses: unanswered });
+        }
+        if !restored.is_empty() {
+            cx.notice(Notice::RouterRiskEnded { addresses: restored });
+        }
+        self.publish()
+    }
+
+    fn publish(&mut self) -> Changed {
+        let report = |(&address, one): (&IpAddr, &Watched)| {
+            (address, one.report(address, self.routed.contains(&address)))
+        };
+        let encoded = reports::encode(self.served.iter().map(report));
+        let is_new = core::mem::replace(&mut self.encoded, encoded) != self.encoded;
+        Changed::STATE.and(Changed::STATUS).when(is_new)
+    }
+
+    /// This node's findings, for its details.
+    pub(crate) fn encoded(&self) -> &[u8] {
+        &self.encoded
+    }
+}
