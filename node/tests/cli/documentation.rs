@@ -20,7 +20,7 @@ fn every_kind_of_problem_has_an_alert_rule_and_a_row_in_the_manual() {
 }
 
 /// The kinds of problems that each alert covers: those that it selects, and those that its comment names.
-fn covered_kinds(rules: &str) -> Vec<(&str, &str)> {
+pub(crate) fn covered_kinds(rules: &str) -> Vec<(&str, &str)> {
     let mut covered = Vec::new();
     for rule in rules.split("- alert: ").skip(1) {
         let alert = rule.split_whitespace().next().unwrap();

@@ -9,6 +9,7 @@ mod documentation;
 mod frozen;
 mod help;
 mod import;
+mod monitoring;
 mod rehearse;
 mod surface;
 mod witness;

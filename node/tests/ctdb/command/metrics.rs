@@ -74,8 +74,13 @@ impl Prometheus {
         for target in panels.iter().flat_map(|panel| panel["targets"].as_array().unwrap()) {
             let expression = target["expr"].as_str().unwrap();
             let query = expression.replace("$job", ".*").replace("$__rate_interval", "1m");
-            // There is no witness here: its panels are empty.
-            let is_empty = expression.contains("standin_witness_");
+            // These list what is wrong, and `cli/monitoring.rs` sees them do so.
+            if expression.ends_with("> 0") || expression.ends_with("== 1") {
+                self.query(&query);
+                continue;
+            }
+            // There is no witness here, and CTDB's mode counts no downtime: those panels are empty.
+            let is_empty = expression.contains("standin_witness_") || expression.contains("_downtime_");
             wait_until(expression, || self.query(&query).is_empty() == is_empty);
         }
     }
