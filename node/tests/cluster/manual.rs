@@ -23,6 +23,7 @@ mod init;
 mod kubernetes;
 mod notifications;
 mod patroni;
+mod recipes;
 mod routers;
 
 use std::cell::RefCell;
