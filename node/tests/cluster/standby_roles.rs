@@ -49,8 +49,12 @@ fn try_both_roles(name: &str, nodes: &[usize]) {
         // No other host listens on that port.
         let listener = bed.inside(server, || TcpListener::bind("0.0.0.0:0")).unwrap().unwrap();
         let target = (address, listener.local_addr().unwrap().port()).into();
-        let connects =
-            || bed.inside_router(|| TcpStream::connect_timeout(&target, CONNECT_TIMEOUT).is_ok()).unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let connects = || {
+            // A full accept queue would drop new connections, as the fence does.
+            while listener.accept().is_ok() {}
+            bed.inside_router(|| TcpStream::connect_timeout(&target, CONNECT_TIMEOUT).is_ok()).unwrap()
+        };
         let works = || bed.reachable_on(HOLDER).unwrap() == [address] && connects();
         wait(LIMIT, works, || format!("the standby does not work as a {role}"));
 
