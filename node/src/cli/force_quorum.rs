@@ -11,6 +11,7 @@ use super::client::Client;
 use super::failure::{Failure, Outcome, well_if};
 use super::terminal::confirm;
 use super::{nodes, table};
+use crate::cluster::report::forced_quorum;
 use crate::config::words::joined;
 
 /// How long the survivors may take to elect a leader, and then to acquire the addresses.
@@ -46,7 +47,7 @@ pub(crate) fn force_quorum(
     } else if client.is_read_only() {
         return Err(Failure::no_daemon("permission denied: only root may force a quorum, so use `sudo`"));
     }
-    let was_forced = before.majority == Some(true) && forced(&before).is_some();
+    let was_forced = before.majority == Some(true) && forced_quorum(&before).is_some();
     if !was_forced {
         if !yes {
             client.request(&Request::ForceQuorum { dry_run: true, no_probe }, REFUSED)?;
@@ -64,11 +65,6 @@ pub(crate) fn force_quorum(
     })?;
     report(&now, was_forced, as_json);
     Ok(well_if(now.majority == Some(true) && now.unserved().next().is_none()))
-}
-
-/// The warning that a forced quorum applies.
-pub(super) fn forced(status: &Status) -> Option<&Warning> {
-    status.warnings.iter().find(|warning| matches!(warning, Warning::QuorumForced { .. }))
 }
 
 fn explain(status: &Status) {
@@ -117,7 +113,7 @@ fn report(status: &Status, was_forced: bool, as_json: bool) {
             None => table::say(format_args!("{} is NOT SERVED: see `standin status`", one.address)),
         }
     }
-    if let Some(warning) = forced(status) {
+    if let Some(warning) = forced_quorum(status) {
         table::say(format_args!("Note: {warning}."));
     }
     if !is_stored {

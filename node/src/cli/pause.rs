@@ -1,11 +1,12 @@
 //! `standin pause` and `standin resume`: checks and failback stop moving addresses, and begin again.
 
-use serde_json::{Value, json};
-use standin_core::cluster::{Request, Status, Warning, rounded_up};
+use serde_json::json;
+use standin_core::cluster::{Request, rounded_up};
 
 use super::client::Client;
 use super::failure::{Outcome, WELL};
 use super::{nodes, table};
+use crate::cluster::report::is_paused;
 
 /// Pauses the cluster for so many seconds, or until it is resumed.
 pub(crate) fn pause(client: &mut Client, seconds: Option<u32>, as_json: bool) -> Outcome {
@@ -38,18 +39,4 @@ pub(crate) fn resume(client: &mut Client, as_json: bool) -> Outcome {
         table::say("The cluster was not paused.");
     }
     Ok(WELL)
-}
-
-pub(crate) fn is_paused(status: &Status) -> bool {
-    !to_json(status).is_null()
-}
-
-/// The pause for `status --json`; null without one.
-pub(crate) fn to_json(status: &Status) -> Value {
-    let pause = status.warnings.iter().find_map(|warning| {
-        let Warning::Paused { by, seconds_since, seconds_left } = warning else { return None };
-        let by = by.as_ref().map(|node| node.number);
-        Some(json!({ "by": by, "seconds_since": seconds_since, "seconds_left": seconds_left }))
-    });
-    pause.unwrap_or_default()
 }

@@ -7,7 +7,7 @@ use standin_core::cluster::{NodeStatus, Request, Status};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome};
-use super::status::versions;
+use crate::cluster::report::versions;
 
 /// How long the status may take to show a change that a node has confirmed.
 pub(super) const SHOWN_WITHIN: Duration = Duration::from_secs(5);

@@ -11,10 +11,10 @@ use standin_core::cluster::{
 
 use super::failure::{Failure, Outcome, WELL};
 use super::preflight::{self, health};
-use super::status::beacons;
 use super::{nodes, services, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::{LastReload, planned_restarts};
+use crate::cluster::report::beacons;
 use crate::cluster::{self, sources};
 use crate::os::instance;
 

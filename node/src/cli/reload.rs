@@ -9,10 +9,10 @@ use standin_core::cluster::{CheckStatus, Config, Request, Response, Status};
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
 use super::read_timeout::read_config;
-use super::status::node_lists;
 use super::{nodes, services, table};
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::pending_renumbering;
+use crate::cluster::report::node_lists;
 
 /// How long to wait for the cluster to commit the file's nodes.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);

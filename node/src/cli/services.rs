@@ -8,8 +8,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use standin_core::cluster::{
-    AddressStatus, CheckStatus, Config, NodeStatus, RemarkKind, START_PROVEN_AFTER, ServiceState,
-    ServiceStatus, Status,
+    AddressStatus, CheckStatus, Config, NodeStatus, START_PROVEN_AFTER, ServiceState, ServiceStatus, Status,
 };
 
 use super::client::Client;
@@ -49,21 +48,6 @@ pub(super) fn reservation(status: &Status, address: IpAddr) -> String {
 
 fn is_stopping(service: &ServiceStatus) -> bool {
     service.state == ServiceState::Stopping && service.problem.is_none()
-}
-
-/// The unit that an address waits for before it leaves its holder.
-pub(super) fn awaited_stop(one: &AddressStatus) -> Option<&ServiceStatus> {
-    let is_awaited = |it: &&ServiceStatus| Some(it.node) == one.node && it.state == ServiceState::Stopping;
-    one.services
-        .iter()
-        .find(is_awaited)
-        .filter(|_| one.service_outage.as_ref().is_some_and(|outage| !outage.failed))
-}
-
-/// Whether a unit or holder's check is up on a node.
-pub(super) fn is_up(status: &Status, node: u32, name: &str) -> bool {
-    let mut all = status.addresses.iter().flat_map(|one| &one.services);
-    all.any(|it| it.node == node && it.name == name && it.state == ServiceState::Up)
 }
 
 /// If the release of one of these addresses waits for a unit, waits until they have moved.
@@ -250,67 +234,6 @@ pub(super) fn running_new_units(status: &Status, config: &Config) -> Vec<String>
 pub(super) fn unit_state(unit: &str) -> String {
     let output = Command::new("systemctl").args(["is-active", "--", unit]).stdin(Stdio::null()).output();
     output.map(|output| String::from_utf8_lossy(&output.stdout).trim().into()).unwrap_or_default()
-}
-
-/// What is neither a problem nor a risk, but may not be meant: an ignored part that has failed, and what the nodes have guessed.
-pub(super) fn notes(status: &Status) -> BTreeSet<String> {
-    let mut notes = BTreeSet::new();
-    for node in &status.nodes {
-        for remark in node.remarks.iter().filter(|it| it.kind == RemarkKind::PartFailed) {
-            notes.insert(format!(
-                "Note: {}, an optional part of {}, has failed on node {}. If the service needs it, list it in `units`.",
-                remark.detail,
-                remark.name,
-                node.name()
-            ));
-        }
-    }
-    for one in &status.addresses {
-        if let Some((unit, outage)) = awaited_stop(one).zip(one.service_outage.as_ref()) {
-            notes.insert(format!(
-                "Note: unit {} is still stopping on node {}, and its address waits for that, so far for {} s. Clients may get no \
-                 service meanwhile: a shorter `stop-timeout` limits that time.",
-                unit.name,
-                nodes::name(status, unit.node),
-                outage.seconds
-            ));
-        }
-        for check in &one.guessed_checks {
-            let is_service = one.failing_checks.iter().any(|it| it.check == *check);
-            let guess =
-                if is_service { "tests a service that should run on every node" } else { "marks a role" };
-            notes.insert(format!(
-                "Note: the nodes guess that check {check} {guess}. Declare it with `role = true` if it should pass on one \
-                 node only, or else with `alarm = \"any-down\"`."
-            ));
-        }
-    }
-    notes
-}
-
-/// Advice for each ordinary check that is down on a standby of an address with units, and up on its holder, unless
-/// it has passed on a standby before.
-pub(super) fn holder_check_advice(status: &Status) -> BTreeSet<String> {
-    let mut advice = BTreeSet::new();
-    for one in
-        status.addresses.iter().filter(|one| !one.follows_role && one.services.iter().any(|it| !it.is_check))
-    {
-        let on_holder = one.node.and_then(|node| status.node(node)).into_iter().flat_map(|node| &node.checks);
-        for check in
-            on_holder.filter(|it| it.up == Some(true) && (!it.for_addresses || one.checks.contains(&it.name)))
-        {
-            let mut all = status.nodes.iter().flat_map(|node| &node.checks);
-            if !status.standby_checks.contains(&check.name)
-                && all.any(|it| it.name == check.name && it.up == Some(false))
-            {
-                advice.insert(format!(
-                    "Next step: if check {} tests a service in `units`, give it `only-on-holder = true`.",
-                    check.name
-                ));
-            }
-        }
-    }
-    advice
 }
 
 #[cfg(test)]

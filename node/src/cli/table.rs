@@ -6,11 +6,11 @@ use std::iter::once;
 use std::process::exit;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, UNIX_EPOCH};
 
 use super::failure::{OUT, WELL};
 use super::terminal::{self, Colour};
 use super::wrap::{self, Break};
+pub(super) use crate::cluster::report::times::{moment, timestamp_of};
 use crate::os::instance;
 
 /// Whether the command has nothing to do but print.
@@ -77,18 +77,6 @@ pub(super) fn indented(text: &str) {
 pub(crate) fn print_json(mut object: serde_json::Value) {
     object["version"] = 1.into();
     say(object);
-}
-
-/// A time in microseconds since 1970, as the log has it.
-pub(crate) fn timestamp_of(unix_micros: i64) -> String {
-    const END_OF_9999: i64 = 253_402_300_799_000_000;
-    let time = UNIX_EPOCH + Duration::from_micros(unix_micros.clamp(0, END_OF_9999).unsigned_abs());
-    humantime::format_rfc3339_micros(time).to_string()
-}
-
-/// `2026-12-18 21:35:33` of a time as the log has it.
-pub(crate) fn moment(timestamp: &str) -> String {
-    timestamp.get(..19).unwrap_or(timestamp).replace('T', " ")
 }
 
 /// Prints wrapped text. A command in backticks stays on one line.

@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal, Write as _};
 use std::os::fd::AsFd;
 
 use super::failure::{Failure, Outcome};
+use crate::cluster::report::Tone;
 
 /// Text is not wrapped more narrowly or more widely than this.
 const WIDTH_MIN: usize = 40;
@@ -16,6 +17,17 @@ pub(super) enum Colour {
     Green = 32,
     Yellow = 33,
     Cyan = 36,
+}
+
+impl From<Tone> for Colour {
+    fn from(tone: Tone) -> Self {
+        match tone {
+            Tone::Bad => Self::Red,
+            Tone::Warning => Self::Yellow,
+            Tone::Planned => Self::Cyan,
+            Tone::Good => Self::Green,
+        }
+    }
 }
 
 pub(super) fn is_terminal() -> bool {

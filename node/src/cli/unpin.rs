@@ -9,8 +9,9 @@ use standin_core::cluster::{PlannedWait, Status, Warning, plan, planned_waits, r
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};
-use super::{nodes, pause, pins, table};
+use super::{nodes, pins, table};
 use crate::cluster;
+use crate::cluster::report::is_paused;
 
 /// The command's arguments.
 #[derive(Debug, clap::Args)]
@@ -102,7 +103,7 @@ fn reported(before: &Status, after: &Status, unpinned: &[IpAddr]) -> Failbacks {
         let one = after.address(*address)?;
         let target = one.fails_back_to.or(one.node).filter(|node| Some(*node) != before.holder(*address))?;
         let delay = after.held_back.iter().find(|it| it.delays(*address, target));
-        let wait = match pause::is_paused(after) {
+        let wait = match is_paused(after) {
             true => Some(PlannedWait::Resume),
             false => delay.map(|it| PlannedWait::ReturnHomeAfter(Some(it.seconds_left))),
         };

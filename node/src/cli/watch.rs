@@ -11,8 +11,10 @@ use standin_core::cluster::{NodeStatus, Problem, Status};
 use super::client::Client;
 use super::failure::Outcome;
 use super::status::last_moves::ShownMove;
-use super::status::{address_checks, check_state};
-use super::{nodes, pause, table};
+use super::{nodes, table};
+use crate::cluster::report::is_paused;
+use crate::cluster::report::nodes::{address_checks, check_state};
+use crate::cluster::report::verdict::lacking;
 use crate::config::words::counted;
 use crate::os::log::timestamp;
 
@@ -86,8 +88,8 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
         };
         changes.push(Change(json!({ "kind": "majority", "majority": now.majority }), line.into()));
     }
-    let paused = pause::is_paused(now);
-    if pause::is_paused(before) != paused {
+    let paused = is_paused(now);
+    if is_paused(before) != paused {
         let line = if paused { "the cluster is paused" } else { "the pause is over" };
         changes.push(Change(json!({ "kind": "pause", "paused": paused }), line.into()));
     }
@@ -119,11 +121,7 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
         let line = match held.node {
             Some(node) => format!("{} is served by node {}{from}", held.address, nodes::name(now, node)),
             None if !now.knows_holders() => {
-                format!(
-                    "without a {} it is unknown who serves {}{from}",
-                    super::status::lacking(now),
-                    held.address
-                )
+                format!("without a {} it is unknown who serves {}{from}", lacking(now), held.address)
             }
             None => format!("{} is not served{from}", held.address),
         };

@@ -14,7 +14,7 @@ use super::client::{Client, sockets};
 use super::failure::{Failure, Outcome, well_if};
 use super::read_timeout::read_within;
 use super::{nodes, services, table, terminal};
-use crate::runtime::moves_file::{KEPT, Record, read_records};
+use crate::runtime::moves_file::{KEPT, Record, read_records, settled};
 
 /// Moves that are shown.
 const SHOWN: usize = 100;
@@ -177,21 +177,6 @@ fn to_json(cluster: Option<&Status>, address: IpAddr, moves: &[Record]) -> Value
     object
 }
 
-/// The records without the provisional ones that a later record has settled.
-pub(super) fn settled(records: impl Iterator<Item = Record>) -> Vec<Record> {
-    let mut all: Vec<Record> = Vec::new();
-    for one in records {
-        if matches!(one.stage, MoveStage::Resolved | MoveStage::Withdrawn) {
-            all.pop_if(|last| last.stage == MoveStage::Provisional);
-        }
-        if one.stage != MoveStage::Withdrawn {
-            let stage = if one.stage == MoveStage::Provisional { one.stage } else { MoveStage::Final };
-            all.push(Record { stage, ..one });
-        }
-    }
-    all
-}
-
 /// Gives the hosts of a record the numbers that they have now.
 fn renumber(one: &mut Record, cluster: &Status) {
     let number = |host| cluster.nodes.iter().find(|node| Some(node.address) == host).map(|node| node.number);
@@ -254,7 +239,7 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
         (Some(cluster), None) if cluster.address(address).is_some() && !cluster.knows_holders() => {
             table::sentence(format_args!(
                 "This node has no {}: it does not serve {address}, and cannot know who does.",
-                super::status::lacking(cluster)
+                crate::cluster::report::verdict::lacking(cluster)
             ));
         }
         (Some(cluster), None) if cluster.address(address).is_some() => {

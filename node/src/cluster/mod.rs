@@ -15,6 +15,7 @@
 //! | `protection` | warning of a pair whose beacons do not pass |
 //! | `recorder` | the flight recorder |
 //! | `control` | the control protocol's server |
+//! | `report` | the verdict, problems and next steps that a status means |
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
 
 mod active;
@@ -43,6 +44,7 @@ mod probes;
 pub(crate) mod programs;
 pub(crate) mod protection;
 pub(crate) mod recorder;
+pub(crate) mod report;
 mod restart;
 mod served_until;
 mod shared_checks;

@@ -108,6 +108,21 @@ pub(crate) fn last_servers(records: &[Record]) -> BTreeMap<IpAddr, IpAddr> {
     records.iter().filter_map(|one| Some((one.moved.address, one.to_address.or(one.from_address)?))).collect()
 }
 
+/// The records without the provisional ones that a later record has settled.
+pub(crate) fn settled(records: impl Iterator<Item = Record>) -> Vec<Record> {
+    let mut all: Vec<Record> = Vec::new();
+    for one in records {
+        if matches!(one.stage, MoveStage::Resolved | MoveStage::Withdrawn) {
+            all.pop_if(|last| last.stage == MoveStage::Provisional);
+        }
+        if one.stage != MoveStage::Withdrawn {
+            let stage = if one.stage == MoveStage::Provisional { one.stage } else { MoveStage::Final };
+            all.push(Record { stage, ..one });
+        }
+    }
+    all
+}
+
 /// The moves of a file, the oldest first. A line that was torn is passed over.
 ///
 /// # Errors

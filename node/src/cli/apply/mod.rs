@@ -49,9 +49,9 @@ use self::plan::{Goal, Plan, Step};
 use self::protocol::{Request, Scripts, label};
 use self::session::parse_destination;
 use super::failure::{Failure, Outcome, well_if};
-use super::status::verdict::{self, Level};
 use super::{table, terminal};
 use crate::cluster::ClusterFile;
+use crate::cluster::report::verdict::Level;
 use crate::config::words::joined;
 use crate::os::instance::Instance;
 use crate::os::privileges;
@@ -333,7 +333,7 @@ fn print_verdict(goal: &Goal, hosts: &mut Hosts) -> Option<Level> {
         let level = Level::of(&status);
         let is_settled = matches!(level, Level::Healthy | Level::Maintenance);
         if is_settled || start.elapsed() >= SETTLE_TIMEOUT {
-            verdict::print(&status);
+            super::status::print_verdict(&status);
             if !is_settled {
                 table::say("`standin status` shows more.");
             }

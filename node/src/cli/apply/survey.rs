@@ -149,7 +149,7 @@ impl Survey {
         let hears_beacons = |host: &HostState| {
             host.status.as_ref().zip(host.sees(node)).is_some_and(|(status, it)| {
                 let is_reached = status.beacons.iter().any(|link| link.reaches.contains(&it.number));
-                !it.up && (is_reached || crate::cli::status::beacons::serves_unheard(status, it))
+                !it.up && (is_reached || crate::cluster::report::beacons::serves_unheard(status, it))
             })
         };
         !self.is_heard(node) && self.hosts.values().any(hears_beacons)

@@ -11,7 +11,8 @@ use standin_core::cluster::summarise;
 
 use super::failure::{CONFIG, Outcome, WELL};
 use super::preflight::{self, FenceHere, Findings, Scope};
-use super::{key, table};
+use super::table;
+use crate::cluster::report::key;
 use crate::os::instance;
 
 /// The command's arguments.

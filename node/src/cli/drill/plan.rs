@@ -8,9 +8,10 @@ use std::time::Duration;
 use standin_core::cluster::{AddressStatus, Config, NodeStatus, RemarkKind, Status, Warning, summarise};
 
 use crate::cli::failure::{Failure, Outcome};
-use crate::cli::status::{check_state, next_steps, verdict};
-use crate::cli::{move_address, nodes, pause, pins};
+use crate::cli::{move_address, nodes, pins};
 use crate::cluster;
+use crate::cluster::report::nodes::check_state;
+use crate::cluster::report::{is_paused, next_steps, verdict};
 use crate::config::words::joined;
 
 /// The status does not show that a hook is running, so the drill waits for its timeout, but no longer than this.
@@ -162,7 +163,7 @@ pub(super) fn require_calm(status: &Status) -> Result<(), String> {
         "this node has no quorum".into()
     } else if let Some(addresses) = summarise(status.unavailable()) {
         format!("clients get no service at {addresses}")
-    } else if pause::is_paused(status) {
+    } else if is_paused(status) {
         return Err("moves are paused; `standin resume` ends that".into());
     } else {
         return Ok(());

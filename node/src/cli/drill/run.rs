@@ -15,8 +15,8 @@ use super::report::Ending;
 use crate::cli::client::Client;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::interruption::{catch, catch_interruptions, is_interrupted};
-use crate::cli::status::verdict;
 use crate::cli::{nodes, pins, table};
+use crate::cluster::report::verdict;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the status may take to show a move that the daemon has confirmed.

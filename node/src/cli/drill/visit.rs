@@ -10,8 +10,8 @@ use super::plan::{Fault, LOOK_THERE, Round};
 use super::run::{ARRIVAL, Halt, POLL_INTERVAL, Runner};
 use crate::cli::client::Client;
 use crate::cli::failure::{Failure, Outcome};
-use crate::cli::status::verdict;
 use crate::cli::{claims, nodes, services};
+use crate::cluster::report::verdict;
 
 /// How long an address stays on a host at least, so that its first announcements are out.
 const STAY: Duration = Duration::from_secs(1);

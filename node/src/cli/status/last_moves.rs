@@ -9,10 +9,10 @@ use serde::Serialize;
 use standin_core::cluster::{AddressStatus, MoveStage, Status, rounded_up};
 
 use crate::cli::read_timeout::hangs;
-use crate::cli::{table, terminal, why};
+use crate::cli::{table, terminal};
 use crate::config::words::joined;
 use crate::ctdb::moves;
-use crate::runtime::moves_file::{Record, read_records};
+use crate::runtime::moves_file::{Record, read_records, settled};
 
 /// How long a status waits for the stored history. It is printed without that if the disk hangs.
 const HISTORY_TIMEOUT: Duration = Duration::from_millis(300);
@@ -64,7 +64,7 @@ pub(super) fn find(status: &Status, socket: &Path) -> BTreeMap<IpAddr, ShownMove
         stored.entry(one.moved.address).or_default().push(one);
     }
     for (address, records) in stored.into_iter().filter(|(address, _)| status.address(*address).is_some()) {
-        let mut records = why::settled(records.into_iter());
+        let mut records = settled(records.into_iter());
         records.retain(|one| one.stage == MoveStage::Final);
         // The first placement is no move.
         if records.iter().any(|one| one.from_address.is_some())

@@ -2,11 +2,11 @@
 
 use standin_core::cluster::{BeaconStatus, NodeStatus, Status};
 
-use crate::cli::nodes;
+use super::nodes;
 use crate::config::words::joined;
 
 /// What keeps a pair from split brain, or that nothing does.
-pub(super) fn pair_rule(status: &Status, both_are_up: bool) -> &'static str {
+pub(crate) fn pair_rule(status: &Status, both_are_up: bool) -> &'static str {
     match (status.protected == Some(true), both_are_up) {
         (_, false) if status.nodes.iter().any(|node| node.votes && node.shut_down_unix_micros.is_some()) => {
             "the other has been shut down, so this node serves alone"
@@ -25,12 +25,12 @@ pub(super) fn pair_rule(status: &Status, both_are_up: bool) -> &'static str {
 }
 
 /// Whether a node's heartbeats are missing while its beacons say that it serves.
-pub(in crate::cli) fn serves_unheard(status: &Status, node: &NodeStatus) -> bool {
+pub(crate) fn serves_unheard(status: &Status, node: &NodeStatus) -> bool {
     status.protected.is_some() && !node.up && status.served_by(node.number).next().is_some()
 }
 
 /// A line for each interface.
-pub(super) fn lines(status: &Status) -> Vec<String> {
+pub(crate) fn lines(status: &Status) -> Vec<String> {
     let serves =
         !status.addresses.is_empty() && status.node(status.this_node).is_some_and(|node| !node.witness);
     if status.beacons.is_empty() && status.protected.is_some() && serves {

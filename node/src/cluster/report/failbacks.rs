@@ -6,15 +6,15 @@ use std::net::IpAddr;
 
 use standin_core::cluster::{SharedFailure, Status, rounded_up, summarise};
 
-use crate::cli::{nodes, pause};
+use super::{is_paused, nodes};
 
-pub(super) fn notes(status: &Status) -> Vec<String> {
+pub(crate) fn notes(status: &Status) -> Vec<String> {
     let mut by_target: BTreeMap<u32, Vec<_>> = BTreeMap::new();
     for one in &status.addresses {
         one.fails_back_to.into_iter().for_each(|node| by_target.entry(node).or_default().push(one.address));
     }
     let mut notes = Vec::new();
-    let is_paused = pause::is_paused(status);
+    let is_paused = is_paused(status);
     let delayed = if is_paused { &[] } else { status.held_back.as_slice() };
     // The longest wait first, since a group waits for its last address.
     let mut delayed = Vec::from_iter(delayed);

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use standin_core::cluster::{NodeStatus, Status};
 
-use crate::cli::nodes;
+use super::nodes;
 use crate::config::words::joined;
 
 /// A node's version, if it is known.
-pub(in crate::cli) fn of<'a>(status: &Status, node: &'a NodeStatus) -> Option<&'a str> {
+pub(crate) fn of<'a>(status: &Status, node: &'a NodeStatus) -> Option<&'a str> {
     // An earlier daemon's status has no versions, not even its own.
     let is_own = node.number == status.this_node && status.config_file.is_some();
     node.version.as_deref().or(is_own.then_some(NodeStatus::EARLIER_VERSION))
@@ -31,12 +31,12 @@ fn list(status: &Status) -> String {
 }
 
 /// A sentence if the nodes run different versions.
-pub(super) fn difference(status: &Status) -> Option<String> {
+pub(crate) fn difference(status: &Status) -> Option<String> {
     (by_version(status).len() > 1).then(|| format!("The versions differ: {}.", list(status)))
 }
 
 /// A sentence if they all run the same.
-pub(super) fn agreement(status: &Status) -> Option<String> {
+pub(crate) fn agreement(status: &Status) -> Option<String> {
     (by_version(status).len() == 1).then(|| format!("Version: {}.", list(status)))
 }
 

@@ -2,7 +2,6 @@
 
 use standin_core::cluster::{HostList, Problem, Status, Warning};
 
-use crate::cli::table;
 use crate::config::words::joined;
 
 const WAITS_TO_JOIN: &str = "This host waits to join a running cluster: it has no stored node list, and \
@@ -13,26 +12,8 @@ const HOSTS_LOST: &str = "The quorum is lost. If the other hosts are down, for n
 const REMEDY: &str = "make the files agree and reload them, stop Standin on hosts that `nodes` does not name, then \
     run `standin force-quorum` on one host.";
 
-/// Prints each host's list, if they differ.
-pub(super) fn print(status: &Status) {
-    let Some(own) = status.node_lists.first() else { return };
-    table::say("Node lists:");
-    for host in &status.node_lists {
-        let origin = match host.committed {
-            false => "no stored list",
-            true if are_of_two_clusters(own, host) => "list of another cluster",
-            true => "stored list",
-        };
-        let notes =
-            [(host == own, "this host"), (true, origin), (host.removed, "removed"), (host.active, "active")];
-        let notes = joined(notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)), ", ");
-        table::paragraph(&format!("  {} ({notes}): voters {}", host.address, joined(&host.voters, ", ")));
-    }
-    table::say("");
-}
-
 /// What the operator should do, a paragraph each, the least drastic first.
-pub(in crate::cli) fn advice(status: &Status) -> Vec<String> {
+pub(crate) fn advice(status: &Status) -> Vec<String> {
     let mut all = Vec::new();
     all.extend(status.waits_to_join.then(|| WAITS_TO_JOIN.to_owned()));
     all.extend(other_clusters(status));
@@ -52,7 +33,7 @@ pub(in crate::cli) fn advice(status: &Status) -> Vec<String> {
 }
 
 /// Why this node has no lease although most voters are up.
-pub(super) fn why_no_majority(status: &Status) -> &'static str {
+pub(crate) fn why_no_majority(status: &Status) -> &'static str {
     let has = |problem| status.nodes.iter().any(|node| node.problems.contains(&problem));
     if status.waits_to_join {
         "no majority, because this host does not vote before it has joined"
@@ -108,7 +89,7 @@ fn other_clusters(status: &Status) -> Vec<String> {
     all
 }
 
-fn are_of_two_clusters(one: &HostList, other: &HostList) -> bool {
+pub(crate) fn are_of_two_clusters(one: &HostList, other: &HostList) -> bool {
     one.committed
         && other.committed
         && one.founded.zip(other.founded).is_some_and(|(one, other)| one != other)

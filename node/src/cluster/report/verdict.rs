@@ -1,13 +1,34 @@
-//! The first line of `standin status` on a terminal: how urgent it is, and why in one sentence.
+//! The verdict on a cluster: how urgent its state is, and why in one sentence.
 
+use serde::Serialize;
 use standin_core::cluster::{NodeStatus, Problem, Risk, Status, Warning, summarise};
 
-use crate::cli::terminal::Colour;
-use crate::cli::{status, table};
+use super::{OnDisk, Tone, is_paused, routers, services};
 use crate::config::words::{counted, joined};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::cli) enum Level {
+/// The first line of `standin status` on a terminal, and of the status page.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Verdict {
+    pub(crate) level: Level,
+    pub(crate) label: &'static str,
+    pub(crate) tone: Tone,
+    pub(crate) sentence: String,
+}
+
+impl Verdict {
+    pub(crate) fn of(status: &Status) -> Self {
+        let level = Level::of(status);
+        let (label, tone) = level.label();
+        let label =
+            if level == Level::Starting && activity(status) == "stopping" { "STOPPING" } else { label };
+        Self { level, label, tone, sentence: sentence(status, level) }
+    }
+}
+
+/// The names in JSON are part of the released interface.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Level {
     Healthy,
     /// Healthy, but a service has yet to come up.
     Starting,
@@ -21,9 +42,9 @@ pub(in crate::cli) enum Level {
 }
 
 impl Level {
-    pub(in crate::cli) fn of(status: &Status) -> Self {
+    pub(crate) fn of(status: &Status) -> Self {
         let is_split = status.warnings.iter().any(|one| matches!(one, Warning::SplitBrain { .. }));
-        match status::nagios_result(status).0 {
+        match super::nagios::result(status, &OnDisk::default()).0 {
             2 => Self::Outage,
             3 => Self::Unknown,
             _ if is_split => Self::Outage,
@@ -34,20 +55,20 @@ impl Level {
         }
     }
 
-    const fn label(self) -> (&'static str, Colour) {
+    const fn label(self) -> (&'static str, Tone) {
         match self {
-            Self::Healthy => ("HEALTHY", Colour::Green),
-            Self::Starting => ("STARTING", Colour::Cyan),
-            Self::Maintenance => ("MAINTENANCE", Colour::Cyan),
-            Self::Risk => ("AT RISK", Colour::Yellow),
-            Self::Outage => ("OUTAGE", Colour::Red),
-            Self::Unknown => ("UNKNOWN", Colour::Yellow),
+            Self::Healthy => ("HEALTHY", Tone::Good),
+            Self::Starting => ("STARTING", Tone::Planned),
+            Self::Maintenance => ("MAINTENANCE", Tone::Planned),
+            Self::Risk => ("AT RISK", Tone::Warning),
+            Self::Outage => ("OUTAGE", Tone::Bad),
+            Self::Unknown => ("UNKNOWN", Tone::Warning),
         }
     }
 }
 
 /// Whether a node has problems, and all are an operator's doing.
-pub(in crate::cli) fn is_in_maintenance(node: &NodeStatus) -> bool {
+pub(crate) fn is_in_maintenance(node: &NodeStatus) -> bool {
     let is_planned = |problem: &Problem| {
         matches!(problem, Problem::Drained { .. } | Problem::Stopped | Problem::ShuttingDown)
     };
@@ -72,14 +93,6 @@ fn is_only_maintenance(status: &Status) -> bool {
         && status.typed_risks().iter().all(follows)
 }
 
-pub(in crate::cli) fn print(status: &Status) {
-    let level = Level::of(status);
-    let (label, colour) = level.label();
-    let label =
-        if level == Level::Starting && status::activity(status) == "stopping" { "STOPPING" } else { label };
-    table::labelled(label, colour, sentence(status, level));
-}
-
 fn sentence(status: &Status, level: Level) -> String {
     let served = match &status.addresses[..] {
         [] => "no address is configured".to_owned(),
@@ -96,10 +109,10 @@ fn sentence(status: &Status, level: Level) -> String {
             }
         }
         (Level::Starting, down) => {
-            format!("the service of {} is {}.", down.unwrap_or_default(), status::activity(status))
+            format!("the service of {} is {}.", down.unwrap_or_default(), activity(status))
         }
         (Level::Maintenance, _) => format!("{}; {served}.", maintenance(status)),
-        (Level::Risk, _) => match status::routers::unreached(status) {
+        (Level::Risk, _) => match routers::unreached(status) {
             Some(addresses) => format!("clients in other networks may not reach {addresses}."),
             None => format!("{served}, but {}.", weakness(status)),
         },
@@ -107,7 +120,7 @@ fn sentence(status: &Status, level: Level) -> String {
         (Level::Outage, None) => "an address is on two hosts (split brain).".to_owned(),
         (Level::Outage, Some(down)) if status.knows_holders() => format!("clients get no service at {down}."),
         (Level::Outage, Some(down)) => {
-            format!("no {}, and no node is known to serve {down}.", status::lacking(status))
+            format!("no {}, and no node is known to serve {down}.", lacking(status))
         }
     }
 }
@@ -120,7 +133,7 @@ fn maintenance(status: &Status) -> String {
         [only] => Some(format!("node {} is stopped", only.name())),
         _ => Some(format!("{} nodes are out of service", planned.len())),
     };
-    let pause = crate::cli::pause::is_paused(status).then(|| "automatic moves are paused".to_owned());
+    let pause = is_paused(status).then(|| "automatic moves are paused".to_owned());
     joined(nodes.into_iter().chain(pause), ", and ")
 }
 
@@ -140,6 +153,61 @@ fn weakness(status: &Status) -> String {
         [] => "the next fault may end that".to_owned(),
         _ => format!("{} of {} nodes have problems", failed.len(), status.nodes.len()),
     }
+}
+
+/// What a node lacks that does not [know the holders](Status::knows_holders).
+pub(crate) fn lacking(status: &Status) -> &'static str {
+    if status.majority == Some(false) { "quorum" } else { "link" }
+}
+
+/// What the services of a healthy cluster's unavailable addresses are doing.
+pub(crate) fn activity(status: &Status) -> &'static str {
+    let mut unavailable = status.addresses.iter().filter(|one| !one.is_available());
+    if unavailable.all(|one| services::awaited_stop(one).is_some()) { "stopping" } else { "starting" }
+}
+
+/// The last line of `standin status` in a pipe.
+pub(crate) fn summary(status: &Status, on_disk: &OnDisk) -> String {
+    let unavailable = status.unavailable().count();
+    if status.is_healthy() && unavailable > 0 {
+        return format!(
+            "Addresses whose service is {}: {unavailable} of {}.",
+            activity(status),
+            status.addresses.len()
+        );
+    }
+    if status.is_healthy() {
+        let is_safe = status.risks().is_empty();
+        return if is_safe && status.reload_expected && on_disk.reload_error.is_some() {
+            "All addresses are served, with the previous configuration: see above."
+        } else if is_safe && status.reload_expected {
+            "All addresses are served. A changed file is waiting for its reload."
+        } else if is_safe {
+            "Cluster healthy."
+        } else if routers::unreached(status).is_some() {
+            "All addresses are served, but clients in other networks may not reach some: see above."
+        } else {
+            "All addresses are served, but some are at risk: see above."
+        }
+        .into();
+    }
+    let nodes = match status.nodes.iter().filter(|node| !node.problems.is_empty()).count() {
+        0 if is_paused(status) && status.warnings.len() == 1 => "it is paused".to_owned(),
+        0 => "see above".to_owned(),
+        1 => format!("1 of {} nodes has a problem", status.nodes.len()),
+        count => format!("{count} of {} nodes have problems", status.nodes.len()),
+    };
+    let addresses = match status.unserved().count() {
+        0 if unavailable == 0 => "All addresses are served".to_owned(),
+        1.. if !status.knows_holders() => {
+            format!("Without a {} this node cannot know who serves the addresses", lacking(status))
+        }
+        count if count == unavailable => {
+            format!("Addresses not served: {count} of {}", status.addresses.len())
+        }
+        _ => format!("Addresses not available: {unavailable} of {}", status.addresses.len()),
+    };
+    format!("Cluster degraded: {nodes}. {addresses}.")
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use standin_core::cluster::{Risk, RouterState, Status, summarise};
 
-use crate::cli::nodes;
+use super::nodes;
 use crate::config::words::joined;
 
 /// A longer list of addresses is shortened.
@@ -21,12 +21,12 @@ fn with_state(
 }
 
 /// The addresses that clients in other networks may not reach.
-pub(super) fn unreached(status: &Status) -> Option<String> {
+pub(crate) fn unreached(status: &Status) -> Option<String> {
     let is_risk = |state| matches!(state, RouterState::NoRoute | RouterState::RouterSilent);
     summarise(with_state(status, is_risk).map(|(address, _)| address))
 }
 
-pub(super) fn next_step(status: &Status, risk: &Risk) -> Option<String> {
+pub(crate) fn next_step(status: &Status, risk: &Risk) -> Option<String> {
     if let Risk::RouterSilent { node, .. } = risk {
         return Some(format!("run `standin check --router` on node {node}"));
     }
@@ -43,7 +43,7 @@ pub(super) fn next_step(status: &Status, risk: &Risk) -> Option<String> {
 
 /// Where the watch is blind. A holder that never had a route looks like a working one whose clients are all on the link, so
 /// this changes no verdict.
-pub(super) fn notes(status: &Status) -> Vec<String> {
+pub(crate) fn notes(status: &Status) -> Vec<String> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for state in [RouterState::NeverRouted, RouterState::NotSent] {
         for (address, node) in with_state(status, move |other| other == state) {
@@ -61,7 +61,7 @@ pub(super) fn notes(status: &Status) -> Vec<String> {
 }
 
 /// For `--verbose`: a line for the served addresses that share a state.
-pub(super) fn lines(status: &Status) -> Vec<String> {
+pub(crate) fn lines(status: &Status) -> Vec<String> {
     let mut by_state = BTreeMap::<_, Vec<_>>::new();
     for one in status.addresses.iter().filter(|one| one.node.is_some() && status.config_file.is_some()) {
         by_state.entry(one.router.map(|router| router.state)).or_default().push(one.address);

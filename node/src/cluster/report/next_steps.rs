@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 
 use standin_core::cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
 
-use super::{beacons, routers};
-use crate::cli::{key, nodes, services};
+use super::{beacons, key, nodes, routers, services};
 use crate::config::words::joined;
 
-pub(in crate::cli) const REPAIR_CHECK: &str =
+pub(crate) const REPAIR_CHECK: &str =
     "repair the service that the check tests, or correct the check and reload";
 
 /// A sentence for each step. Nodes that need the same step share it.
-pub(super) fn all(status: &Status) -> Vec<String> {
+pub(crate) fn all(status: &Status) -> Vec<String> {
     let mut steps: BTreeMap<String, Vec<&NodeStatus>> = BTreeMap::new();
     for node in status.nodes.iter().filter(|_| status.config_file.is_some()) {
         for step in node.problems.iter().filter_map(|problem| step(status, node, problem)) {
@@ -33,7 +32,7 @@ pub(super) fn all(status: &Status) -> Vec<String> {
 }
 
 /// The steps for one node's problems.
-pub(in crate::cli) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String> {
+pub(crate) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String> {
     if status.config_file.is_none() {
         return Vec::new();
     }
@@ -44,7 +43,7 @@ pub(in crate::cli) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String
 
 /// The step for a warning whose text has none.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the text of a warning includes its remedy")]
-pub(in crate::cli) fn for_warning(status: &Status, warning: &Warning) -> Option<String> {
+pub(crate) fn for_warning(status: &Status, warning: &Warning) -> Option<String> {
     match warning {
         Warning::InterfaceUnreachable { node, interface, .. } => {
             Some(for_interface(interface, status.node(node.number)))
