@@ -20,7 +20,9 @@ use crate::oracle::{Finding, Harm};
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/bursts/exceptions");
 const ACCEPTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/oracle/accepted");
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/simulator/exceptions.md");
-const OPERATORS_PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/limits.md");
+const REFERENCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference");
+const DEFECTS_PAGE: &str = "known-defects.md";
+const LIMITS_PAGES: [&str; 4] = ["limits.md", "leases.md", "placement-rules.md", "reachability-rules.md"];
 
 /// The burst that a scenario was printed from.
 fn burst_of(text: &str) -> Burst {
@@ -214,18 +216,22 @@ fn the_manual_lists_the_exceptions() {
     }
 }
 
-/// That page is written by hand. Each of its rows ends with the names of its entries, in a comment.
+/// Those pages are written by hand. A paragraph ends with the names of its entries, in a comment.
 #[test]
-fn the_operators_page_has_one_row_for_each_exception() {
-    let page = fs::read_to_string(OPERATORS_PAGE).unwrap();
+fn the_operators_pages_name_each_exception_once() {
+    let read = |page: &str| fs::read_to_string(format!("{REFERENCE}/{page}")).unwrap();
+    let mut pages = vec![(read(DEFECTS_PAGE), true)];
+    pages.extend(LIMITS_PAGES.map(|page| (read(page), false)));
     let mut named = Vec::new();
-    for (row, rest) in page.lines().filter_map(|line| line.split_once("<!--")) {
-        let names = rest.split("-->").next().unwrap().split_whitespace();
-        named.extend(names.map(|name| (name, row.contains("*Defect:*"))));
+    for (text, is_defect) in &pages {
+        for comment in text.split("<!--").skip(1) {
+            let names = comment.split("-->").next().unwrap().split_whitespace();
+            named.extend(names.map(|name| (name, *is_defect)));
+        }
     }
     named.sort_unstable();
     let mut listed =
         Vec::from_iter(exceptions::all().iter().map(|it| (it.exception.name, it.exception.is_defect)));
     listed.sort_unstable();
-    assert_eq!(named, listed, "expected each name once, and `*Defect:*` in the rows of defects");
+    assert_eq!(named, listed, "expected each name once, and only the defects in {DEFECTS_PAGE}");
 }

@@ -15,9 +15,9 @@ const DEAD_PORT: Duration = Duration::from_millis(3_500);
 const UNIT_CRASH: Duration = Duration::from_millis(500);
 /// `docs/reference/leases.md`: "a host cannot add an address".
 const REFUSED_ADDRESS: Duration = Duration::from_secs(1);
-/// The same page: "after an outage of all nodes the last holder is preferred".
+/// `docs/reference/placement-rules.md`: after an outage of all nodes, the leader waits for the last holder.
 pub(super) const LAST_HOLDER: Duration = Duration::from_secs(1);
-/// The same page: "if single links fail, leadership moves".
+/// The same page: if single links fail, the leader hands leadership over.
 const SINGLE_LINKS: Duration = Duration::from_secs(1);
 /// `docs/reference/limits.md`: while UDP is blocked, the nodes must connect again by TCP after a further fault.
 pub(super) const WITHOUT_UDP: Duration = Duration::from_secs(2);
