@@ -168,6 +168,7 @@ fn maintenance_and_health_checks() {
     reader.follow_text(&section(WITHOUT_SSH, "Change the configuration"));
     reader.follow_text(&before("guides/maintenance.md", "Switch two of three hosts off"));
     reader.follow("guides/health-checks.md");
+    reader.follow_text(&section("guides/placement.md", "Priorities and weights"));
 }
 
 #[test]
