@@ -54,8 +54,8 @@ pub mod cluster {
     };
     #[doc(hidden, alias = "internal")]
     pub use standin_cluster::{
-        FenceInstructor, PlannedWait, Renumbering, START_PROVEN_AFTER, ScenarioSettings, dead_service,
-        planned_waits,
+        FenceInstructor, HolderAnswer, PlannedWait, PrivateText, Renumbering, START_PROVEN_AFTER,
+        ScenarioSettings, dead_service, planned_waits,
     };
     pub use standin_ctdb_tools::WithCtdbTools;
 }

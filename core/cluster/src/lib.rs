@@ -107,6 +107,8 @@ pub use self::api::host::{
 pub use self::api::host_name::HostName;
 pub use self::api::node_flags::{FlagsCause, NodeFlags, RequestOrigin};
 pub use self::api::notice::Notice;
+#[doc(hidden, alias = "internal")]
+pub use self::api::private_text::PrivateText;
 pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
 pub use self::api::risks::Risk;
@@ -132,6 +134,8 @@ pub use self::fence_instructor::FenceInstructor;
 use self::node::Node;
 pub use self::placement::plan::{PlannedWait, plan, planned_waits};
 pub use self::redaction::Redactor;
+#[doc(hidden, alias = "internal")]
+pub use self::report::holder_answer::HolderAnswer;
 
 /// For the model checker.
 #[doc(hidden, alias = "internal")]
@@ -431,6 +435,18 @@ impl Cluster {
     #[doc(hidden, alias = "internal")]
     pub fn address_state(&self, address: IpAddr) -> AddressState {
         self.node().map_or(AddressState::Absent, |node| node.address_state(address))
+    }
+
+    /// What `holder-endpoint` answers for an address until the [lease ends](Self::lease_end).
+    #[doc(hidden, alias = "internal")]
+    pub fn holder_answer(&self, address: IpAddr) -> HolderAnswer {
+        self.node().map_or(HolderAnswer::Standby, |node| node.holder_answer(address))
+    }
+
+    /// Changes whenever such an answer does.
+    #[doc(hidden, alias = "internal")]
+    pub fn holder_revision(&self) -> u64 {
+        self.node().map_or(0, Node::holder_revision)
     }
 
     /// Whether a permit for an address limits the fence's deadline; none while this node needs no permits.

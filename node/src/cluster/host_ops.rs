@@ -10,8 +10,7 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::{
-    Done, Fact, Job, MoveRecord, Notice, OtherHolder, RequestId, Response, RouteFailure, RouteSet,
-    is_peer_port,
+    Done, Fact, Job, Notice, OtherHolder, RequestId, Response, RouteFailure, RouteSet, is_peer_port,
 };
 use standin_core::host;
 use standin_core::machine::{Datagram, Effect, Endpoint, Input, JobId, PortId};
@@ -169,6 +168,7 @@ impl<E: Extension> ClusterHostOps<E> {
         self.recorder.reloaded(loaded.file.recorder);
         self.relay.set_ring(self.recorder.ring());
         self.active.last_reload.set_ring_size(self.recorder.ring_size());
+        self.views.configure(&loaded.file);
         self.active.reloaded(loaded);
     }
 
@@ -204,11 +204,6 @@ impl<E: Extension> ClusterHostOps<E> {
             }
             let _ = reply.send(response);
         });
-    }
-
-    fn record_moves(&mut self, moves: Vec<MoveRecord>) {
-        moves.iter().for_each(|one| self.views.metrics.recorded(one));
-        self.moves.record(moves);
     }
 }
 
@@ -385,7 +380,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             Job::WatchRouters(queries) => {
                 self.spawn(job, router_probe::watch(kernel.net, queries).map(Done::Routers));
             }
-            Job::RecordMoves(moves) => self.record_moves(moves),
+            Job::RecordMoves(moves) => self.moves.record(moves.into_iter().map(|one| self.views.record(one))),
             Job::Respond(request, response) => self.respond(request, response),
             Job::Relayed { from, bytes } => self.relay.received(from, bytes),
             other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),
@@ -499,7 +494,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
 
     fn turned(&mut self, machine: &E::Machine) {
         realtime::resume_realtime();
-        let cluster = machine.as_ref();
+        let (cluster, now) = (machine.as_ref(), self.work.schedule.now.unwrap_or(Instant::START));
+        let is_viewed = self.views.follow_lease(cluster, self.clock, now);
         if let Some(before) = self.fencing.follow(cluster) {
             self.views.metrics.renewed(before);
         }
@@ -516,13 +512,13 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         if std::mem::replace(&mut self.work.status_revision, revision) != revision {
             self.control.status_changed();
         }
-        if !self.work.schedule.is_due(cluster) {
+        if !self.work.schedule.is_due(cluster) && !is_viewed {
             return;
         }
         self.work.pace.look(|| {
             self.work.schedule.updated(cluster);
             self.views.metrics.fence_repairs = self.fencing.repairs();
-            self.views.follow(cluster, &self.active.edits, self.clock.now());
+            self.views.follow(cluster, &self.active, now);
             self.extension.poll(cluster, self.clock.now());
             self.work.upkeep.poll(cluster, &self.active, &self.kernel.net, self.clock);
             if cluster.node_list().is_some() {

@@ -17,6 +17,7 @@
 //! | `control` | the control protocol's server |
 //! | `report` | the verdict, problems and next steps that a status means |
 //! | `log`, `views`, [`checks`] | the log, metrics, systemd's status line and `checks.json` |
+//! | `status_page`, `holder_endpoint` | the options of those names |
 
 mod active;
 mod announcer;
@@ -31,6 +32,7 @@ mod facts;
 mod failed_starts;
 mod fencing;
 mod file;
+mod holder_endpoint;
 mod host_ops;
 mod interface_choice;
 mod kept_connections;
@@ -52,6 +54,7 @@ mod silent_faults;
 pub mod start;
 mod started_mark;
 mod status_access;
+mod status_page;
 pub(crate) mod unfinished_apply;
 pub(crate) mod units;
 mod upkeep;

@@ -223,7 +223,6 @@ async fn drive<E: Extension>(
         .map_err(system("cannot start a thread"))?;
     startup.last_holders = last_holders(&records);
     startup.last_servers = last_servers(&records);
-    drop(records);
     let is_witness = loaded.is_witness;
     extension.activated(&loaded.file.own_part(loaded.node), is_witness);
     let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
@@ -237,6 +236,8 @@ async fn drive<E: Extension>(
     relay.set_ring(recorder.ring());
     let mut metrics = NodeMetrics::new(active.metrics.clone(), clock);
     metrics.recorder = Some(recorder.counts.clone());
+    let views = Views::new(metrics, &active.file, &records, clock);
+    drop(records);
     let machine = extension.wrap(Cluster::new(startup));
     let probes =
         Rc::new(Probes::new(facts.clone(), instance::state_directory()).with_launcher(launcher.clone()));
@@ -250,7 +251,7 @@ async fn drive<E: Extension>(
         probes,
         connections: Connections::start(kernel.net.clone(), facts.clone())
             .map_err(system("cannot start a thread"))?,
-        views: Views::new(metrics),
+        views,
         work: Work::default(),
         address,
         extension,

@@ -1,14 +1,19 @@
-//! The metrics and systemd's status line: views of the machine's [`Status`].
+//! The metrics, the status page, the holder endpoint and systemd's status line: views of the machine's [`Status`].
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::{Cluster, Problem, ServiceState, Status, Warning};
+use standin_core::cluster::{Cluster, MoveRecord, Problem, ServiceState, Status, Warning};
 use standin_core::time::{Duration, Instant};
 
+use super::ClusterFile;
+use super::active::Active;
 use super::checks::ChecksFile;
-use super::edits::Edits;
+use super::holder_endpoint::HolderEndpoint;
+use super::status_page::StatusPage;
+use crate::clock::Clock;
 use crate::os::systemd::{Service, serving, waiting};
 use crate::runtime::metrics::node::{AddressChecks, NodeMetrics, Snapshot};
+use crate::runtime::moves_file::Record;
 
 /// While only heartbeats and beacons are exchanged, views are updated at the first input after this time.
 const IDLE_INTERVAL: Duration = Duration::from_millis(250);
@@ -52,17 +57,56 @@ pub(super) struct Views {
     pub(super) metrics: NodeMetrics,
     pub(super) service: Service,
     checks: ChecksFile,
+    page: StatusPage,
+    endpoint: HolderEndpoint,
     /// The [`Cluster::status_revision`] that systemd's status line shows.
     shown: Option<u64>,
 }
 
 impl Views {
-    pub(super) fn new(metrics: NodeMetrics) -> Self {
-        Self { metrics, service: Service::begin(), checks: ChecksFile::default(), shown: None }
+    /// `stored`: the moves that earlier daemons have recorded.
+    pub(super) fn new(metrics: NodeMetrics, file: &ClusterFile, stored: &[Record], clock: Clock) -> Self {
+        let (page, endpoint) = (StatusPage::new(stored, clock), HolderEndpoint::default());
+        let mut views = Self {
+            metrics,
+            service: Service::begin(),
+            checks: ChecksFile::default(),
+            page,
+            endpoint,
+            shown: None,
+        };
+        views.configure(file);
+        views
+    }
+
+    /// Follows a file that has become active.
+    pub(super) fn configure(&mut self, file: &ClusterFile) {
+        let addresses = || file.addresses.iter().map(|one| one.public.address);
+        self.page.configure(file.status_page, addresses());
+        self.endpoint.configure(file.holder_endpoint, addresses());
+    }
+
+    /// Notes a move, and returns it as it is stored.
+    pub(super) fn record(&mut self, one: MoveRecord) -> Record {
+        self.metrics.recorded(&one);
+        let record = Record::from(one.clone());
+        self.page.history.record(&one, &record);
+        record
+    }
+
+    /// What cannot wait for [`follow`](Self::follow). To be called after each turn, with the time of its last input. Returns whether
+    /// a viewer of the page waits.
+    pub(super) fn follow_lease(&mut self, cluster: &Cluster, clock: Clock, now: Instant) -> bool {
+        self.endpoint.follow_lease(cluster, clock);
+        self.page.history.follow_lease(now, cluster.lease_end());
+        self.page.is_wanted()
     }
 
     /// Brings all of them up to date. Takes time in proportion to nodes and addresses.
-    pub(super) fn follow(&mut self, cluster: &Cluster, edits: &Edits, now: Instant) {
+    pub(super) fn follow(&mut self, cluster: &Cluster, active: &Active, now: Instant) {
+        let edits = &active.edits;
+        self.endpoint.update(cluster);
+        self.page.answer(cluster, edits, active.last_reload.renumbering, now);
         if cluster.node_list().is_none() {
             // Still booting: the status is empty.
             return;

@@ -15,7 +15,7 @@ use standin_core::time::Duration;
 use super::tls::{AUTHORITY, Auth, CERTIFICATE, KEY};
 use crate::config::toml_options::OptionSpec;
 use crate::config::toml_value::{InvalidValue, Value};
-use crate::runtime::metrics;
+use crate::runtime::http::listen_address;
 
 /// What a file says, as far as it has been read.
 #[derive(Clone, Debug)]
@@ -360,10 +360,10 @@ pub(super) const CHOICES: &[Spec] = &[
         ])
         .read(|value, parsed| value.number(COUNTS).map(|nodes| parsed.config.sparing_from = nodes as u32)),
     Spec::new("metrics")
-        .takes(metrics::TAKES)
+        .takes(listen_address::TAKES)
         .unset("no metrics", "\"0.0.0.0:4380\"")
         .says(&["Where to serve Prometheus metrics, at /metrics. Anyone who can reach it can read them."])
-        .read(|value, parsed| metrics::read_address(value).map(|address| parsed.metrics = Some(address))),
+        .read(|value, parsed| listen_address::read(value).map(|address| parsed.metrics = Some(address))),
 ];
 
 fn port(value: &Value<'_>) -> Result<u16, InvalidValue> {

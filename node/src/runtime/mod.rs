@@ -10,7 +10,8 @@
 //! | `jobs` | files, scripts and the cluster lock |
 //! | `file_checks` | the threads that restore the daemon's files and sockets |
 //! | `private_files` | text that only root and `status-group` may read |
-//! | `metrics` | the Prometheus server |
+//! | `http` | the HTTP server of `metrics`, `status-page` and `holder-endpoint` |
+//! | `metrics` | the page for Prometheus |
 
 #[cfg(feature = "tokio")]
 pub mod cluster_key;
@@ -20,6 +21,8 @@ mod datagrams;
 pub mod driver;
 #[cfg(feature = "tokio")]
 pub(crate) mod file_checks;
+#[cfg(feature = "tokio")]
+pub(crate) mod http;
 #[cfg(feature = "tokio")]
 pub mod jobs;
 #[cfg(any(feature = "tokio", madsim))]

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use nix::sys::signal::{Signal, killpg};
+use standin_testbed::test_network::{http_get, in_namespace, ip};
 use standin_testbed::{assert_in_time, comes_true, test_has, usable};
 use tempfile::TempDir;
 
@@ -96,6 +97,26 @@ fn the_shells_commands_work_and_its_client_sees_a_second_holder() {
     "#;
     let text = succeeds(unpacked.as_nobody("bin/standin demo --shell").stdin(unpacked.script(script)));
     assert!(text.contains("on: a has no power") && text.contains("one of these hosts: a b c"), "{text}");
+}
+
+#[test]
+fn the_page_is_on_the_callers_loopback_and_outlives_the_holder() {
+    let Some(unpacked) = Unpacked::new() else { return };
+    in_namespace(move || {
+        ip("link set lo up");
+        let mut command = unpacked.as_nobody("exec bin/standin demo --page --shell");
+        let mut demo = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
+        let mut lines = BufReader::new(demo.stdout.take().unwrap()).lines();
+        assert_in_time!(lines.any(|line| line.unwrap().ends_with(" http://127.0.0.1:4381/")));
+        assert_in_time!(lines.any(|line| line.unwrap().contains("This shell runs on the client")));
+        let shows = |text: &str| {
+            let page = || http_get("127.0.0.1:4381", "/status.json");
+            assert_in_time!(comes_true(LIMIT, || page().contains(text)), "{}", page());
+        };
+        shows(r#""level":"healthy""#);
+        demo.stdin.as_mut().unwrap().write_all(b"crash a; crash b\n").unwrap();
+        shows(r#""level":"outage""#);
+    });
 }
 
 #[test]

@@ -47,6 +47,7 @@ mod samba;
 mod silent_faults;
 mod stalls;
 mod standby_roles;
+mod status_page;
 mod surface;
 mod timing;
 mod transcript;

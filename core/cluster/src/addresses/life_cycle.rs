@@ -17,6 +17,7 @@
 //! | heartbeat³ | omits, also at the exit | `holds`, `coming` | `holds` | `leaving` | `leaving`⁴ | `leaving`⁴ |
 //! | beacon | never held⁵ | never held⁵ | held | held⁶ | never held | never held⁵ |
 //! | answers other clusters | no | no | yes | yes | no | no |
+//! | `holder-endpoint` | 503 | 503 | 200 while available | 503 | 503 | 503 |
 //! | lifetime renewed | no | no | yes | until the removal begins | no | no |
 //! | units | stopped | stopped | run | stop first⁶ | keep running | stop; the removal does not wait |
 //! | hooks | none | none | up, once added | down, once removed | down at once | down once removed, if up |

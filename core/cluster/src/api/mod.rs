@@ -11,6 +11,7 @@ pub(crate) mod key_status;
 pub(crate) mod node_flags;
 mod node_limits;
 pub(crate) mod notice;
+pub(crate) mod private_text;
 pub(crate) mod probe;
 pub(crate) mod problem_counts;
 mod problems;

@@ -78,6 +78,7 @@ use crate::placement::offers::OwnReport;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
 use crate::report::Alerts;
+use crate::report::holder_answer::HolderAnswer;
 use crate::router_watch::{self, RouterWatch};
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
@@ -292,6 +293,14 @@ impl Node {
 
     pub(crate) fn address_state(&self, address: IpAddr) -> AddressState {
         self.addresses.state(address, &self.quorum)
+    }
+
+    pub(crate) fn holder_answer(&self, address: IpAddr) -> HolderAnswer {
+        overview!(self).holder_answer(address)
+    }
+
+    pub(crate) const fn holder_revision(&self) -> u64 {
+        self.status_revision() + self.blocked_revision() + self.quorum.leases().changes()
     }
 
     pub(crate) fn renewed_addresses(&self) -> Vec<IpAddr> {

@@ -4,6 +4,7 @@ mod availability;
 mod check_alarms;
 mod client_links;
 mod connectivity;
+pub(crate) mod holder_answer;
 mod log_levels;
 mod obstacles;
 mod own_state;

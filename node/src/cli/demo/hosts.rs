@@ -29,12 +29,12 @@ pub(super) struct Hosts {
 
 impl Hosts {
     /// Boots the hosts. To be called inside the sandbox.
-    pub(super) fn start(count: usize, path: &[PathBuf]) -> Outcome<Self> {
+    pub(super) fn start(count: usize, path: &[PathBuf], has_page: bool) -> Outcome<Self> {
         let own = ["commands", "programs"].map(|name| Path::new(DIRECTORY).join(name));
         let path = env::join_paths(own.iter().chain(path)).map_err(Failure::refused)?;
         let hosts = Self { names: &NAMES[..count], path };
         hosts
-            .write_files(&own[0])
+            .write_files(&own[0], has_page)
             .map_err(|error| Failure::refused(format!("cannot write the demo's files: {error}")))?;
         key_file::make(instance::key_file(), Existing::None).map_err(Failure::refused)?;
         let started = hosts.run("switches", &[]);
@@ -49,7 +49,7 @@ impl Hosts {
         Ok(hosts)
     }
 
-    fn write_files(&self, commands: &Path) -> io::Result<()> {
+    fn write_files(&self, commands: &Path, has_page: bool) -> io::Result<()> {
         fs::create_dir(commands)?;
         let script = commands.join("hosts.sh");
         fs::write(&script, include_str!("hosts.sh"))?;
@@ -57,8 +57,13 @@ impl Hosts {
         COMMANDS.iter().try_for_each(|name| symlink(&script, commands.join(name)))?;
         let nodes = self.names.iter().zip(1..).map(|(name, number)| format!("{name} = \"10.0.0.{number}\""));
         let (nodes, key) = (Vec::from_iter(nodes).join(", "), instance::KEY);
+        let page = if has_page {
+            format!("status-page = \"0.0.0.0:{}\"\n", super::page::PORT)
+        } else {
+            String::new()
+        };
         let text = format!(
-            "nodes = {{ {nodes} }}\nkey-file = \"{key}\"\n\n\
+            "nodes = {{ {nodes} }}\nkey-file = \"{key}\"\n{page}\n\
              [[address]]\naddress = \"{VIRTUAL_IP}/24\"\ninterface = \"eth0\"\nprefer = [\"a\"]\nwatch-router = false\n"
         );
         fs::write(instance::CONFIG, text)

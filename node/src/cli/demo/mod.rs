@@ -1,6 +1,7 @@
 //! `standin demo`: real daemons and a client in namespaces on this machine.
 
 mod hosts;
+mod page;
 mod pings;
 mod programs;
 mod sandbox;
@@ -26,6 +27,8 @@ use super::table::say;
 #[command(after_help = "Examples:
   # Watch three failovers
   standin demo
+  # Follow them on the status page
+  standin demo --page
   # Break a pair of nodes yourself
   standin demo --nodes 2 --shell")]
 pub(crate) struct Demo {
@@ -35,6 +38,9 @@ pub(crate) struct Demo {
     /// Open a shell in the running cluster instead, with commands to break and repair it
     #[arg(long)]
     shell: bool,
+    /// Serve the status page on this machine's loopback, and keep running until Ctrl-C or the end of the shell
+    #[arg(long)]
+    page: bool,
 }
 
 fn node_count(text: &str) -> Result<usize, &'static str> {
@@ -48,6 +54,8 @@ pub(crate) fn demo(options: &Demo, has_global_option: bool) -> Outcome {
     }
     let (start, is_root) = (Instant::now(), geteuid().is_root());
     let programs = programs::find()?;
+    let no_page = |error| Failure::refused(format!("cannot serve the status page on loopback: {error}"));
+    let listener = options.page.then(page::listen).transpose().map_err(no_page)?;
     sandbox::enter(&programs)?;
     say(format_args!(
         "Starting {} hosts with real daemons, in private namespaces on this machine.\n\
@@ -55,16 +63,20 @@ pub(crate) fn demo(options: &Demo, has_global_option: bool) -> Outcome {
         options.nodes,
         pings::INTERVAL.as_millis()
     ));
-    let hosts = Hosts::start(options.nodes, &programs.path)?;
+    let hosts = Hosts::start(options.nodes, &programs.path, options.page)?;
+    let url =
+        listener.map(|listener| page::forward(listener, options.nodes as u8)).transpose().map_err(no_page)?;
+    url.iter().for_each(|url| say(format_args!("The status page is at {url}")));
     let events =
         pings::start().map_err(|error| Failure::refused(format!("cannot start the client: {error}")))?;
-    let tour = Tour::begin(&hosts, events, start)?;
+    let mut tour = Tour::begin(&hosts, events, start)?;
     print_fences(&hosts, is_root)?;
     if options.shell {
         return shell::run(&hosts, tour)
             .map_err(|error| Failure::refused(format!("cannot start bash: {error}")));
     }
-    tour.run()
+    let status = tour.run()?;
+    url.map_or(Ok(status), |url| tour.keep_running(&url))
 }
 
 fn print_fences(hosts: &Hosts, is_root: bool) -> Outcome<()> {

@@ -40,7 +40,7 @@ impl<'a> Tour<'a> {
         Ok(tour)
     }
 
-    pub(super) fn run(mut self) -> Outcome {
+    pub(super) fn run(&mut self) -> Outcome {
         let rows = [
             self.step("Power cut", Self::power_cut)?,
             self.step("Partition", Self::partition)?,
@@ -54,6 +54,16 @@ impl<'a> Tour<'a> {
         });
         say("\nAdd --shell to break the cluster yourself. `standin init` sets up real hosts.");
         Ok(well_if(!self.saw_split_brain))
+    }
+
+    /// Ends the tour's drain, and reports what the client sees until the demo is interrupted.
+    pub(super) fn keep_running(self, url: &str) -> Outcome {
+        self.hosts.names.iter().try_for_each(|host| self.hosts.run("on", &[host, "standin", "undrain"]))?;
+        say(format_args!(
+            "\nThe cluster keeps running, with its status page at {url}\nPress Ctrl-C to remove it."
+        ));
+        self.events.iter().for_each(|(at, event)| say(client_line(at - self.start, event)));
+        Err(Failure::refused("the demo's client has stopped"))
     }
 
     /// Applies a fault to the holder, and returns a row of the summary. Its downtime includes the recovery.

@@ -9,6 +9,7 @@
 
 mod client_links;
 pub(super) mod health;
+mod http_ports;
 mod ipv6;
 mod network_manager;
 mod other_holders;
@@ -239,12 +240,7 @@ fn on_this_host(
     if running.is_none_or(|status| cluster::effective_port(status.configured_port) != port) {
         file.addresses_of_node(own).filter(is_here).for_each(|own| try_ports(own, port, &mut findings));
     }
-    if running.is_none()
-        && let Some(at) = file.metrics
-        && let Err(error) = TcpListener::bind(at)
-    {
-        findings.warnings.push(format!("cannot serve metrics at {at}: {error}"));
-    }
+    findings.warnings.extend(http_ports::warnings(file, running.is_some()));
     let peers = peers::examine(file, own, is_here, running);
     findings.warnings.extend(peers.warnings);
     findings.expected.extend(peers.not_started);

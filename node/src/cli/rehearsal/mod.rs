@@ -352,6 +352,8 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         accept_without_key,
         status_group,
         metrics,
+        status_page,
+        holder_endpoint,
         addresses,
         recorder,
         node_interfaces,
@@ -386,6 +388,8 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     translated.omit_if(*accept_without_key, "`accept-without-key`");
     translated.omit_if(status_group.is_some(), "`status-group`");
     translated.omit_if(metrics.is_some(), "`metrics`");
+    translated.omit_if(status_page.is_some(), "`status-page`");
+    translated.omit_if(holder_endpoint.is_some(), "`holder-endpoint`");
     translated.omit_if(addresses.iter().any(|one| one.label.is_some()), "`label`");
     translated.omit_if(!preferred_addresses.is_empty(), "`deprecated`");
     translated.omit_if(!recorder.is_default(), "`[recorder]`");

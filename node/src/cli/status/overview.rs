@@ -7,7 +7,7 @@ use standin_core::cluster::Status;
 
 use super::last_moves::{self, ShownMove};
 use crate::cli::{status, table};
-use crate::cluster::report::{OnDisk, beacons, findings, notes, routers, versions};
+use crate::cluster::report::{OnDisk, beacons, findings, key, notes, routers, versions};
 
 /// More addresses than this would push the verdict off the screen.
 const ADDRESSES_SHOWN: usize = 12;
@@ -21,7 +21,7 @@ pub(super) fn print(
     is_verbose: bool,
 ) {
     status::print_verdict(now);
-    let findings = findings::all(now, on_disk);
+    let findings = findings::all(now, on_disk, key::advice(now));
     if !findings.is_empty() {
         table::say("");
     }

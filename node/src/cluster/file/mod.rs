@@ -88,6 +88,10 @@ pub struct ClusterFile {
     pub kernel_fence: bool,
     /// Where each node's metrics are.
     pub metrics: Option<SocketAddr>,
+    /// Where each node's status page is.
+    pub status_page: Option<SocketAddr>,
+    /// Where each node tells load balancers which addresses it serves.
+    pub holder_endpoint: Option<SocketAddr>,
     /// The addresses that the cluster serves, in the order of the file.
     pub addresses: Vec<Address>,
     /// Whether an address goes back when a node that it prefers is there again.

@@ -109,8 +109,7 @@ fn is_eof(error: &hyper::Error) -> bool {
 
 fn invalid(error: hyper::Error) -> CommandEnd {
     let why = match error.source().unwrap_or(&error).to_string() {
-        // Without its feature `server`, hyper has no method that tells this.
-        text if error.is_parse() && text.contains("too large") => {
+        _ if error.is_parse_too_large() => {
             "its headers are too large (expected at most 100, in 64 KiB); use a `command` with curl".into()
         }
         _ if error.is_incomplete_message() => {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use standin_core::cluster::{NodeName, NodeStatus, Risk, Status, Warning};
 
 use super::{
-    OnDisk, Tone, beacons, key, next_steps, nodes, notes, routers, services, troubles, verdict, versions,
+    OnDisk, Tone, beacons, next_steps, nodes, notes, routers, services, troubles, verdict, versions,
 };
 use crate::cluster::protection;
 use crate::config::words::joined;
@@ -13,16 +13,13 @@ use crate::config::words::joined;
 /// A label, its tone and a sentence.
 pub(crate) type Finding = (&'static str, Tone, String);
 
-/// The label of a step that belongs to the finding before it.
-pub(crate) const NEXT_STEP: &str = "  Next step";
-
 fn next_step(step: &str) -> Finding {
-    (NEXT_STEP, Tone::Good, format!("{step}."))
+    ("  Next step", Tone::Good, format!("{step}."))
 }
 
-/// What needs attention, the most urgent first.
+/// What needs attention, the most urgent first. The caller passes any advice on the key, since that is not for everybody to read.
 #[expect(clippy::wildcard_enum_match_arm, reason = "a warning is a problem, with two exceptions")]
-pub(crate) fn all(now: &Status, on_disk: &OnDisk) -> Vec<Finding> {
+pub(crate) fn all(now: &Status, on_disk: &OnDisk, key_advice: Option<String>) -> Vec<Finding> {
     let advice = super::advice(now, on_disk);
     let mut all = Vec::new();
     if now.majority == Some(false) {
@@ -50,7 +47,7 @@ pub(crate) fn all(now: &Status, on_disk: &OnDisk) -> Vec<Finding> {
     for text in services::holder_check_advice(now) {
         all.push(("Next step", Tone::Good, text.trim_start_matches("Next step: ").to_owned()));
     }
-    all.extend(remarks(now).into_iter().map(|text| ("Note", Tone::Planned, text)));
+    all.extend(remarks(now, key_advice).into_iter().map(|text| ("Note", Tone::Planned, text)));
     all
 }
 
@@ -124,7 +121,7 @@ fn of_nodes(now: &Status) -> Vec<Finding> {
 }
 
 /// What is no problem by itself, but not as it should be either.
-fn remarks(now: &Status) -> Vec<String> {
+fn remarks(now: &Status, key_advice: Option<String>) -> Vec<String> {
     let mut all = Vec::new();
     if now.majority.is_none() {
         all.push(notes::WITHOUT_QUORUM.trim_start_matches("Warning: ").to_owned());
@@ -143,7 +140,7 @@ fn remarks(now: &Status) -> Vec<String> {
     all.extend(routers::notes(now));
     all.extend(notes::fences(now).into_iter().skip(1));
     all.extend(notes::timing_advice(now));
-    all.extend(key::advice(now));
+    all.extend(key_advice);
     all.extend(notes::dropped_lines(now));
     all.extend(versions::difference(now));
     all

@@ -4,26 +4,24 @@
 //! program's makes the page of it when Prometheus asks.
 
 pub(crate) mod claims;
-mod listen_address;
 pub(crate) mod node;
 pub(crate) mod page;
 pub(crate) mod recorder;
-mod server;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
 
+use hyper::StatusCode;
+use hyper::body::Bytes;
 use standin_core::cluster::HostName;
 use tokio::sync::watch;
 
-pub use self::listen_address::parse as parse_address;
-pub(crate) use self::listen_address::{TAKES, read as read_address};
 use self::page::Page;
+pub use super::http::listen_address::parse as parse_address;
+use super::http::{self, Limits, Server, Site};
 use crate::os::log;
 
 /// How old the copy of the state is when the daemon makes another.
@@ -37,19 +35,17 @@ pub(crate) trait State: Send + Sync {
 
 /// A daemon's metrics. Clones share the port and the state.
 #[derive(Clone, Default)]
-pub struct Metrics(Arc<Shared>);
+pub struct Metrics(Arc<Server<Shared>>);
 
 #[derive(Default)]
 struct Shared {
-    address: watch::Sender<Option<SocketAddr>>,
     names: watch::Sender<Arc<BTreeMap<IpAddr, HostName>>>,
-    has_thread: AtomicBool,
     copy: Mutex<Option<(Instant, Arc<dyn State>)>>,
 }
 
 impl fmt::Debug for Metrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Metrics").field("address", &*self.0.address.borrow()).finish_non_exhaustive()
+        f.debug_struct("Metrics").field("address", &self.0.address()).finish_non_exhaustive()
     }
 }
 
@@ -57,45 +53,59 @@ impl Metrics {
     /// Has the page there from now on, and at its former address no more. A port that cannot be had is logged, and
     /// tried again.
     pub fn listen(&self, address: Option<SocketAddr>) {
-        self.0.address.send_replace(address);
-        if address.is_some() && !self.0.has_thread.swap(true, Ordering::Relaxed) {
-            let metrics = self.clone();
-            let started = thread::Builder::new().name("metrics".into()).spawn(move || server::run(&metrics));
-            if let Err(error) = started {
-                self.0.has_thread.store(false, Ordering::Relaxed);
-                tracing::warn!("no metrics: cannot start a thread: {error}");
-            }
-        }
+        self.0.listen(address);
     }
 
     /// From now on, each sample whose label `node` is one of these addresses has the label `node_name` too.
     pub(crate) fn name_nodes(&self, names: BTreeMap<IpAddr, HostName>) {
-        self.0.names.send_replace(Arc::new(names));
+        self.0.site.names.send_replace(Arc::new(names));
     }
 
     /// Takes another copy of the state, if it is time for one.
     pub(crate) fn copy<S: State + 'static>(&self, state: impl FnOnce() -> S) {
-        if !self.0.has_thread.load(Ordering::Relaxed) {
+        if !self.0.has_thread() {
             return;
         }
         let now = Instant::now();
         // The other thread may be interrupted while it holds this: then the next copy has to do.
-        if let Ok(mut copy) = self.0.copy.try_lock()
+        if let Ok(mut copy) = self.0.site.copy.try_lock()
             && copy.as_ref().is_none_or(|(last, _)| now >= *last + COPIED_EVERY)
         {
             *copy = Some((now, Arc::new(state())));
         }
     }
+}
 
+impl Site for Shared {
+    const NAME: &'static str = "metrics";
+    const PATH: &'static str = "/metrics";
+    /// Prometheus waits for longer than a connection lives, and a flood gets at most a tenth of a processor.
+    const LIMITS: Limits = Limits {
+        connections: 32,
+        request_bytes: 16 * 1024,
+        request_within: Duration::from_secs(1),
+        connection_time: Duration::from_secs(5),
+        per_second: 50,
+        burst: 0,
+    };
+    const IS_DUAL_STACK: bool = false;
+
+    async fn respond(&self, path: &str) -> Option<http::Response> {
+        const TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+        (path == Self::PATH).then(|| http::response(StatusCode::OK, TYPE, Bytes::from(self.page())))
+    }
+}
+
+impl Shared {
     /// The page as it is now.
     fn page(&self) -> String {
-        let names = Arc::clone(&self.0.names.borrow());
+        let names = Arc::clone(&self.names.borrow());
         let mut page = Page::with_names(names);
         page.family("standin_build_info", "gauge", "Always 1; the label names the version.")
             .sample(&[("version", crate::VERSION)], 1);
         let help = "Log lines that were dropped because the log was not read, or could not be written.";
         page.family("standin_log_lines_dropped_total", "counter", help).sample(&[], log::dropped_lines());
-        let copy = self.0.copy.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let copy = self.copy.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some((at, state)) = copy {
             let help =
                 "Age of the daemon's data on this page; more than 2 s means that the daemon is stalled.";

@@ -401,8 +401,6 @@ impl Delays {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::Ordering;
-
     use standin_core::cluster::ClaimState;
 
     use super::*;
@@ -472,9 +470,9 @@ mod tests {
     #[test]
     fn the_reference_pages_are_current() {
         let metrics = Metrics::default();
-        metrics.0.has_thread.store(true, Ordering::Relaxed);
+        metrics.listen(Some(([127, 0, 0, 1], 0).into()));
         metrics.copy(|| full_state(1));
-        compare("docs/reference/metrics.md", "metrics", &metrics_table(&metrics.page()));
+        compare("docs/reference/metrics.md", "metrics", &metrics_table(&metrics.0.site.page()));
     }
 
     /// Prometheus reads it every few seconds.

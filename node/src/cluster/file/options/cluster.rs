@@ -1,13 +1,17 @@
 //! Options that stand above all sections.
 
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use standin_core::cluster::PORT;
 use standin_core::time::Duration;
 
-use super::super::Profile;
 use super::super::option_values::{duration, name, path};
+use super::super::{ClusterFile, Profile};
 use super::{Spec, nodes};
+use crate::config::toml_value::{InvalidValue, Value};
 use crate::net::fence::Fence;
 use crate::os::instance;
-use crate::runtime::metrics;
+use crate::runtime::http::listen_address;
 
 pub(super) const CLUSTER: &[Spec] = &[
     Spec::new("nodes")
@@ -133,10 +137,41 @@ pub(super) const CLUSTER: &[Spec] = &[
         ])
         .read(|value, parsed| value.number(1..=10_000).map(|rate| parsed.file.announcement_rate = Some(rate as u32))),
     Spec::new("metrics")
-        .takes(metrics::TAKES)
+        .takes(listen_address::TAKES)
         .unset("no metrics", "\"0.0.0.0:4380\"")
         .says(&[
             "Where each node serves Prometheus metrics, at /metrics. Any host that can reach it can read them.",
         ])
-        .read(|value, parsed| metrics::read_address(value).map(|address| parsed.file.metrics = Some(address))),
+        .read(|value, parsed| listen_address::read(value).map(|address| parsed.file.metrics = Some(address))),
+    Spec::new("status-page")
+        .takes("a port on loopback, or an address and a port: \"0.0.0.0:4381\" for all IPv4 addresses of the host")
+        .unset("no page", "4381")
+        .says(&[
+            "Where each node serves its status page, and /status.json. They are read-only, and have no password.",
+        ])
+        .read(|value, parsed| {
+            let address = listen_address::read_or_port(value, Ipv4Addr::LOCALHOST.into())?;
+            require_own_port(value, address, &parsed.file).map(|()| parsed.file.status_page = Some(address))
+        }),
+    Spec::new("holder-endpoint")
+        .takes("a port on all addresses of the host, or an address and a port: \"10.0.0.1:4382\"")
+        .unset("no endpoint", "4382")
+        .says(&[
+            "Where load balancers and DNS failover can ask for /holder/ADDRESS. A node answers 200 only while it serves that address.",
+        ])
+        .read(|value, parsed| {
+            let address = listen_address::read_or_port(value, Ipv6Addr::UNSPECIFIED.into())?;
+            require_own_port(value, address, &parsed.file).map(|()| parsed.file.holder_endpoint = Some(address))
+        }),
 ];
+
+/// Refuses a port that an option further up in the table has. Only one of the two could listen.
+fn require_own_port(value: &Value<'_>, address: SocketAddr, file: &ClusterFile) -> Result<(), InvalidValue> {
+    let others = [
+        ("the nodes' `port`", Some(file.port.unwrap_or(PORT))),
+        ("`metrics`", file.metrics.map(|other| other.port())),
+        ("`status-page`", file.status_page.map(|other| other.port())),
+    ];
+    let same = others.into_iter().find(|(_, port)| *port == Some(address.port()));
+    same.map_or(Ok(()), |(other, _)| Err(value.wrong(format_args!("has the same port as {other}"))))
+}

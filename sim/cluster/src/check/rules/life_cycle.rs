@@ -1,4 +1,4 @@
-//! Permits, fence, heartbeats, beacons, lifetimes and removals agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
+//! Permits, fence, heartbeats, beacons, lifetimes, removals and `holder-endpoint` agree with the table in `core/cluster/src/addresses/life_cycle.rs`.
 //!
 //! The daemon says in which state an address is, and this compares that with what its host does. The rows of units, hooks and
 //! sockets have their own rules, in the files of those names.
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
-use standin_cluster::{AddressState, Cluster, Fence, Notice};
+use standin_cluster::{AddressState, Cluster, Fence, HolderAnswer, Notice};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -47,6 +47,8 @@ struct Known {
     removal: Option<Moment>,
     /// When another host last had it open while this one had it too.
     shared: Option<Moment>,
+    /// What `holder-endpoint` answers. Like the daemon, this asks the machine only when its revision has changed.
+    endpoint: Option<(u64, HolderAnswer)>,
 }
 
 /// One address on one host, now.
@@ -69,6 +71,19 @@ impl<M: Simulated> Case<'_, M> {
             .or_else(|| self.beacon())
             .or_else(|| self.lifetime())
             .or_else(|| self.removal())
+            .or_else(|| self.endpoint())
+    }
+
+    fn endpoint(&self) -> Option<&'static str> {
+        let is_200 = self.known.endpoint?.1 == HolderAnswer::Serving;
+        if !self.has_lease {
+            None
+        } else if is_200 && self.known.state.value != AddressState::Open {
+            Some("its `holder-endpoint` answers 200")
+        } else {
+            (is_200 != (self.machine.holder_answer(self.address) == HolderAnswer::Serving))
+                .then_some("its `holder-endpoint` has an outdated answer")
+        }
     }
 
     /// This includes the addresses that a pair or a single node had when it began to need a majority.
@@ -190,13 +205,21 @@ impl LifeCycle {
         for &address in world.watched().iter().take(FOLLOWED) {
             self.looked += 1;
             let state = machine.address_state(address);
-            let new =
-                || Known { life, state: Since { value: state, since: now }, removal: None, shared: None };
+            let new = || Known {
+                life,
+                state: Since { value: state, since: now },
+                removal: None,
+                shared: None,
+                endpoint: None,
+            };
             let known = self.known.entry((host, address)).or_insert_with(new);
             if known.life != life {
                 *known = new();
             }
             known.state.set(now, state);
+            if known.endpoint.is_none_or(|(revision, _)| revision != machine.holder_revision()) {
+                known.endpoint = Some((machine.holder_revision(), machine.holder_answer(address)));
+            }
             if state == AddressState::Open {
                 known.removal = None;
             }

@@ -11,10 +11,30 @@ pub(crate) const TAKES: &str =
 /// For examples: no other program is known for it.
 const PORT: u16 = 4380;
 
+const NO_PORT: &str = "has no port";
+
 /// Reads the value of an option.
 pub(crate) fn read(value: &Value<'_>) -> Result<SocketAddr, InvalidValue> {
     // A port alone has no quotes.
     read_text(value.value.as_str().unwrap_or(value.written))
+}
+
+/// The same for an option that also takes a port alone, which then stands for that port at `default`.
+pub(crate) fn read_or_port(value: &Value<'_>, default: IpAddr) -> Result<SocketAddr, InvalidValue> {
+    let quoted_port =
+        value.value.as_str().and_then(|text| text.trim().parse().ok()).filter(|port| *port != 0);
+    let port = match quoted_port {
+        Some(port) => port,
+        None if value.value.is_integer() => value.number(1..=65_535)? as u16,
+        // The guess would add the port of the metrics to an address that has none.
+        None => {
+            return read(value).map_err(|invalid| match invalid.what.ends_with(NO_PORT) {
+                true => InvalidValue::says(invalid.what),
+                false => invalid,
+            });
+        }
+    };
+    Ok(SocketAddr::new(default, port))
 }
 
 fn read_text(text: &str) -> Result<SocketAddr, InvalidValue> {
@@ -22,7 +42,7 @@ fn read_text(text: &str) -> Result<SocketAddr, InvalidValue> {
     if let Some(address) = address_with_port(text) {
         return Ok(address);
     }
-    let what = if text.parse::<IpAddr>().is_ok() { "has no port" } else { "is not an address with a port" };
+    let what = if text.parse::<IpAddr>().is_ok() { NO_PORT } else { "is not an address with a port" };
     let invalid = InvalidValue::says(format!("`{}` {what}", text.escape_debug()));
     Err(invalid.or_meant(meant(text).map(|meant| format!("\"{meant}\""))))
 }
