@@ -455,7 +455,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             if let Fact::Host(fact) = fact {
                 self.active.choice.follow(fact);
             }
-            if let Fact::OtherVrfs(all) = fact {
+            if let Fact::Host(host::Fact::TimeOfDay { offset }) = fact {
+                self.views.follow_clock(*offset);
+            } else if let Fact::OtherVrfs(all) = fact {
                 self.fencing.set_other_vrfs(all);
             } else if let Fact::InterfacesChosen(all) = fact {
                 self.active.interfaces_chosen(all);
@@ -544,6 +546,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     }
 
     fn ended(&mut self) {
+        self.views.end();
         std::mem::take(&mut self.work.running).values().for_each(AbortHandle::abort);
         self.fencing.end();
         if !self.work.kept_connections.is_empty() {

@@ -86,6 +86,15 @@ impl Views {
         self.endpoint.configure(file.holder_endpoint, addresses());
     }
 
+    pub(super) fn follow_clock(&mut self, offset: i64) {
+        self.page.history.follow_clock(offset);
+    }
+
+    /// The daemon exits, and may wait for its disk first.
+    pub(super) fn end(&mut self) {
+        self.endpoint.configure(None, std::iter::empty());
+    }
+
     /// Notes a move, and returns it as it is stored.
     pub(super) fn record(&mut self, one: MoveRecord) -> Record {
         self.metrics.recorded(&one);

@@ -1,6 +1,6 @@
 //! Which texts of a [`Status`] can contain the output of a program, a command or a path.
 //!
-//! Every field and variant is named here, so a new one does not compile until it is known to be public or private.
+//! A new field of the status, a node or an address, and a new kind of problem or warning, does not compile until it is sorted in here.
 
 use alloc::string::String;
 

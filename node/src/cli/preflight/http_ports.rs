@@ -1,7 +1,7 @@
 //! Whether the ports of `metrics`, `status-page` and `holder-endpoint` can be served.
 
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use crate::cluster::ClusterFile;
@@ -9,7 +9,7 @@ use crate::runtime::http::{SERVER_NAME, bind};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(super) fn warnings(file: &ClusterFile, has_daemon: bool) -> Vec<String> {
+pub(super) fn warnings(file: &ClusterFile, own: IpAddr, has_daemon: bool) -> Vec<String> {
     // The daemon of an earlier release serves metrics too, but does not name itself in its answers.
     let metrics = file.metrics.filter(|_| !has_daemon);
     let ports = [
@@ -20,8 +20,12 @@ pub(super) fn warnings(file: &ClusterFile, has_daemon: bool) -> Vec<String> {
     let warning = |(name, address): (&str, Option<SocketAddr>)| {
         let address = address?;
         let error = bind(address, name != "metrics").err()?;
-        let is_own =
-            has_daemon && error.kind() == ErrorKind::AddrInUse && is_daemon(address).unwrap_or(false);
+        // The daemon may still listen at another address of this host.
+        let given = Some(address.ip()).filter(|ip| !ip.is_unspecified());
+        let mut candidates = given.into_iter().chain([Ipv4Addr::LOCALHOST.into(), own]);
+        let is_own = has_daemon
+            && error.kind() == ErrorKind::AddrInUse
+            && candidates.any(|ip| is_daemon((ip, address.port()).into()).unwrap_or(false));
         // The daemon keeps the right to use ports below 1024, which a user who runs this may lack.
         (!is_own && error.kind() != ErrorKind::PermissionDenied)
             .then(|| format!("cannot serve {name} at {address}: {error}"))
@@ -30,10 +34,7 @@ pub(super) fn warnings(file: &ClusterFile, has_daemon: bool) -> Vec<String> {
 }
 
 /// Asks the program that has a port of this host.
-fn is_daemon(mut address: SocketAddr) -> io::Result<bool> {
-    if address.ip().is_unspecified() {
-        address.set_ip(Ipv4Addr::LOCALHOST.into());
-    }
+fn is_daemon(address: SocketAddr) -> io::Result<bool> {
     let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     stream.write_all(b"HEAD / HTTP/1.0\r\n\r\n")?;

@@ -240,7 +240,7 @@ fn on_this_host(
     if running.is_none_or(|status| cluster::effective_port(status.configured_port) != port) {
         file.addresses_of_node(own).filter(is_here).for_each(|own| try_ports(own, port, &mut findings));
     }
-    findings.warnings.extend(http_ports::warnings(file, running.is_some()));
+    findings.warnings.extend(http_ports::warnings(file, own, running.is_some()));
     let peers = peers::examine(file, own, is_here, running);
     findings.warnings.extend(peers.warnings);
     findings.expected.extend(peers.not_started);

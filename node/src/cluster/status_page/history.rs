@@ -22,6 +22,10 @@ const KEPT: usize = 100;
 const TOGETHER: i64 = 1_000;
 /// So many events can be under way at once, such as one for each node that takes a share of a lost host's addresses.
 const JOINABLE: usize = 64;
+/// After so long without a record, all addresses of an event have come.
+const JOINABLE_FOR: Duration = Duration::from_secs(15);
+/// A longer downtime is a failure in the status, whatever has caused the move.
+const SLOW_START: Duration = Duration::from_secs(10);
 /// The machine records a move so many milliseconds after it, when its reason is certain.
 pub(super) const RECORDED_AFTER: i64 = 2_000;
 /// A running machine has an input more often than this.
@@ -44,7 +48,10 @@ fn millis(time: SystemTime) -> i64 {
 /// A move or an outage of one or more addresses.
 #[derive(Debug)]
 pub(super) struct Event {
-    pub(super) began: i64,
+    /// It follows when the time of day is set.
+    began: AtomicI64,
+    /// If its downtime is unknown: how much later this node knew the new holder.
+    pub(super) unseen_for: i64,
     pub(super) what: What,
     /// The longest of its addresses, which are recorded one by one.
     downtime: AtomicI64,
@@ -68,6 +75,10 @@ pub(super) struct What {
 }
 
 impl Event {
+    pub(super) fn began(&self) -> i64 {
+        self.began.load(Ordering::Relaxed)
+    }
+
     pub(super) fn downtime(&self) -> Option<i64> {
         self.what.has_downtime.then(|| self.downtime.load(Ordering::Relaxed))
     }
@@ -98,6 +109,10 @@ pub(in crate::cluster) struct History {
     joinable: VecDeque<Joinable>,
     /// Until when this node sees the cluster, unless another input extends that.
     sees_until: Instant,
+    /// The first turn after the last record.
+    last_added: Option<Instant>,
+    /// From the machine's time to the time of day.
+    offset: Option<i64>,
     none: Events,
 }
 
@@ -111,15 +126,21 @@ struct Joinable {
 impl History {
     pub(super) fn resume(stored: &[Record], now: i64) -> Self {
         let past = Past { started: now, ..Past::default() };
-        let mut history =
-            Self { past, joinable: VecDeque::new(), sees_until: Instant::START, none: Events::default() };
+        let mut history = Self {
+            past,
+            joinable: VecDeque::new(),
+            sees_until: Instant::START,
+            last_added: None,
+            offset: None,
+            none: Events::default(),
+        };
         for record in stored {
             // The oldest format has only the nodes' numbers, which may mean other hosts by now.
             let has_hosts = record.moved.to.is_some() == record.to_address.is_some();
             if let Ok(time) = humantime::parse_rfc3339(&record.moved.time)
                 && has_hosts
             {
-                history.add(record, millis(time), None);
+                history.add(record, millis(time)..millis(time), None);
             }
         }
         history
@@ -131,15 +152,33 @@ impl History {
 
     /// Adds what the machine has just recorded.
     pub(in crate::cluster) fn record(&mut self, one: &MoveRecord, record: &Record) {
-        let began = match one.stage == MoveStage::Withdrawn {
-            // It has the time at which this node lost sight of the address, but the holder is known only now.
-            true => (one.unix_micros / 1_000).max(unix_millis() - RECORDED_AFTER),
-            false => one.unix_micros / 1_000,
-        };
-        self.add(record, began, Some(PLANNED.contains(&one.cause.as_str()) && one.to.is_some()));
+        let began = one.unix_micros / 1_000;
+        let has_gap = one.downtime.is_none()
+            && one.to.is_some()
+            && (one.from.is_some() || one.stage == MoveStage::Withdrawn);
+        let unseen_for = if has_gap { (unix_millis() - RECORDED_AFTER - began).max(1) } else { 0 };
+        let is_planned =
+            PLANNED.contains(&one.cause.as_str()) && one.to.is_some() && one.downtime < Some(SLOW_START);
+        self.add(record, began..began + unseen_for, Some(is_planned));
     }
 
-    pub(super) fn add(&mut self, record: &Record, began: i64, is_planned: Option<bool>) {
+    /// Moves this daemon's own times along with the time of day. `offset` is that of [`Fact::TimeOfDay`](standin_core::host::Fact).
+    pub(in crate::cluster) fn follow_clock(&mut self, offset: i64) {
+        let step = self.offset.replace(offset / 1_000).map_or(0, |before| offset / 1_000 - before);
+        self.past.started += step;
+        self.past.gaps.iter_mut().for_each(|gap| *gap = gap.start + step..gap.end + step);
+        let lists: BTreeMap<_, _> =
+            self.past.events.values().map(|events| (identity(events), events)).collect();
+        let own = lists.into_values().flat_map(|events| events.iter()).filter(|event| !event.is_stored());
+        for event in BTreeMap::from_iter(own.map(|event| (Arc::as_ptr(event), event))).into_values() {
+            event.began.fetch_add(step, Ordering::Relaxed);
+        }
+    }
+
+    /// `unseen` starts when the event began, and is empty unless its result became known only later.
+    pub(super) fn add(&mut self, record: &Record, unseen: Range<i64>, is_planned: Option<bool>) {
+        let (began, unseen_for) = (unseen.start, unseen.end - unseen.start);
+        self.last_added = None;
         let what = What {
             from: record.from_address,
             to: record.to_address,
@@ -152,11 +191,11 @@ impl History {
         };
         let events = self.past.events.entry(record.moved.address).or_insert_with(|| Arc::clone(&self.none));
         let can_join = |Joinable { event, .. }: &Joinable| {
-            let is_later = events.last().is_none_or(|last| last.began < event.began);
-            event.what == what && event.began.abs_diff(began) <= TOGETHER.unsigned_abs() && is_later
+            let is_later = events.last().is_none_or(|last| last.began() < event.began());
+            event.what == what && event.began().abs_diff(began) <= TOGETHER.unsigned_abs() && is_later
         };
         let at = self.joinable.iter().position(can_join).unwrap_or_else(|| {
-            let event = Arc::new(Event { began, what, downtime: 0.into() });
+            let event = Arc::new(Event { began: began.into(), unseen_for, what, downtime: 0.into() });
             self.joinable.truncate(JOINABLE - 1);
             self.joinable.push_front(Joinable { event, extended: BTreeMap::new() });
             0
@@ -174,6 +213,10 @@ impl History {
 
     /// To be called after each turn, with the time of its last input.
     pub(in crate::cluster) fn follow_lease(&mut self, now: Instant, lease_end: Option<Instant>) {
+        // They keep the lists alive that they have replaced.
+        if now.since(*self.last_added.get_or_insert(now)) > JOINABLE_FOR {
+            self.joinable.clear();
+        }
         let Some(end) = lease_end else {
             self.sees_until = self.sees_until.min(now);
             return;

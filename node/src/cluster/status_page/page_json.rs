@@ -17,6 +17,8 @@ use crate::config::words::joined;
 use crate::os::instance;
 
 const MOVES_SHOWN: usize = 20;
+/// A row that only the search shows has no more, which bounds the size of the answer.
+const SPANS_OF_HIDDEN_ROW: usize = 5;
 
 pub(super) fn build(snapshot: &Snapshot) -> Value {
     let Snapshot { status, past, now, sequence, renumbering, open_port, .. } = snapshot;
@@ -31,7 +33,7 @@ pub(super) fn build(snapshot: &Snapshot) -> Value {
         "port": open_port,
         "verdict": Verdict::of(status),
         "findings": Value::from_iter(findings.into_iter().map(finding)),
-        "rows": Value::from_iter(rows::rows(snapshot).iter().map(|row| row_json(status, row))),
+        "rows": Value::from_iter(rows::rows(snapshot).iter().enumerate().map(|(at, row)| row_json(status, row, at < rows::SHOWN))),
         "majority": notes::majority(status),
         "nodes": Value::from_iter(status.nodes.iter().map(|node| node_json(status, node, *open_port))),
         "moves": moves_json(snapshot),
@@ -46,7 +48,8 @@ fn host_json(status: &Status, host: IpAddr) -> Value {
     }
 }
 
-fn row_json(status: &Status, Row { addresses, state, timeline }: &Row) -> Value {
+fn row_json(status: &Status, Row { addresses, state, timeline }: &Row, is_shown: bool) -> Value {
+    let skipped = if is_shown { 0 } else { timeline.spans.len().saturating_sub(SPANS_OF_HIDDEN_ROW) };
     let (holder, alarm) = match state.present {
         Present::Served(host) => (Some(host), None),
         Present::Unavailable(host, _) => (Some(host), Some("NOT AVAILABLE")),
@@ -70,7 +73,7 @@ fn row_json(status: &Status, Row { addresses, state, timeline }: &Row) -> Value 
         "standbys": joined(state.standbys.iter().map(|node| rows::name(status, *node)), ", "),
         "no_standby": if state.present == Present::Unknown { "unknown" } else { "no node" },
         "obstacles": Value::from_iter(obstacles),
-        "spans": Value::from_iter(timeline.spans.iter().map(span)),
+        "spans": Value::from_iter(timeline.spans[skipped..].iter().map(span)),
     })
 }
 
@@ -117,7 +120,7 @@ fn moves_json(Snapshot { status, past, .. }: &Snapshot) -> Value {
             let is_last = at + 1 == events.len();
             if is_listed(event, is_last) {
                 let entry =
-                    all.entry((event.began, Arc::as_ptr(event))).or_insert((event, Vec::new(), false));
+                    all.entry((event.began(), Arc::as_ptr(event))).or_insert((event, Vec::new(), false));
                 entry.1.push(*address);
                 entry.2 |= is_last;
             }
@@ -127,7 +130,7 @@ fn moves_json(Snapshot { status, past, .. }: &Snapshot) -> Value {
         let what = &event.what;
         let is_unknown = what.stage == MoveStage::Provisional;
         json!({
-            "time": event.began,
+            "time": event.began(),
             "addresses": if addresses.len() > 2 { summarise(addresses.into_iter()) } else { Some(joined(addresses, ", ")) },
             "from": what.from.map(|host| host_json(status, host)),
             "to": what.to.map(|host| host_json(status, host)),

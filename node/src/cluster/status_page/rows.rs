@@ -12,7 +12,7 @@ use crate::cluster::report::{Tone, nodes};
 use crate::config::words::joined;
 
 /// The browser shows so many rows. With more, addresses that differ only in their description share a row too.
-const SHOWN: usize = 50;
+pub(super) const SHOWN: usize = 50;
 
 pub(super) struct Row {
     pub(super) addresses: Vec<IpAddr>,

@@ -11,6 +11,10 @@ const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 10));
 /// The daemon's start, in seconds.
 const STARTED: i64 = 100;
 
+fn at(time: i64) -> std::ops::Range<i64> {
+    time..time
+}
+
 fn host(number: u32) -> IpAddr {
     [10, 0, 0, number as u8 + 1].into()
 }
@@ -24,7 +28,7 @@ fn record(from: Option<u32>, to: Option<u32>, down_seconds: Option<f64>, why: &s
 fn timeline(records: &[(i64, Record)], gaps: &[(i64, i64)], present: Present) -> Timeline {
     let mut history = History::resume(&[], STARTED * 1_000);
     for (time, record) in records {
-        history.add(record, time * 1_000, (*time >= STARTED).then_some(false));
+        history.add(record, at(time * 1_000), (*time >= STARTED).then_some(false));
     }
     let mut past = history.past(Instant::START, 0);
     past.gaps = gaps.iter().map(|(from, to)| from * 1_000..to * 1_000).collect();
@@ -73,8 +77,27 @@ fn time_without_a_quorum_is_unknown_and_an_outage_counts_once() {
 #[test]
 fn a_dead_service_is_downtime_although_its_host_has_the_address() {
     let records = [(101, record(None, Some(0), None, "node 0 can serve it"))];
-    let timeline = timeline(&records, &[], Present::Unavailable(host(0), 30));
-    assert_eq!(spans(&timeline), [(101, 170, Kind::Served), (170, 200, Kind::Down)]);
+    // The move to the second host is recorded only once the service is up there.
+    for holder in [0, 1] {
+        let timeline = timeline(&records, &[], Present::Unavailable(host(holder), 30));
+        assert_eq!(spans(&timeline), [(101, 170, Kind::Served), (170, 200, Kind::Down)]);
+    }
+}
+
+#[test]
+fn unknown_downtime_stays_unknown_and_a_step_of_the_clock_adds_no_time() {
+    let mut history = History::resume(&[], 0);
+    history.follow_clock(0);
+    history.add(&record(None, Some(0), None, "node 0 can serve it"), at(1_000), Some(false));
+    history.add(&record(Some(0), Some(1), None, "node 0 was lost"), 5_000..8_000, Some(false));
+    history.follow_clock(100_000_000);
+    let mut past = history.past(Instant::START, 0);
+    past.gaps.clear();
+    let timeline = Timeline::new(&past.events[&ADDRESS], Present::Served(host(1)), &past, 110_000);
+    assert_eq!(
+        (spans(&timeline), timeline.at_least),
+        (vec![(101, 105, Kind::Served), (108, 110, Kind::Served)], true)
+    );
 }
 
 #[test]
@@ -108,7 +131,7 @@ fn thousands_of_addresses_share_a_few_rows_and_all_have_a_history() {
         (one.node, one.eligible, one.group) = (Some(number % 2), vec![0, 1], Some(number.to_string()));
         let mut moved = record(Some(2), one.node, Some(0.4 + f64::from(number) / 1e4), "node 2 was lost");
         moved.moved.address = one.address;
-        history.add(&moved, 150_000 + i64::from(number / 10), Some(false));
+        history.add(&moved, at(150_000 + i64::from(number / 10)), Some(false));
         status.addresses.push(one);
     }
     status.addresses[4_999].node = None;
@@ -157,8 +180,8 @@ fn a_secret_in_any_private_text_reaches_no_route_and_changes_no_verdict() {
         { "kind": "check-down", "node": name, "check": "db", "failure": failure },
     ]);
     let mut history = History::resume(&[], 0);
-    for (at, why) in [reason, format!("node 1 could not claim {ADDRESS}: SECRET")].iter().enumerate() {
-        history.add(&record(Some(1), Some(0), Some(1.0), why), at as i64 * 5_000, Some(false));
+    for (number, why) in [reason, format!("node 1 could not claim {ADDRESS}: SECRET")].iter().enumerate() {
+        history.add(&record(Some(1), Some(0), Some(1.0), why), at(number as i64 * 5_000), Some(false));
     }
     for is_lost in [false, true] {
         let mut status: Status = serde_json::from_value(value.clone()).unwrap();

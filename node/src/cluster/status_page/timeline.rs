@@ -60,9 +60,9 @@ impl Timeline {
             if let Some(previous) =
                 previous.filter(|previous| !previous.is_stored() || event.what.is_observed)
             {
-                timeline.add_state_after(previous, event.began, past);
+                timeline.add_state_after(previous, event.began(), past);
                 if event.is_stored() && event.what.from == previous.what.to {
-                    timeline.add_earlier_state(previous, event.began);
+                    timeline.add_earlier_state(previous, event.began());
                 }
             }
             // After an event without a holder, the downtime has its span already.
@@ -107,21 +107,26 @@ impl Timeline {
             Present::Unserved => (Some(None), now),
             Present::Unknown => (None, now),
         };
-        if holder != holder_after(last) {
-            // The change is yet to be recorded. After a restart, nothing says that the stored holder has ever been seen.
-            if !last.is_stored() {
-                self.add_state_after(last, now - RECORDED_AFTER, past);
-            }
-            return;
+        let (is_recorded, is_unavailable) =
+            (holder == holder_after(last), matches!(present, Present::Unavailable(..)));
+        if is_recorded {
+            self.add_state_after(last, until, past);
+        } else if !last.is_stored() {
+            // The machine records a move once the service is up. After a restart, the stored holder has never been seen.
+            self.add_state_after(last, if is_unavailable { until } else { now - RECORDED_AFTER }, past);
         }
-        self.add_state_after(last, until, past);
-        if matches!(present, Present::Unavailable(..)) {
-            let time = until.max(end_of(last))..now;
-            self.spans.push(Span { time, kind: Kind::Down, host: None, at_most: false });
-            self.since = Some(until);
+        if is_unavailable {
+            let seen_from = past.gaps.back().map_or(past.started, |gap| gap.end).max(end_of(last));
+            self.spans.push(Span {
+                time: until.max(seen_from).min(now)..now,
+                kind: Kind::Down,
+                host: None,
+                at_most: false,
+            });
+            (self.since, self.at_least) = (Some(until.max(seen_from)), until < seen_from);
         } else if let Some(span) = self.spans.last().filter(|span| span.time.end == now) {
             self.since = Some(span.time.start);
-            self.at_least = span.time.start != end_of(last) || !last.what.is_observed;
+            self.at_least = span.time.start != end_of(last) || !last.what.is_observed || last.unseen_for > 0;
         }
     }
 }
@@ -134,7 +139,7 @@ fn holder_after(event: &Event) -> Option<Option<IpAddr>> {
 
 /// An event without a former holder is dated at the arrival of the address, and any other at its loss.
 fn end_of(event: &Event) -> i64 {
-    event.began + event.what.from.and(event.downtime()).unwrap_or(0)
+    event.began() + event.what.from.and(event.downtime()).unwrap_or(event.unseen_for)
 }
 
 fn downtime_of(event: &Event) -> Option<Span> {
