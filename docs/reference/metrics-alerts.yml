@@ -280,6 +280,14 @@ groups:
         annotations:
           summary: "A host of {{ $labels.job }} is degraded: {{ $labels.kind }}"
           description: "`standin status` names the host and the remedy."
+      - alert: StandinDrillUnfinished
+        expr: max by (job, instance) (standin_problem{kind="drill_unfinished"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A drill was killed on {{ $labels.instance }}"
+          description: "Its pins prevent failback, and may keep an address on a broken host. `standin status` there has the commands that undo it."
       - alert: StandinMaintenanceForgotten
         expr: max by (job, kind) (standin_problem{kind=~"drained|stopped|paused"}) > 0
         for: 4h

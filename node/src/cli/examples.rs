@@ -116,4 +116,4 @@ pub(super) const DRILL: &str = "Examples:
   # Show what a drill would do
   standin drill --dry-run
   # Try each host with a client on another machine
-  standin drill 192.0.2.10 --test 'ssh office curl -fsS http://192.0.2.10'";
+  standin drill --test 'ssh office curl -fs http://$STANDIN_ADDRESS_IN_URL'";

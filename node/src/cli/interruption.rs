@@ -14,7 +14,7 @@ pub(super) fn catch_interruptions() {
 /// Makes more signals count as an interruption.
 pub(super) fn catch(signals: &[Signal]) {
     extern "C" fn note(_: i32) {
-        IS_INTERRUPTED.store(true, Ordering::Relaxed);
+        interrupt();
     }
     let action = SigAction::new(SigHandler::Handler(note), SaFlags::SA_RESTART, SigSet::empty());
     for &signal in signals {
@@ -25,4 +25,9 @@ pub(super) fn catch(signals: &[Signal]) {
 
 pub(super) fn is_interrupted() -> bool {
     IS_INTERRUPTED.load(Ordering::Relaxed)
+}
+
+/// Has the same effect as a signal.
+pub(super) fn interrupt() {
+    IS_INTERRUPTED.store(true, Ordering::Relaxed);
 }

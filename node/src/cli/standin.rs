@@ -225,6 +225,9 @@ enum Command {
     /// could be tested.
     #[command(after_help = examples::DRILL)]
     Drill(drill::Drill),
+    /// Make the moves of `standin drill` for a user who is not root
+    #[command(hide = true)]
+    DrillHost,
 }
 
 /// Reads an address as the configuration file has it. The prefix length is optional, and is ignored.
@@ -348,6 +351,7 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Undrain { node } => drain::undrain(&mut client()?, node.as_deref(), json),
         Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),
         Command::Unpin(args) => unpin::unpin(&mut client()?, args, json),
+        Command::DrillHost => drill::serve(arguments.socket.as_deref()),
         Command::Drill(args) => drill::drill(args, arguments.socket.as_deref(), json),
     }
 }

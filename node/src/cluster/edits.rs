@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::file::reader::parse_sources;
 use super::file::sources::{self, Source, Sources};
+use super::unfinished_drill::UnfinishedDrill;
 use super::{ClusterFile, next_start, unfinished_apply};
 use crate::os::blocking::on_file;
 use crate::os::mutex::lock;
@@ -42,6 +43,9 @@ struct State {
     active: RefCell<Option<Arc<Baseline>>>,
     edit: RefCell<Option<Edit>>,
     is_apply_abandoned: Cell<bool>,
+    /// A drill that was killed, and whether the operator has undone it since.
+    drill: RefCell<Option<UnfinishedDrill>>,
+    is_drill_undone: Cell<bool>,
     turn: tokio::sync::Mutex<()>,
     /// What the machine has last been told as [`Fact::CannotRestart`].
     obstacle: RefCell<Option<String>>,
@@ -53,8 +57,19 @@ struct State {
 impl Edits {
     /// Starts to poll.
     pub(super) fn start(facts: UnboundedSender<Fact>) -> Self {
-        let (active, edit, is_apply_abandoned, turn, obstacle, began) = Default::default();
-        let edits = Self(Rc::new(State { active, edit, is_apply_abandoned, turn, obstacle, facts, began }));
+        let (active, edit, is_apply_abandoned, drill, is_drill_undone, turn, obstacle, began) =
+            Default::default();
+        let edits = Self(Rc::new(State {
+            active,
+            edit,
+            is_apply_abandoned,
+            drill,
+            is_drill_undone,
+            turn,
+            obstacle,
+            facts,
+            began,
+        }));
         let polled = edits.clone();
         spawn_local(async move {
             loop {
@@ -87,9 +102,18 @@ impl Edits {
         if self.0.is_apply_abandoned.get() {
             status.warnings.push(Warning::ApplyUnfinished);
         }
+        let killed_drill = self.0.drill.borrow().as_ref().and_then(|drill| drill.warning(status));
+        status.warnings.extend(killed_drill);
         // The machine may not have got the fact yet.
         if let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) {
             own.cannot_restart.clone_from(&self.0.obstacle.borrow());
+        }
+    }
+
+    /// Forgets a killed drill whose pins are gone, so that the operator's later ones are not taken for its.
+    pub(super) fn follow_drill(&self, status: impl FnOnce() -> Status) {
+        if self.0.drill.borrow_mut().take_if(|drill| drill.is_undone(&status())).is_some() {
+            self.0.is_drill_undone.set(true);
         }
     }
 
@@ -105,12 +129,21 @@ impl Edits {
         let Some(baseline) = self.0.active.borrow().clone() else { return };
         self.0.began.set(Some(Instant::now()));
         let moved = Arc::clone(&baseline);
-        let read = move |_: &Path| (moved.compare(), moved.obstacle(), unfinished_apply::is_abandoned());
+        let is_undone = self.0.is_drill_undone.take();
+        let read = move |_: &Path| {
+            (
+                moved.compare(),
+                moved.obstacle(),
+                unfinished_apply::is_abandoned(),
+                UnfinishedDrill::abandoned(is_undone),
+            )
+        };
         let found = on_file(&baseline.sources.main.path, read).await;
         self.0.began.set(None);
         // A reload in the meantime makes the result obsolete.
         if self.0.active.borrow().as_ref().is_some_and(|active| Arc::ptr_eq(active, &baseline)) {
-            let (edit, obstacle, is_apply_abandoned) = found.unwrap_or_default();
+            let (edit, obstacle, is_apply_abandoned, drill) = found.unwrap_or_default();
+            self.0.drill.replace(drill);
             self.0.is_apply_abandoned.set(is_apply_abandoned);
             self.0.edit.replace(edit);
             if self.0.obstacle.replace(obstacle.clone()) != obstacle {

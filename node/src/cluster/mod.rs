@@ -56,6 +56,7 @@ mod started_mark;
 mod status_access;
 mod status_page;
 pub(crate) mod unfinished_apply;
+pub(crate) mod unfinished_drill;
 pub(crate) mod units;
 mod upkeep;
 mod views;

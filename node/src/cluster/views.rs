@@ -120,6 +120,7 @@ impl Views {
             // Still booting: the status is empty.
             return;
         }
+        edits.follow_drill(|| cluster.status(now));
         self.checks.follow(cluster);
         self.metrics.connections = Some(cluster.connection_counts());
         self.metrics.publish(|now| {

@@ -18,8 +18,7 @@ const THIRD: &str = "10.78.1.3";
 const IPV6: &str = "fd78::100";
 
 /// Asks from the client's network, and passes only if the answer is from the node that the drill names.
-const TEST: &str = r#"case $STANDIN_ADDRESS in *:*) host=[$STANDIN_ADDRESS] ;; *) host=$STANDIN_ADDRESS ;; esac
-page=$(nsenter --net=/run/client curl -gsS --noproxy '*' --max-time 1 "http://$host") && echo "$page" &&
+const TEST: &str = r#"page=$(nsenter --net=/run/client curl -gsS --noproxy '*' --max-time 1 "http://$STANDIN_ADDRESS_IN_URL") && echo "$page" &&
 [ "$page" = "served by $STANDIN_NODE" ]
 "#;
 
@@ -154,7 +153,7 @@ fn a_drill_moves_only_its_group_and_leaves_the_cluster_as_it_was() {
     assert_eq!(output.status, 0, "{output:?}");
     assert_says(
         &output.out,
-        &["fd78::100  10.77.0.2  passed  served by 10.77.0.2", "PASSED", "are as before"],
+        &["fd78::100  10.77.0.2  passed", "served by 10.77.0.2", "PASSED", "are as before"],
     );
     let mut moved = departures(&bed);
     moved.sort();
@@ -245,8 +244,11 @@ fn an_interrupted_drill_returns_the_address_but_a_disturbed_one_moves_nothing() 
 
     begin();
     shell(&bed, 0, "kill -KILL $(cat /run/drill) $(cat /run/hanging)");
+    let undoing = format!("run `standin move {FIRST} 10.77.0.1`, then `standin unpin`");
+    status_shows(&bed, 0, |status| status["troubles"].to_string().contains(&undoing));
     assert_says(&standin(&bed, 2, "unpin"), &["Unpinned 10.78.1.1 and 1 more.", "No failback follows"]);
     status_shows(&bed, 0, |status| !status.to_string().contains("moved_by_hand"));
+    shell(&bed, 0, "timeout 60 sh -c 'while [ -e /var/lib/standin/drill.json ]; do sleep 0.1; done'");
     shell(&bed, 0, &format!("{STANDIN} move {FIRST} 0 && {STANDIN} unpin {FIRST}"));
 
     begin();
@@ -257,6 +259,77 @@ fn an_interrupted_drill_returns_the_address_but_a_disturbed_one_moves_nothing() 
     let after = placement(&bed);
     assert_eq!((after[0], after[1].1), ((1, false), false));
     assert_says(&standin(&bed, 0, "drill --yes"), &["node 2 (10.77.0.3) is down"]);
+}
+
+#[test]
+fn a_drill_counts_waits_and_failed_runs_and_doubts_a_test_without_the_address() {
+    let limit = "nodes = ['10.77.0.1', '10.77.0.2']\nprefer = '10.77.0.1'\n";
+    let Some(bed) = site("drill-counts", &(address(FIRST, limit) + &address(SECOND, limit))) else { return };
+    // On node 1 only the third run passes.
+    let test = "--test 'case $STANDIN_NODE in *.2) echo >>/run/runs; [ $(wc -l </run/runs) = 3 ] ;; esac'";
+    for (at_most, results_expected) in
+        [("", ["1 passed", "0 passed"]), ("--at-most 1m", ["1 failed", "0 passed"])]
+    {
+        shell(&bed, 0, "rm -f /run/runs");
+        let (exit_status, report) = drill(&bed, &format!("{FIRST} {test} {at_most}"));
+        let (row, runs) =
+            (&report["rows"][0], shell(&bed, 0, "wc -l </run/runs").trim().parse::<u64>().unwrap());
+        assert_eq!(
+            (results(&report), exit_status == 0),
+            (results_expected.map(String::from).into(), at_most.is_empty()),
+            "{report:#}"
+        );
+        assert_eq!(
+            [&row["runs"], &row["failed_runs"], &row["failed_runs_later"]],
+            [runs, runs - 1, runs - 3],
+            "{report:#}"
+        );
+        assert!(row["wait_seconds"].as_f64() >= Some(0.6) && report["warning"].is_null(), "{report:#}");
+    }
+    let output = standin(&bed, 0, "drill --yes --test true --at-most 1ms");
+    assert_says(&output, &["passed later than `--at-most 1ms`", "0 passed, 4 failed"]);
+    assert!(
+        output.matches("Warning: 2 addresses share").count() == 2
+            && output.trim_end().ends_with("no client has asked."),
+        "{output}"
+    );
+}
+
+/// A mock stands for sudo: a copy of `setpriv` that makes its caller root.
+#[test]
+fn a_users_drill_tests_as_that_user_and_is_undone_when_it_is_killed() {
+    let Some(bed) = site("drill-user", &address(FIRST, &prefer(0))) else { return };
+    let setup = format!(
+        "mkdir /run/user; mount -t tmpfs -o mode=1777 tmpfs /run/user; cd /run/user; cp {STANDIN} .; \
+         install -m 4755 $(command -v setpriv) .; printf '#!/bin/sh\\nexec /run/user/setpriv --reuid 0 --regid 0 --clear-groups \"$@\"' >sudo; \
+         chmod 755 sudo"
+    );
+    shell(&bed, 0, &setup);
+    let as_user = "PATH=/run/user:$PATH AGENT=mine /usr/bin/setpriv --reuid 65534 --regid 65534 --clear-groups /run/user/standin drill --yes";
+    let output = shell(&bed, 0, &format!("{as_user} --test 'echo $(id -u) $AGENT'"));
+    assert!(output.matches("65534 mine").count() == 3 && output.contains("PASSED"), "{output}");
+
+    for signal in ["KILL", "INT"] {
+        let test = "case $STANDIN_NODE in *.2) touch /run/user/hanging; exec sleep 600 ;; esac";
+        let start = format!(
+            "{as_user} --timeout 10m --test '{test}' </dev/null >/run/report 2>&1 & echo $! >/run/drill"
+        );
+        shell(&bed, 0, &format!("rm -f /run/user/hanging; {start}"));
+        wait(
+            LIMIT,
+            || bed.shell(0, "test -e /run/user/hanging").unwrap().ok(),
+            || shell(&bed, 0, "cat /run/report"),
+        );
+        assert_eq!((placement(&bed), &status(&bed, 0)["troubles"]), (vec![(1, true)], &json!([])));
+        shell(&bed, 0, &format!("kill -{signal} $(cat /run/drill)"));
+        wait(LIMIT, || placement(&bed) == [(0, false)], || standin(&bed, 0, "status"));
+        shell(&bed, 0, "timeout 60 sh -c 'while [ -e /var/lib/standin/drill.json ]; do sleep 0.1; done'");
+    }
+    wait(
+        LIMIT,
+        || shell(&bed, 0, "cat /run/report").contains("STOPPED"),
+        || shell(&bed, 0, "cat /run/report"),
+    );
 }
 
 #[test]

@@ -198,6 +198,7 @@ fn of_warning(warning: &mut Warning, visit: Visit<'_>) {
         | Warning::Unavailable { .. }
         | Warning::AwaitsContact
         | Warning::ApplyUnfinished
+        | Warning::DrillUnfinished { .. }
         | Warning::TcpStalled { .. }
         | Warning::UnitStopping { .. } => {}
     }

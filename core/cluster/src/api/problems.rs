@@ -427,7 +427,27 @@ problems! {
             timeout_ms: u32,
         } => "unit {unit} is still stopping on node {node}, which can serve its addresses again afterwards{}",
             describe_stop_timeout(*timeout_ms);
+        /// `standin drill` has been killed on this host, and has left its pins. The driver adds this to a status.
+        "drill_unfinished" DrillUnfinished {
+            /// The addresses that it has not returned, each with its first holder.
+            moves: Vec<(IpAddr, NodeName)>,
+            /// The pins that are not the drill's.
+            earlier_pins: Vec<IpAddr>,
+        } => "`standin drill` has not finished on this host, and its pins prevent failback: run {}",
+            describe_undoing(moves, earlier_pins);
     }
+}
+
+fn describe_undoing(moves: &[(IpAddr, NodeName)], earlier_pins: &[IpAddr]) -> String {
+    let moves: String = moves
+        .iter()
+        .map(|(address, home)| format!("`standin move {address} {}`, then ", home.address))
+        .collect();
+    let except = if earlier_pins.is_empty() { "" } else { " --except " };
+    format!(
+        "{moves}`standin unpin{except}{}`",
+        earlier_pins.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(",")
+    )
 }
 
 fn describe_stop_timeout(millis: u32) -> String {

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::extras::{Access, Extras, NOTIFY_SETTINGS, TOP, for_host};
+use super::extras::{Access, Extras, TOP, for_host};
 use super::files::Files;
 use super::protocol::{Record, Request, Script, Scripts};
 use super::survey::Survey;
@@ -39,6 +39,8 @@ pub(super) enum Difference {
     /// This host has an earlier version of it.
     LaterScript {
         name: String,
+        theirs: Option<Vec<u8>>,
+        ours: Vec<u8>,
     },
     /// This host has it as a link, or it is too large.
     UncopiedScript {
@@ -76,7 +78,7 @@ pub(super) struct Copies {
 
 impl Copies {
     /// `scripts` has those of each host that takes part in them. The local ones are the wanted ones. The operator has asked that
-    /// those in `forced` replace unrelated versions too.
+    /// those in `forced` replace unrelated and later versions too.
     pub(super) fn new(
         (files, wanted): (&Files, &Extras),
         survey: &Survey,
@@ -121,7 +123,7 @@ impl Copies {
         let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (difference, nodes) in &self.differences {
             if let Difference::KeptScript { name, .. }
-            | Difference::LaterScript { name }
+            | Difference::LaterScript { name, .. }
             | Difference::UncopiedScript { name } = difference
             {
                 all.entry(name).or_default().extend(nodes);
@@ -185,9 +187,6 @@ impl Copies {
         let mut is_shared = false;
         for (node, host) in scripts.iter().filter(|(node, _)| **node != local) {
             let theirs = host.found.get(name);
-            if name == NOTIFY_SETTINGS && (theirs.is_some() || survey.hosts[node].has_notify_settings) {
-                continue;
-            }
             let order = theirs.and_then(|theirs| compare(&theirs.versions(), &history));
             let name = name.clone();
             let Some(ours) = own.bytes.clone() else {
@@ -199,8 +198,8 @@ impl Copies {
             let difference = match theirs {
                 None => Some(Difference::NewScript { name: name.clone() }),
                 Some(theirs) if theirs.bytes == own.bytes => None,
-                Some(_) if order == Some(Ordering::Greater) => {
-                    self.note(*node, Difference::LaterScript { name });
+                Some(theirs) if order == Some(Ordering::Greater) && !is_forced => {
+                    self.note(*node, Difference::LaterScript { name, theirs: theirs.bytes.clone(), ours });
                     continue;
                 }
                 Some(Script { bytes: Some(before), .. }) if order == Some(Ordering::Less) || is_forced => {
@@ -323,19 +322,19 @@ mod tests {
     #[test]
     fn only_an_earlier_version_is_replaced_unless_the_operator_asks() {
         let of_0_6_0 = |record| Script { history: Vec::new(), ..script("a", record) };
-        for (theirs, is_replaced, can_be_forced) in [
-            (None, true, true),
-            (Some(script("a", Record::Unchanged)), true, true),
-            (Some(script("a", Record::None)), true, true),
-            (Some(script("ac", Record::Edited)), false, true),
-            (Some(script("c", Record::None)), false, true),
-            (Some(script("aba", Record::Edited)), false, false),
-            (Some(of_0_6_0(Record::Unchanged)), true, true),
-            (Some(of_0_6_0(Record::Edited)), false, true),
+        for (theirs, is_replaced) in [
+            (None, true),
+            (Some(script("a", Record::Unchanged)), true),
+            (Some(script("a", Record::None)), true),
+            (Some(script("ac", Record::Edited)), false),
+            (Some(script("c", Record::None)), false),
+            (Some(script("aba", Record::Edited)), false),
+            (Some(of_0_6_0(Record::Unchanged)), true),
+            (Some(of_0_6_0(Record::Edited)), false),
         ] {
             let own = script("ab", Record::Unchanged);
             assert_eq!(decide(own.clone(), theirs.clone(), &[]), (is_replaced, !is_replaced));
-            assert_eq!(decide(own, theirs, &[NAME.into()]), (can_be_forced, !can_be_forced));
+            assert_eq!(decide(own, theirs, &[NAME.into()]), (true, false));
         }
         assert_eq!(
             decide(script("ab", Record::Edited), Some(script("b", Record::None)), &[]),

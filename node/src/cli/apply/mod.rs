@@ -102,7 +102,7 @@ pub(crate) struct Apply {
     /// Remove a host that is no longer in `nodes` without logging in to it
     #[arg(long, value_name = "NODE")]
     remove: Vec<String>,
-    /// Replace this script on the hosts where it differs, and is neither an earlier version nor a later one
+    /// Replace this script on the hosts where it differs, even if they have a later version
     #[arg(long, value_name = "PATH")]
     replace_script: Vec<String>,
     /// Copy the files, key and scripts of a new cluster, but start no daemon. Another program may still serve the addresses
@@ -238,14 +238,12 @@ fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr
         file.nodes.iter().copied().filter(|node| *node != local && takes_part(node)).collect();
     let mut paths = file.named_paths(own_directory());
     let notifies = file.named_paths(Path::new("/")).keys().any(|path| path.ends_with("lib/standin/notify"));
-    if notifies && others.iter().any(|node| !hosts.survey.hosts[node].has_notify_settings) {
+    if notifies {
         paths.insert(NOTIFY_SETTINGS.into(), true);
     }
     let own: Scripts = hosts.ask(local, &Request::ReadScripts(paths))?;
     for node in others {
-        let is_needed =
-            |path: &&String| *path != NOTIFY_SETTINGS || !hosts.survey.hosts[&node].has_notify_settings;
-        let paths = own.found.keys().filter(is_needed).map(|path| (path.clone(), true)).collect();
+        let paths = own.found.keys().map(|path| (path.clone(), true)).collect();
         all.insert(node, hosts.ask(node, &Request::ReadScripts(paths))?);
     }
     all.insert(local, own);

@@ -187,9 +187,13 @@ pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
             Difference::NewScript { name } if name == NOTIFY_SETTINGS => {
                 item(format!("{name} is copied to {on}."));
             }
-            Difference::LaterScript { name } => warn(format!(
-                "{name} is newer on {on}, and is kept. Run `standin apply` there, after reverting it if you do not want it."
-            )),
+            Difference::LaterScript { name, theirs, ours } => {
+                warn(format!(
+                    "{name} is newer on {on}, and is kept. To spread it, run `standin apply` there. To replace it as follows, add \
+                     `--replace-script {name}`:"
+                ));
+                theirs.iter().for_each(|theirs| print_script_diff(name, theirs, ours));
+            }
             Difference::NewScript { name } => item(format!("The script {name} is copied to {on}.")),
             Difference::ReplacedScript { name, before, after } => {
                 item(format!("The script {name} is replaced on {on}:"));
@@ -241,7 +245,9 @@ pub(super) fn ask_for_replacements(copies: &Copies, hosts: &Hosts) -> Vec<String
 }
 
 fn print_script_diff(name: &str, before: &[u8], after: &[u8]) {
-    if before.contains(&0) || after.contains(&0) {
+    if name == NOTIFY_SETTINGS {
+        table::say("(its contents are not shown, because they may include a token)");
+    } else if before.contains(&0) || after.contains(&0) {
         table::say("(a binary file)");
     } else {
         print_text_diff(name, &text_of(before), &text_of(after));

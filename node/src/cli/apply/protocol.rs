@@ -137,7 +137,7 @@ pub(super) struct HostState {
     pub(super) directory_modified: Option<i64>,
     #[serde(default)]
     pub(super) is_instance: bool,
-    /// It is known to have `notify.conf`, so that need not be read.
+    /// Whether it has `notify.conf`. 0.7.0 asks, and leaves such a file alone.
     #[serde(default)]
     pub(super) has_notify_settings: bool,
 }

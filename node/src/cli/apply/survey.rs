@@ -100,7 +100,8 @@ impl Survey {
             true if stays => format!(
                 "{name} is a node of another cluster than this host. Remove it from that one first, or run this \
                  command there. To make it a witness of both, use `--witness-instance {node}=NAME`. If it has \
-                 been reinstalled and started with a key of its own, stop its daemon first. {other_login}"
+                 only been started with a key of its own, stop its daemon, delete /var/lib/standin/nodes there, and run \
+                 this again. {other_login}"
             ),
             true => {
                 format!("{name} belongs to another cluster by now: leave it alone with `--remove {node}`")

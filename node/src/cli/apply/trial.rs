@@ -61,8 +61,22 @@ pub(super) fn check(
     if trial.is_some_and(|trial| trial.stays_stopped) {
         expected.extend([Kind::OtherHolder, Kind::OtherProgram]);
     }
+    let is_stopped_member =
+        with_moves && status.is_none() && instance::state_directory().join("nodes").exists();
+    let present = is_stopped_member.then(|| crate::cluster::read(disk.config_file()).ok()).flatten();
+    let installed: Vec<_> =
+        present.iter().flat_map(|file| &file.addresses).map(|one| one.public.address).collect();
     let examine = |main: &Path, also_run: &[String], expected: &[Kind]| {
-        preflight::run(main, Scope::Host { socket: Some(socket), run_commands: false, also_run, expected })
+        preflight::run(
+            main,
+            Scope::Host {
+                socket: Some(socket),
+                run_commands: false,
+                also_run,
+                expected,
+                installed: &installed,
+            },
+        )
     };
     let found = examine(&copy.main, trial.map_or(&[], |trial| &trial.commands), &expected);
     let in_place = |text: String| copy.in_message(&text, disk.config_file());

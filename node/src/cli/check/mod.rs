@@ -48,7 +48,7 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
     let scope = if no_host {
         Scope::File
     } else {
-        Scope::Host { socket, run_commands: run_checks, also_run: &[], expected: &[] }
+        Scope::Host { socket, run_commands: run_checks, also_run: &[], expected: &[], installed: &[] }
     };
     let findings = preflight::run(path, scope);
     let Findings { wrong, fence, timing, key, fragments, node_name, checks, .. } = &findings;

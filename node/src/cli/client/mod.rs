@@ -53,6 +53,12 @@ pub(crate) struct Client {
     pub(crate) socket: PathBuf,
 }
 
+/// Whether this user lacks the right to command the daemon.
+pub(crate) fn is_forbidden(given: Option<&Path>) -> bool {
+    let mut errors = sockets(given).into_iter().map_while(|socket| Client::connect(&socket).err());
+    errors.any(|error| error.kind() == ErrorKind::PermissionDenied)
+}
+
 impl Client {
     /// Connects to the first of the [`sockets`] that answers. A user who may not use it gets its read-only twin.
     pub(crate) fn open(given: Option<&Path>) -> Outcome<Self> {

@@ -10,27 +10,41 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, setsid};
-use standin_core::cluster::NodeStatus;
+use serde::{Deserialize, Serialize};
+use standin_core::cluster::NodeName;
 
+use super::measurement::Measurement;
+use super::privileged::Caller;
 use crate::os::launcher::last_line;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The pause between two runs.
-const RETRY_AFTER: Duration = Duration::from_millis(300);
+pub(super) const RETRY_AFTER: Duration = Duration::from_millis(300);
 /// How long the output may take after the command's end. A daemon that it has started may never close the pipe.
 const OUTPUT_WAIT: Duration = Duration::from_millis(200);
 /// So many bytes at the end of the output are kept.
 const OUTPUT_KEPT: usize = 4_096;
 
+/// Where the test runs.
+pub(super) enum Shell {
+    /// This process runs the command.
+    Own(String),
+    /// This process is privileged, and its caller runs the command.
+    Callers(Caller),
+}
+
 pub(super) struct ClientTest {
-    command: String,
+    shell: Shell,
     /// For how long it is repeated.
-    pub(super) timeout: Duration,
+    timeout: Duration,
+    /// `--at-most`.
+    pub(super) at_most: Option<Duration>,
     /// The longest run before the first move.
     usual_time: Duration,
 }
 
 /// The result of a test.
+#[derive(Serialize, Deserialize)]
 pub(super) struct Answer {
     /// How it has failed.
     pub(super) problem: Option<String>,
@@ -39,19 +53,21 @@ pub(super) struct Answer {
 }
 
 /// An address, and the node that serves it.
-pub(super) type Subject<'a> = (IpAddr, &'a NodeStatus);
+pub(super) type Subject = (IpAddr, NodeName);
+/// It is called while a test runs, and its error ends the test.
+pub(super) type Watch<'a, E> = &'a mut dyn FnMut() -> Result<(), E>;
 
 impl ClientTest {
-    pub(super) const fn new(command: String, timeout: Duration) -> Self {
-        Self { command, timeout, usual_time: Duration::ZERO }
+    pub(super) const fn new(shell: Shell, timeout: Duration, at_most: Option<Duration>) -> Self {
+        Self { shell, timeout, at_most, usual_time: Duration::ZERO }
     }
 
-    /// Runs it once, before the first move. `watch` is called meanwhile, and its error ends the test.
-    pub(super) fn run_first<E>(
-        &mut self,
-        subject: Subject<'_>,
-        watch: &mut dyn FnMut() -> Result<(), E>,
-    ) -> Result<Answer, E> {
+    pub(super) const fn is_own(&self) -> bool {
+        matches!(self.shell, Shell::Own(_))
+    }
+
+    /// Runs it once, before the first move.
+    pub(super) fn run_first<E>(&mut self, subject: Subject, watch: Watch<'_, E>) -> Result<Answer, E> {
         let start = Instant::now();
         let answer = self.run(subject, self.timeout, watch)?;
         self.usual_time = self.usual_time.max(start.elapsed());
@@ -61,16 +77,22 @@ impl ClientTest {
     /// Runs it until it passes, or the timeout is over.
     pub(super) fn repeat<E>(
         &self,
-        subject: Subject<'_>,
-        watch: &mut dyn FnMut() -> Result<(), E>,
+        subject: Subject,
+        counts: &mut Measurement,
+        watch: Watch<'_, E>,
     ) -> Result<Answer, E> {
-        // A run that began before the network had followed the move may hang, and must leave time for another.
-        let (end, limit) = (Instant::now() + self.timeout, (self.timeout / 2).max(self.usual_time * 3));
+        let end = Instant::now() + self.timeout;
         let left = || end.saturating_duration_since(Instant::now());
-        let mut answer = self.run(subject, limit.min(left()), watch)?;
+        let mut run = || {
+            let answer = self.run(subject, self.run_limit().min(left()), watch)?;
+            counts.runs += 1;
+            counts.failed += usize::from(answer.problem.is_some());
+            Ok(answer)
+        };
+        let mut answer = run()?;
         while answer.problem.is_some() && left() > RETRY_AFTER + self.usual_time {
             sleep(RETRY_AFTER);
-            let next = self.run(subject, limit.min(left()), watch)?;
+            let next = run()?;
             // The last run may have been ended before it could say anything.
             if next.problem.is_none() || !left().is_zero() {
                 answer = next;
@@ -79,42 +101,68 @@ impl ClientTest {
         Ok(answer)
     }
 
-    fn run<E>(
+    /// Runs it once more on a host on which it has passed.
+    pub(super) fn run_again<E>(
         &self,
-        subject: Subject<'_>,
-        limit: Duration,
-        watch: &mut dyn FnMut() -> Result<(), E>,
-    ) -> Result<Answer, E> {
-        let start = Instant::now();
-        let mut process = match Process::start(&self.command, subject) {
-            Ok(process) => process,
-            Err(error) => {
-                return Ok(Answer {
-                    problem: Some(format!("cannot be started: {error}")),
-                    output: String::new(),
-                });
-            }
-        };
-        let problem = loop {
-            match process.child.try_wait() {
-                Ok(Some(status)) if status.success() => break None,
-                Ok(Some(status)) => {
-                    break Some(
-                        status
-                            .code()
-                            .map_or("is killed by a signal".into(), |code| format!("exits with {code}")),
-                    );
-                }
-                Err(error) => break Some(format!("cannot be waited for: {error}")),
-                Ok(None) if start.elapsed() >= limit => {
-                    break Some(format!("does not end within {:.1} s", limit.as_secs_f32()));
-                }
-                Ok(None) => sleep(POLL_INTERVAL),
-            }
-            watch()?;
-        };
-        Ok(Answer { problem, output: process.last_line() })
+        subject: Subject,
+        counts: &mut Measurement,
+        watch: Watch<'_, E>,
+    ) -> Result<(), E> {
+        let failed =
+            usize::from(self.run(subject, self.run_limit().min(self.timeout), watch)?.problem.is_some());
+        counts.runs += 1;
+        counts.failed += failed;
+        counts.failed_later += failed;
+        Ok(())
     }
+
+    /// A run that began before the network had followed the move may hang, and must leave time for another.
+    fn run_limit(&self) -> Duration {
+        (self.timeout / 2).max(self.usual_time * 3)
+    }
+
+    fn run<E>(&self, subject: Subject, limit: Duration, watch: Watch<'_, E>) -> Result<Answer, E> {
+        match &self.shell {
+            Shell::Own(command) => run_command(command, subject, limit, watch),
+            Shell::Callers(caller) => caller.run_test(subject, limit, watch),
+        }
+    }
+}
+
+/// Runs the test once in this process's name.
+pub(super) fn run_command<E>(
+    command: &str,
+    subject: Subject,
+    limit: Duration,
+    watch: Watch<'_, E>,
+) -> Result<Answer, E> {
+    let start = Instant::now();
+    let mut process = match Process::start(command, subject) {
+        Ok(process) => process,
+        Err(error) => {
+            return Ok(Answer {
+                problem: Some(format!("cannot be started: {error}")),
+                output: String::new(),
+            });
+        }
+    };
+    let problem = loop {
+        match process.child.try_wait() {
+            Ok(Some(status)) if status.success() => break None,
+            Ok(Some(status)) => {
+                break Some(
+                    status.code().map_or("is killed by a signal".into(), |code| format!("exits with {code}")),
+                );
+            }
+            Err(error) => break Some(format!("cannot be waited for: {error}")),
+            Ok(None) if start.elapsed() >= limit => {
+                break Some(format!("does not end within {:.1} s", limit.as_secs_f32()));
+            }
+            Ok(None) => sleep(POLL_INTERVAL),
+        }
+        watch()?;
+    };
+    Ok(Answer { problem, output: process.last_line() })
 }
 
 /// One run. Its process group is killed when it is dropped.
@@ -125,11 +173,15 @@ struct Process {
 }
 
 impl Process {
-    fn start(command: &str, (address, node): Subject<'_>) -> io::Result<Self> {
+    fn start(command: &str, (address, node): Subject) -> io::Result<Self> {
         let (pipe, writer) = io::pipe()?;
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", command]).stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
         shell.env("STANDIN_ADDRESS", address.to_string()).env("STANDIN_NODE", node.address.to_string());
+        shell.env(
+            "STANDIN_ADDRESS_IN_URL",
+            if address.is_ipv6() { format!("[{address}]") } else { address.to_string() },
+        );
         shell.env("STANDIN_NODE_NAME", node.host_name.map_or_else(|| node.address.to_string(), String::from));
         // Without a terminal, Ctrl-C is no failure of the test, and ssh cannot wait for a password.
         // SAFETY: `setsid` is async-signal-safe.
@@ -173,12 +225,14 @@ fn keep_end(mut pipe: PipeReader, kept: &Mutex<Vec<u8>>) {
 
 #[cfg(test)]
 mod tests {
+    use standin_core::cluster::NodeStatus;
+
     use super::*;
 
     fn answer(command: &str, seconds: u64) -> (Option<String>, String) {
         let node = NodeStatus::new(1, [10, 0, 0, 2].into());
-        let mut test = ClientTest::new(command.into(), Duration::from_secs(seconds));
-        let answer = test.run_first(([192, 0, 2, 10].into(), &node), &mut || Ok::<_, ()>(())).unwrap();
+        let mut test = ClientTest::new(Shell::Own(command.into()), Duration::from_secs(seconds), None);
+        let answer = test.run_first(([192, 0, 2, 10].into(), node.name()), &mut || Ok::<_, ()>(())).unwrap();
         (answer.problem, answer.output)
     }
 

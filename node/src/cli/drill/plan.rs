@@ -5,8 +5,10 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use standin_core::cluster::{AddressStatus, Config, NodeStatus, RemarkKind, Status, Warning, summarise};
 
+use super::measurement::Measurement;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::{move_address, nodes, pins};
 use crate::cluster;
@@ -17,6 +19,7 @@ use crate::config::words::joined;
 /// The status does not show that a hook is running, so the drill waits for its timeout, but no longer than this.
 const HOOK_TIME_MAX: Duration = Duration::from_secs(10);
 
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Plan {
     /// This host's file, if it can be read. The status has no hooks or claims.
     pub(super) config: Option<Config>,
@@ -26,7 +29,7 @@ pub(super) struct Plan {
 }
 
 /// The moves of one address, or of one group.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Round {
     /// All that move together.
     pub(super) addresses: Vec<IpAddr>,
@@ -38,15 +41,19 @@ pub(super) struct Round {
     pub(super) hook_time: Duration,
     /// In the order of the moves, so the first holder is the last.
     pub(super) rows: Vec<Row>,
+    /// The first holder has failed after the return.
+    pub(super) is_stranded: bool,
+    /// For each host on which the test has run.
+    pub(super) measured: Vec<(u32, Measurement)>,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Row {
     pub(super) node: u32,
     pub(super) verdict: Verdict,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Verdict {
     Planned,
     Passed {
@@ -60,7 +67,7 @@ pub(super) enum Verdict {
 }
 
 /// Why a host has failed.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Fault {
     pub(super) why: String,
     /// The test's last line.
@@ -118,6 +125,23 @@ impl Plan {
         self.rounds.iter().any(Round::has_moves)
     }
 
+    /// A warning if several addresses share a test that may ask only one of them.
+    pub(super) fn doubt_about(&self, test: &str) -> Option<String> {
+        let tested: usize =
+            self.rounds.iter().filter(|round| round.has_moves()).map(|round| round.tested.len()).sum();
+        (tested > 1 && !test.contains("STANDIN_ADDRESS")).then(|| {
+            format!(
+                "{tested} addresses share a test that does not name $STANDIN_ADDRESS. Unless a script of it does, an address \
+                 may pass that no client has asked."
+            )
+        })
+    }
+
+    /// The addresses that were pinned before the drill.
+    pub(super) fn earlier_pins(&self) -> impl Iterator<Item = IpAddr> {
+        self.before.addresses.iter().filter(|one| one.moved_by_hand).map(|one| one.address)
+    }
+
     /// Whether the preview of another plan is also true of this one.
     pub(super) fn is_like(&self, other: &Self) -> bool {
         let moves = |plan: &Self| {
@@ -128,8 +152,7 @@ impl Plan {
 
     /// The command that removes the drill's pins, and keeps earlier ones.
     pub(super) fn cleanup_command(&self) -> String {
-        let earlier = self.before.addresses.iter().filter(|one| one.moved_by_hand).map(|one| one.address);
-        match joined(earlier, ",") {
+        match joined(self.earlier_pins(), ",") {
             earlier if earlier.is_empty() => "standin unpin".into(),
             earlier => format!("standin unpin --except {earlier}"),
         }
@@ -144,6 +167,10 @@ impl Round {
 
     pub(super) fn has_moves(&self) -> bool {
         self.targets().next().is_some()
+    }
+
+    pub(super) fn measurement(&self, node: u32) -> Option<Measurement> {
+        self.measured.iter().rfind(|(host, _)| *host == node).map(|(_, measurement)| *measurement)
     }
 
     pub(super) fn record(&mut self, node: u32, verdict: Verdict) {
@@ -202,7 +229,15 @@ fn round(status: &Status, group: &[&AddressStatus]) -> Option<Round> {
         rows.push(Row { node: home, verdict: own });
         rows
     };
-    Some(Round { tested: addresses.clone(), addresses, home, hook_time: Duration::ZERO, rows })
+    Some(Round {
+        tested: addresses.clone(),
+        addresses,
+        home,
+        hook_time: Duration::ZERO,
+        rows,
+        is_stranded: false,
+        measured: Vec::new(),
+    })
 }
 
 /// Whether a group can be moved to a node.

@@ -5,16 +5,15 @@ use std::net::IpAddr;
 
 use standin_core::cluster::{Config, Status, Warning};
 
-use super::Output;
-use super::client_test::ClientTest;
 use super::plan::{Plan, Round, Verdict};
+use super::{Drill, Output};
 use crate::cli::nodes;
 use crate::config::words::joined;
 
 /// So much of a command is enough to recognise it.
 const COMMAND_SHOWN: usize = 50;
 
-pub(super) fn print(plan: &Plan, test: Option<&ClientTest>, output: Output) {
+pub(super) fn print(plan: &Plan, arguments: &Drill, output: Output) {
     let status = &plan.before;
     let file = status.config_file.as_deref().unwrap_or_default();
     let config = plan.config.as_ref();
@@ -42,18 +41,20 @@ pub(super) fn print(plan: &Plan, test: Option<&ClientTest>, output: Output) {
         ));
     }
     output.say("Each move breaks the connections to its address.");
-    output.say(match test {
-        Some(test) => format!(
+    output.say(match arguments.test {
+        Some(_) => format!(
             "The test must pass within {} on each host. On a broken one, clients may get no service for that long, or until its \
              service or claim has timed out.",
-            humantime::format_duration(test.timeout)
+            humantime::format_duration(arguments.timeout)
         ),
         None => "No client will be asked, because there is no `--test`.".into(),
     });
+    let doubt = arguments.test.as_ref().and_then(|test| plan.doubt_about(test));
+    doubt.iter().for_each(|doubt| output.say(format_args!("Warning: {doubt}")));
     output.say("Meanwhile all addresses are pinned. If the drill is killed, remove its pins:");
     // A command must stay on one line, however long.
     let command = format!("  sudo {}", plan.cleanup_command());
-    if output.as_json {
+    if output == Output::BesideJson {
         output.say(command);
     } else {
         crate::cli::table::say(command);

@@ -2,9 +2,11 @@
 
 use std::net::IpAddr;
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use standin_core::cluster::{Status, summarise};
 
+use super::measurement::{Measurement, seconds};
 use super::plan::{Plan, Round, Row, Verdict};
 use crate::cli::failure::well_if;
 use crate::cli::terminal::Colour;
@@ -12,7 +14,7 @@ use crate::cli::{nodes, pins, table};
 use crate::config::words::counted;
 
 /// How a drill has ended.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Ending {
     pub(super) has_run: bool,
     /// Why it has not made all its moves.
@@ -40,8 +42,13 @@ pub(super) fn label(status: &Status, node: u32) -> String {
     known.host_name.map_or_else(|| known.address.to_string(), String::from)
 }
 
-/// Returns the exit status.
-pub(super) fn print(plan: &Plan, ending: &Ending, has_test: bool, as_json: bool) -> u8 {
+/// Returns the exit status. `doubt` is a warning about the test.
+pub(super) fn print(
+    plan: &Plan,
+    ending: &Ending,
+    (has_test, doubt): (bool, Option<&str>),
+    as_json: bool,
+) -> u8 {
     let rows = || plan.rounds.iter().flat_map(|round| round.rows.iter().map(move |row| (round, row)));
     let count = |name| rows().filter(|(_, row)| row.verdict.name() == name).count();
     let (passed, failed, not_tested) = (count("passed"), count("failed"), count("not-tested"));
@@ -56,6 +63,7 @@ pub(super) fn print(plan: &Plan, ending: &Ending, has_test: bool, as_json: bool)
             "restored": is_restored,
             "pins_left": ending.left_pins,
             "cleanup_command": plan.cleanup_command(),
+            "warning": doubt,
             "rows": Value::from_iter(rows().map(|(round, row)| row_json(&plan.before, round, row))),
         }));
         return well_if(is_pass);
@@ -64,10 +72,15 @@ pub(super) fn print(plan: &Plan, ending: &Ending, has_test: bool, as_json: bool)
         table::say("");
     }
     let cells: Vec<_> = rows().map(|(round, row)| cells(&plan.before, round, row)).collect();
-    table::print_with_causes(
-        ["ADDRESS", "NODE", "RESULT", ""],
-        cells.iter().map(|(cells, step)| (cells.clone(), step.as_str())),
-    );
+    let measured = || rows().filter_map(|(round, row)| round.measurement(row.node));
+    if measured().next().is_some() {
+        let titles = ["ADDRESS", "NODE", "RESULT", "WAIT", "FAILED RUNS", ""];
+        table::print_with_causes(titles, cells.iter().map(|(cells, step)| (cells.clone(), step.as_str())));
+    } else {
+        let without = |[address, node, result, _, _, detail]: [String; 6]| [address, node, result, detail];
+        let rows = cells.iter().map(|(cells, step)| (without(cells.clone()), step.as_str()));
+        table::print_with_causes(["ADDRESS", "NODE", "RESULT", ""], rows);
+    }
     table::say("");
     let counts = format!("{passed} passed, {failed} failed, {not_tested} not tested.");
     match &ending.stopped {
@@ -79,7 +92,11 @@ pub(super) fn print(plan: &Plan, ending: &Ending, has_test: bool, as_json: bool)
             table::labelled(
                 "PASSED",
                 Colour::Green,
-                format_args!("the client was served after each of {}.", counted(passed, "move", "moves")),
+                format_args!(
+                    "the client was served after each of {}, {}.",
+                    counted(passed, "move", "moves"),
+                    totals(measured())
+                ),
             );
         }
         None => table::labelled(
@@ -114,16 +131,25 @@ pub(super) fn print(plan: &Plan, ending: &Ending, has_test: bool, as_json: bool)
             None => "All addresses and pins are as before.".into(),
         });
     }
+    doubt.into_iter().for_each(|doubt| table::labelled("Warning", Colour::Yellow, doubt));
     well_if(is_pass)
+}
+
+/// The longest wait of all hosts, and their failed runs.
+fn totals(all: impl Iterator<Item = Measurement> + Clone) -> String {
+    let longest = seconds(all.clone().filter_map(|one| one.wait).max().unwrap_or_default());
+    match all.map(|one| one.failed).sum() {
+        0 => format!("within {longest}"),
+        failed => format!("within {longest}, but the test has failed {}", counted(failed, "time", "times")),
+    }
 }
 
 /// If the first holder has failed after the return: a host that has passed.
 fn stranded(round: &Round) -> Option<u32> {
-    let has_failed = matches!(round.rows.last()?.verdict, Verdict::Failed(_));
     round
         .rows
         .iter()
-        .find(|row| has_failed && matches!(row.verdict, Verdict::Passed { .. }))
+        .find(|row| round.is_stranded && matches!(row.verdict, Verdict::Passed { .. }))
         .map(|row| row.node)
 }
 
@@ -137,7 +163,7 @@ fn changed(before: &Status, ending: &Ending) -> Vec<IpAddr> {
 }
 
 /// A row's cells, and its next step.
-fn cells(status: &Status, round: &Round, row: &Row) -> ([String; 4], String) {
+fn cells(status: &Status, round: &Round, row: &Row) -> ([String; 6], String) {
     let (result, detail, step) = match &row.verdict {
         Verdict::Planned => ("planned", String::new(), String::new()),
         Verdict::Passed { output } => ("passed", output.clone(), String::new()),
@@ -151,7 +177,10 @@ fn cells(status: &Status, round: &Round, row: &Row) -> ([String; 4], String) {
             )
         }
     };
-    ([round.tested[0].to_string(), label(status, row.node), result.into(), detail], step)
+    let measured = round.measurement(row.node);
+    let wait = measured.and_then(|it| it.wait).map_or("-".into(), seconds);
+    let runs = measured.map_or("-".into(), |it| format!("{} of {}", it.failed, it.runs));
+    ([round.tested[0].to_string(), label(status, row.node), result.into(), wait, runs, detail], step)
 }
 
 fn row_json(status: &Status, round: &Round, row: &Row) -> Value {
@@ -164,6 +193,11 @@ fn row_json(status: &Status, round: &Round, row: &Row) -> Value {
     };
     for (field, text) in [("why", why), ("output", output), ("next_step", next_step)] {
         text.into_iter().filter(|text| !text.is_empty()).for_each(|text| object[field] = json!(text));
+    }
+    if let Some(Measurement { wait, runs, failed, failed_later }) = round.measurement(row.node) {
+        object["wait_seconds"] = json!(wait.map(|wait| wait.as_millis() as f64 / 1e3));
+        (object["runs"], object["failed_runs"], object["failed_runs_later"]) =
+            (runs.into(), failed.into(), failed_later.into());
     }
     nodes::with_names(status, &["node"], object)
 }

@@ -1,15 +1,18 @@
 //! The moves of a drill, and the way back to the cluster as it was.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::env;
 use std::net::IpAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use standin_core::cluster::{AddressStatus, NodeStatus, Status, summarise};
+use nix::unistd::geteuid;
+use standin_core::cluster::{AddressStatus, NodeStatus, Status, Warning, summarise};
 
 use super::Output;
 use super::client_test::ClientTest;
+use super::measurement::Measurement;
 use super::plan::{Fault, Plan, Round, Verdict, require_calm};
 use super::report::Ending;
 use crate::cli::client::Client;
@@ -17,6 +20,7 @@ use crate::cli::failure::{Failure, Outcome};
 use crate::cli::interruption::{catch, catch_interruptions, is_interrupted};
 use crate::cli::{nodes, pins, table};
 use crate::cluster::report::verdict;
+use crate::cluster::unfinished_drill::{Mark, UnfinishedDrill};
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the status may take to show a move that the daemon has confirmed.
@@ -65,9 +69,8 @@ pub(super) fn run(
     mut test: Option<ClientTest>,
     output: Output,
 ) -> Outcome<Ending> {
-    catch_interruptions();
-    // A suspended drill would leave clients on a broken host.
-    catch(&[Signal::SIGQUIT, Signal::SIGTSTP]);
+    catch_signals();
+    let mark = mark(plan, output);
     let Plan { before, rounds, .. } = plan;
     let now = before.clone();
     let mut runner = Runner {
@@ -79,8 +82,9 @@ pub(super) fn run(
         next_poll: Instant::now(),
         last_target: None,
     };
-    if let Some(test) = &mut test {
-        runner.test_first(rounds, test).map_err(|halt| Failure::refused(halt.reason()))?;
+    if let Some(Err(halt)) = test.as_mut().map(|test| runner.test_first(rounds, test)) {
+        mark.into_iter().for_each(Mark::remove);
+        return Err(Failure::refused(halt.reason()));
     }
     let mut stopped = runner.pin_all().err().map(Halt::reason);
     for round in rounds.iter_mut().filter(|round| round.has_moves()) {
@@ -95,6 +99,7 @@ pub(super) fn run(
         }
     }
     let unpinned = runner.unpin_all();
+    mark.into_iter().filter(|_| unpinned.is_ok()).for_each(Mark::remove);
     for row in
         rounds.iter_mut().flat_map(|round| &mut round.rows).filter(|row| row.verdict == Verdict::Planned)
     {
@@ -106,6 +111,26 @@ pub(super) fn run(
         left_pins: unpinned.err().map(|failure| failure.what),
         after: Some(runner.now),
     })
+}
+
+pub(super) fn catch_signals() {
+    catch_interruptions();
+    // A suspended drill would leave clients on a broken host.
+    catch(&[Signal::SIGQUIT, Signal::SIGTSTP]);
+}
+
+/// Lets the status name this drill if it is killed. The mark of an earlier one that was killed stays instead.
+fn mark(plan: &Plan, output: Output) -> Option<Mark> {
+    if plan.before.warnings.iter().any(|one| matches!(one, Warning::DrillUnfinished { .. })) {
+        return None;
+    }
+    let rounds = plan.rounds.iter().filter(|round| round.has_moves());
+    let homes = rounds.filter_map(|round| Some((round.tested[0], plan.before.node(round.home)?.address)));
+    let drill = UnfinishedDrill { homes: homes.collect(), earlier_pins: plan.earlier_pins().collect() };
+    let warn = |why: &String| {
+        output.say(format_args!("Warning: if this drill is killed, the status will not say so: {why}"));
+    };
+    Mark::create(&drill).inspect_err(warn).ok()
 }
 
 impl Halt {
@@ -125,15 +150,20 @@ impl<'a> Runner<'a> {
             let home = self.node(round.home)?;
             for &address in &round.tested {
                 self.output.say(format_args!("Testing {address} where it is, on node {}", home.name()));
-                let answer = test.run_first((address, home), &mut || self.watch(&[], None))?;
+                let answer = test.run_first((address, home.name()), &mut || self.watch(&[], None))?;
                 if let Some(problem) = answer.problem {
                     let output = if answer.output.is_empty() {
                         String::new()
                     } else {
                         format!(" ({})", answer.output)
                     };
+                    let hint =
+                        match geteuid().is_root() && env::var_os("SUDO_USER").is_some() && test.is_own() {
+                            true => ". It has run as root: without sudo, it gets your ssh and agent",
+                            false => "",
+                        };
                     return Err(Halt::Stop(format!(
-                        "the test must pass before the first move, but for {address} it {problem}{output}"
+                        "the test must pass before the first move, but for {address} it {problem}{output}{hint}"
                     )));
                 }
             }
@@ -192,14 +222,27 @@ impl<'a> Runner<'a> {
         test: Option<&ClientTest>,
         stays: bool,
     ) -> Result<bool, Halt> {
-        match self.visit(round, target, test, stays) {
-            Ok(output) if stays => round.record(target, Verdict::Passed { output }),
+        let mut counts = Measurement::default();
+        let visited = self.visit(round, target, test, stays, &mut counts);
+        round.measured.extend((counts.runs > 0).then_some((target, counts)));
+        match visited {
+            // A host that was only slow serves its clients, so the drill goes on from there.
+            Ok(output) if stays => {
+                let too_slow = test.and_then(|test| counts.exceeds(test.at_most?));
+                let next_step = "see how long its service takes to start, and whether the switch and the router follow a move at once";
+                let verdict = match too_slow {
+                    Some(why) => Verdict::Failed(Fault { output, ..Fault::new(why, next_step) }),
+                    None => Verdict::Passed { output },
+                };
+                round.record(target, verdict);
+            }
             Ok(_) => {}
             Err(Halt::Failed(fault)) => {
                 self.output.say(format_args!("  FAILED: {}", fault.why));
                 round.record(target, Verdict::Failed(fault));
                 // There is no known good host to return to.
                 let is_stranded = target == round.home;
+                round.is_stranded = is_stranded;
                 return if is_stranded {
                     Err(Halt::Disturbed("the first holder has failed".into()))
                 } else {
@@ -207,6 +250,7 @@ impl<'a> Runner<'a> {
                 };
             }
             Err(Halt::Collapsed(fault)) => {
+                round.is_stranded = target == round.home;
                 let reason = format!("node {} has failed", nodes::name(self.before, target));
                 round.record(target, Verdict::Failed(fault));
                 return Err(Halt::Stop(reason));

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use standin_core::cluster::{AddressStatus, NodeStatus, Request, Status, Warning};
 
-use super::client_test::ClientTest;
+use super::client_test::{ClientTest, RETRY_AFTER};
+use super::measurement::Measurement;
 use super::plan::{Fault, LOOK_THERE, Round};
 use super::run::{ARRIVAL, Halt, POLL_INTERVAL, Runner};
 use crate::cli::client::Client;
@@ -26,13 +27,18 @@ impl Runner<'_> {
         target: u32,
         test: Option<&ClientTest>,
         stays: bool,
+        counts: &mut Measurement,
     ) -> Result<String, Halt> {
         let node = self.node(target)?;
         let hook_before = failed_hook(&self.now, target).cloned();
+        let began = Instant::now();
         self.move_to(round, node)?;
         self.await_service(round, node)?;
         let available = Instant::now();
-        let output = test.map(|test| self.ask_client(round, node, test)).transpose()?.unwrap_or_default();
+        let output = test
+            .map(|test| self.ask_client(round, node, test, began, counts))
+            .transpose()?
+            .unwrap_or_default();
         if !stays {
             return Ok(output);
         }
@@ -42,7 +48,15 @@ impl Runner<'_> {
             let what = if has_service { "the service keeps running" } else { "no hook fails" };
             self.output.say(format_args!("  waiting {} s to see that {what}", stay.as_secs()));
         }
+        let (mut addresses, mut last_run) = (round.tested.iter().cycle(), Instant::now());
         loop {
+            // A host that answers only now and then has passed once too.
+            if let Some(test) = test.filter(|_| last_run.elapsed() >= RETRY_AFTER)
+                && let Some(address) = addresses.next()
+            {
+                test.run_again((*address, node.name()), counts, &mut || self.watch_host(round, node))?;
+                last_run = Instant::now();
+            }
             // The test's answer counts only if this host still has the address afterwards.
             self.wait(&round.addresses, Some(target))?;
             self.watch_host(round, node)?;
@@ -65,13 +79,27 @@ impl Runner<'_> {
         }
     }
 
-    /// Returns the last line of the last address's test.
-    fn ask_client(&mut self, round: &Round, node: &NodeStatus, test: &ClientTest) -> Result<String, Halt> {
-        let mut output = String::new();
+    /// Returns the last line of the last address's test. The move `began` with its request.
+    fn ask_client(
+        &mut self,
+        round: &Round,
+        node: &NodeStatus,
+        test: &ClientTest,
+        began: Instant,
+        counts: &mut Measurement,
+    ) -> Result<String, Halt> {
+        let (mut output, moved, mut longest) = (String::new(), began.elapsed(), Duration::ZERO);
         for &address in &round.tested {
-            let answer = test.repeat((address, node), &mut || self.watch_host(round, node))?;
+            let (start, failed_before) = (Instant::now(), counts.failed);
+            let answer = test.repeat((address, node.name()), counts, &mut || self.watch_host(round, node))?;
             output = answer.output;
             let Some(problem) = answer.problem else {
+                // An address that passes at once has not waited for the tests of those before it.
+                longest = longest.max(if counts.failed == failed_before {
+                    moved + start.elapsed()
+                } else {
+                    began.elapsed()
+                });
                 self.output.say(format_args!("  the test of {address} has passed"));
                 continue;
             };
@@ -86,6 +114,7 @@ impl Runner<'_> {
             };
             return Err(Halt::Failed(Fault { why: format!("the test{which} {problem}"), output, next_step }));
         }
+        counts.wait = Some(longest);
         Ok(output)
     }
 

@@ -27,7 +27,7 @@ pub(super) fn cluster(
     options: Options,
     notes: &mut Notes,
 ) -> Result<(Draft, Vec<ExtraFile>), String> {
-    let (nodes, owners) = nodes(hosts, named)?;
+    let (nodes, owners) = nodes(hosts, named, notes)?;
     check_nodes(&nodes)?;
     let mut needs = script_notes::review(hosts, notes);
     needs.extend(real_servers::adopt(hosts, &nodes, notes));
@@ -58,7 +58,7 @@ pub(super) fn cluster(
     for (unit, _) in unranked.skip(1) {
         let what = "instances that prefer no host are spread over the hosts, while keepalived leaves them on the first \
                     that starts: give addresses that belong together one `group`";
-        notes.add(Kind::Different, unit.hosts[0].first.place, what);
+        notes.add(Kind::Minor, unit.hosts[0].first.place, what);
     }
     let reserved = kept.iter().map(|_| remainder::KEEPALIVED.to_owned()).collect();
     let (checks, named) = checks((&units, &scores), &nodes, reserved, notes)?;

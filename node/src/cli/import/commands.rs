@@ -7,7 +7,6 @@ use super::draft::{Section, quoted};
 use super::keepalived::host::{Host, Instance};
 use super::keepalived::notify::{STATES, STOP};
 use super::notes::{Notes, Place};
-use super::probe::is_one_of;
 use super::units::Shared;
 
 /// The packaged script for mail and webhooks.
@@ -35,7 +34,7 @@ pub(super) fn state_hook(one: &Shared<'_>, notes: &mut Notes) -> Option<String> 
         // Many scripts fail for a state that they do not know, which keepalived ignores.
         let end = if state == STOP { "exit 0 ;;" } else { ";;" };
         lines.push(format!("{state})"));
-        lines.extend(text.lines().chain([end]).map(|line| format!("  {line}")));
+        lines.extend(text.iter().map(String::as_str).chain([end]).map(|line| format!("  {line}")));
     }
     Some(quoted(&(lines.join("\n") + "\nesac")))
 }
@@ -44,7 +43,7 @@ pub(super) fn state_hook(one: &Shared<'_>, notes: &mut Notes) -> Option<String> 
 pub(super) fn commands(hosts: &[Host], owners: &[IpAddr], sends_mail: bool) -> Section {
     let startup: Vec<_> =
         owners.iter().zip(hosts).map(|(node, host)| (*node, host.startup.clone())).collect();
-    let start = merged(&startup);
+    let start = merged(&startup).map(|lines| lines.join("\n"));
     let instances = || hosts.iter().flat_map(|host| &host.instances);
     let has_scripts = start.is_some() || instances().any(|one| !one.notify.is_empty());
     let mut section =
@@ -57,18 +56,20 @@ pub(super) fn commands(hosts: &[Host], owners: &[IpAddr], sends_mail: bool) -> S
     section.optional("start", start.as_deref().map(quoted))
 }
 
-/// One text from the lines of all hosts, in which each line runs only on the hosts that have it.
-fn merged(hosts: &[(IpAddr, Vec<String>)]) -> Option<String> {
-    let mut lines = Vec::new();
-    for (at, (_, own)) in hosts.iter().enumerate() {
-        for line in own.iter().filter(|line| !hosts[..at].iter().any(|(_, earlier)| earlier.contains(line))) {
-            let others: Vec<_> =
-                hosts.iter().filter(|(_, own)| !own.contains(line)).map(|(node, _)| *node).collect();
-            lines.push(match others.is_empty() {
-                true => line.clone(),
-                false => format!("if ! {}; then\n{line}\nfi", is_one_of(&others)),
-            });
-        }
+/// The statements in which each host runs its own lines. A host without a file gets those of the first. A line break within a
+/// statement belongs to an argument.
+fn merged(hosts: &[(IpAddr, Vec<String>)]) -> Option<Vec<String>> {
+    let ((_, first), others) = hosts.split_first()?;
+    let differing = others.iter().filter(|(_, lines)| lines != first);
+    let branches: Vec<_> = differing.map(|(node, lines)| (node.to_string(), lines)).collect();
+    if branches.is_empty() {
+        return (!first.is_empty()).then(|| first.clone());
     }
-    (!lines.is_empty()).then(|| lines.join("\n"))
+    let mut all = vec!["case \"$STANDIN_NODE\" in".to_owned()];
+    for (pattern, lines) in branches.into_iter().chain([("*".into(), first)]) {
+        all.push(format!("{pattern})"));
+        all.extend(lines.iter().map(String::as_str).chain([";;"]).map(|line| format!("  {line}")));
+    }
+    all.push("esac".into());
+    Some(all)
 }

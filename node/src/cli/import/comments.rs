@@ -2,17 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::notes::{Kind, Note, Notes, Place};
+use super::notes::{Notes, Place};
 
 const WIDTH: usize = 100;
-/// A comment at the end names so many lines of the first file that it is about.
-const PLACES_MAX: usize = 8;
 
 struct Comment {
     option: Option<&'static str>,
     /// The sections that it is about. Without any, it stands at the first use of its option.
     sections: BTreeSet<Place>,
-    note: Note,
+    text: String,
     is_written: bool,
 }
 
@@ -23,15 +21,11 @@ impl Comments {
     pub(super) fn new(notes: &Notes, sections: &BTreeSet<Place>) -> Self {
         let mut all: Vec<_> = notes.comments().collect();
         all.sort_by_key(|(_, places, _)| places.first());
-        let comments = all.into_iter().map(|(option, places, text)| {
-            let file = places.first().map(|first| first.file);
-            let shown = places.iter().filter(|one| one.line > 0 && Some(one.file) == file).take(PLACES_MAX);
-            let note = Note {
-                kind: Kind::Needless,
-                places: shown.map(|one| notes.shown(*one)).collect(),
-                text: text.into(),
-            };
-            Comment { option, sections: places & sections, note, is_written: false }
+        let comments = all.into_iter().map(|(option, places, text)| Comment {
+            option,
+            sections: places & sections,
+            text: text.into(),
+            is_written: false,
         });
         Self(comments.collect())
     }
@@ -42,20 +36,20 @@ impl Comments {
         for one in self.0.iter_mut().filter(|one| one.option == line.split(' ').next()) {
             if one.sections.contains(&section) || one.sections.is_empty() && !one.is_written {
                 one.is_written = true;
-                text += &wrapped(&one.note.text);
+                text += &wrapped(&one.text);
             }
         }
         text + line + "\n"
     }
 
-    /// The end of the file.
+    /// The end of the file. It cites no lines, because the original may soon be gone.
     pub(super) fn others(self) -> String {
-        let others = self.0.iter().filter(|one| !one.is_written);
-        let text: String = others.map(|one| wrapped(&one.note.to_string())).collect();
+        let others = self.0.iter().filter(|one| !one.is_written && one.option != Some(""));
+        let text: String = others.map(|one| wrapped(&one.text)).collect();
         if text.is_empty() {
             text
         } else {
-            format!("\n# These lines of the original need no action:\n{text}")
+            format!("\n# Notes on the original, which need no action:\n{text}")
         }
     }
 }

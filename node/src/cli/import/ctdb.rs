@@ -120,7 +120,7 @@ fn settings(folder: &Path, notes: &mut Notes) -> bool {
             let name = line.split('=').next().unwrap_or_default().trim();
             if !name.is_empty() && !name.starts_with('#') && !name.eq_ignore_ascii_case("NoIPFailback") {
                 let what = "settings of CTDB's protocol, recoveries and databases";
-                notes.add(Kind::Needless, Place { file, line: number }, what);
+                notes.irrelevant(Place { file, line: number }, what);
             }
         }
     }

@@ -22,6 +22,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use self::keepalived::host::Host;
+use self::keepalived::keywords::{NO_HMAC, NO_PASSWORD};
 use self::notes::Notes;
 
 pub use self::notes::{Kind, Note, report};
@@ -96,6 +97,9 @@ pub(crate) fn convert(paths: &[PathBuf], nodes: &[IpAddr], options: Options) -> 
         }
         cluster::cluster(&mut hosts, nodes, options, &mut notes)?
     };
+    if options.with_key {
+        [NO_PASSWORD, NO_HMAC].into_iter().for_each(|text| notes.withdraw(text));
+    }
     let text = draft.write(options.with_key, &mut notes)?;
     let from: Vec<_> =
         paths.iter().map(|path| path.display().to_string().replace(char::is_control, "?")).collect();

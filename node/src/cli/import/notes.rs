@@ -26,20 +26,40 @@ pub enum Kind {
     Mistake,
     /// There is no counterpart: what to do instead.
     Missing,
-    /// The setting was taken over, and works in another way.
+    /// The setting was taken over, and works in another way, which needs an action or a decision.
     Different,
-    /// There is nothing to do. Such a note is also a comment in the new file.
+    /// There is nothing to do. If it explains the new file, it is also a comment there.
     Needless,
     /// The new file cannot do what the original did, and either approximation may do harm.
     Error,
+    /// It works in another way, and there is nothing to do about that.
+    Minor,
 }
 
 impl Kind {
+    /// Whether it is a thing to do.
+    pub(crate) const fn is_task(self) -> bool {
+        matches!(self, Self::Error | Self::Missing | Self::Different)
+    }
+
+    /// Its place in a report.
+    pub(crate) const fn rank(self) -> u8 {
+        match self {
+            Self::Error => 0,
+            Self::Mistake => 1,
+            Self::Missing => 2,
+            Self::Different => 3,
+            Self::Minor => 4,
+            Self::Needless => 5,
+        }
+    }
+
     const fn heading(self) -> &'static str {
         match self {
             Self::Mistake => "Errors in the original, and how they were handled:",
             Self::Missing => "Not imported; what to do instead:",
-            Self::Different => "Imported, with different behaviour:",
+            Self::Different => "Imported, but you need to act:",
+            Self::Minor => "Differences that need no action:",
             Self::Needless => "For information; no action needed:",
             Self::Error => "Error: this cannot be converted exactly, and needs your decision:",
         }
@@ -98,7 +118,9 @@ impl Notes {
 
     pub(super) fn add(&mut self, kind: Kind, place: Place, text: impl Into<String>) {
         let key = (kind, text.into());
-        if self.found.len() < NOTES_MAX || self.found.contains_key(&key) {
+        // The verdict must know of a thing to do, however many other notes have come first.
+        let is_first_task = || kind.is_task() && !self.found.keys().any(|(other, _)| other.is_task());
+        if self.found.len() < NOTES_MAX || self.found.contains_key(&key) || is_first_task() {
             self.found.entry(key).or_default().insert(place);
         } else {
             self.more += 1;
@@ -110,6 +132,24 @@ impl Notes {
         let text = text.into();
         self.options.insert(text.clone(), option);
         self.add(Kind::Needless, place, text);
+    }
+
+    /// Adds a note about a setting that means nothing to Standin. The new file does not mention it.
+    pub(super) fn irrelevant(&mut self, place: Place, text: impl Into<String>) {
+        self.comment("", place, text);
+    }
+
+    /// Takes over those of another's notes whose kind `is_wanted`.
+    pub(super) fn adopt(&mut self, other: Self, is_wanted: impl Fn(Kind) -> bool) {
+        self.options.extend(other.options);
+        for ((kind, text), places) in other.found.into_iter().filter(|((kind, _), _)| is_wanted(*kind)) {
+            places.into_iter().for_each(|place| self.add(kind, place, &text));
+        }
+    }
+
+    /// Removes the notes with this text, which has turned out not to apply.
+    pub(super) fn withdraw(&mut self, text: &str) {
+        self.found.retain(|(_, other), _| other != text);
     }
 
     /// The notes that need no action, each with its option if it has one.
@@ -136,7 +176,7 @@ impl Notes {
     pub(super) fn into_notes(mut self) -> Vec<Note> {
         let mut found: Vec<_> = std::mem::take(&mut self.found).into_iter().collect();
         found.sort_by(|((kind, _), places), ((other, _), others)| {
-            (*kind != Kind::Error, kind, places.first()).cmp(&(*other != Kind::Error, other, others.first()))
+            (kind.rank(), places.first()).cmp(&(other.rank(), others.first()))
         });
         let note = |((kind, text), places): ((Kind, String), BTreeSet<Place>)| {
             let places =
@@ -147,7 +187,7 @@ impl Notes {
         if self.more > 0 {
             let text = format!("… and {} more", self.more);
             // Some of them may need an action.
-            let at = notes.partition_point(|note| note.kind != Kind::Needless);
+            let at = notes.partition_point(|note| note.kind.rank() < Kind::Minor.rank());
             let kind = notes[..at].last().map_or(Kind::Mistake, |last| last.kind);
             notes.insert(at, Note { kind, places: Vec::new(), text });
         }

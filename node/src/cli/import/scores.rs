@@ -89,7 +89,7 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
         && unit.hosts.iter().any(|host| host.node != owner.node && can_tie(host))
     {
         let what = "priority 255 is imported as 254, which another host can reach: in a tie the address stays where it is";
-        notes.add(Kind::Different, owner.first.place, what);
+        notes.add(Kind::Minor, owner.first.place, what);
     }
     let useless = if !preempts {
         Some("with `nopreempt` a weight never moves an address from its holder, in keepalived and in Standin")
@@ -120,7 +120,7 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
     {
         let what = "`preempt_delay` applies to a host that has started or recovered; a change of a weighted check \
                     does not wait for it";
-        notes.add(Kind::Different, one.preempt_place, what);
+        notes.add(Kind::Minor, one.preempt_place, what);
     }
     Scores { priority, prefer, preempts: preempts || !is_ranked, ignores_weights, delays }
 }
@@ -203,7 +203,7 @@ fn report_members(unit: &Unit<'_>, notes: &mut Notes) {
             if listed(instance) != listed(host.first) || unit.hosts.iter().any(ranks_differently) {
                 let what = "the instances of this sync group have different priorities or weights: those of the \
                             instance with the first address are used";
-                notes.add(Kind::Different, instance.place, what);
+                notes.add(Kind::Minor, instance.place, what);
             }
         }
     }
@@ -219,7 +219,7 @@ pub(super) fn placement(all: &[Scores], notes: &mut Notes) -> Option<Section> {
             "three adverts and `preempt_delay` become `return-home-after`, which applies to all hosts and addresses: it is {}",
             duration(longest)
         );
-        notes.add(Kind::Different, *place, what);
+        notes.add(Kind::Minor, *place, what);
     }
     Some(Section::new("[placement]", *place).optional("return-home-after", Some(duration(longest))))
 }

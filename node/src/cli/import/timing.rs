@@ -33,7 +33,7 @@ pub(super) fn timing(hosts: &[Host], notes: &mut Notes) -> Option<String> {
                 "with this `advert_int`, keepalived waits about {seconds} s for a silent host. {ours}"
             );
             let is_kept = wait == longest && wait <= Duration::from_secs(5);
-            notes.add(if is_kept { Kind::Needless } else { Kind::Different }, place, what);
+            notes.add(if is_kept { Kind::Needless } else { Kind::Minor }, place, what);
         }
     }
     if longest > Duration::from_millis(500) && longest <= Duration::from_secs(5) {

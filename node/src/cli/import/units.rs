@@ -111,7 +111,7 @@ pub(super) fn shared<'a>(
                     "{ip} is on several interfaces, named as in the first file: one host has it on all of them, chosen \
                      by the priorities and checks of its first instance"
                 );
-                notes.add(Kind::Different, place, what);
+                notes.add(Kind::Minor, place, what);
                 if one.hosts.len() == 1 && !one.repeats.iter().copied().any(is_same) {
                     one.repeats.push(address);
                 }
@@ -121,7 +121,7 @@ pub(super) fn shared<'a>(
             one.hosts.push((*owner, instance));
             if (address.bits, &address.label) != (one.first.bits, &one.first.label) {
                 let what = "the prefix length or label differs between the hosts: the first file's is used";
-                notes.add(Kind::Different, place, what);
+                notes.add(Kind::Minor, place, what);
             }
             if instance.router_id != one.instance().router_id {
                 let what = "the `virtual_router_id` differs between the hosts: with keepalived they all serve the \
@@ -136,7 +136,7 @@ pub(super) fn shared<'a>(
             let what = format!(
                 "{address}/{bits} is not a host's address in a network: it is imported with /{length}"
             );
-            notes.add(Kind::Different, *place, what);
+            notes.add(Kind::Minor, *place, what);
         }
     }
     shared
@@ -214,7 +214,7 @@ pub(super) fn units<'a>(
             _ => "the others now serve it too, with the rest of its group".to_owned(),
         };
         let what = format!("{} is not in the files of all hosts: {result}", one.first.address);
-        notes.add(Kind::Different, one.first.place, what);
+        notes.add(Kind::Minor, one.first.place, what);
     }
     units
 }

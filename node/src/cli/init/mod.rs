@@ -60,7 +60,7 @@ pub(crate) fn init(arguments: &Init, socket: Option<&Path>, as_json: bool) -> Ou
     })?;
     // The first host has checked that the addresses were unused, and may serve them by now.
     let expected: &[Kind] = if arguments.key_stdin { &[Kind::OtherHolder] } else { &[] };
-    let scope = Scope::Host { socket, run_commands: false, also_run: &[], expected };
+    let scope = Scope::Host { socket, run_commands: false, also_run: &[], expected, installed: &[] };
     let mut findings = preflight::run(instance::config_file(), scope);
     let node_list = instance::state_directory().join("nodes");
     if written.config && node_list.exists() {

@@ -5,24 +5,22 @@ use std::fs;
 use std::io::ErrorKind;
 use std::net::IpAddr;
 
-use standin_core::cluster::{Status, summarise};
+use standin_core::cluster::summarise;
 
 use super::Findings;
 use crate::cluster::ClusterFile;
 use crate::cluster::host::Host;
 
-/// It is an error unless an address can use another of its interfaces instead, or the daemon runs with it already: an error would
-/// keep the package from restarting that.
+/// It is an error unless an address can use another of its interfaces instead, or is among those that the cluster has `loaded` already:
+/// an error would keep the package from restarting the daemon, and `apply` from making an unrelated change.
 pub(super) fn look_for_disabled(
     file: &ClusterFile,
     host: &Host,
-    running: Option<&Status>,
+    loaded: &BTreeSet<IpAddr>,
     findings: &mut Findings,
 ) {
     let mut by_interfaces: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
     let config = file.to_config();
-    let loaded: BTreeSet<_> =
-        running.iter().flat_map(|status| &status.addresses).map(|one| one.address).collect();
     for one in config.addresses.iter().filter(|one| one.address.is_ipv6()) {
         by_interfaces.entry((&one.interfaces, one.links.is_empty())).or_default().push(one.address);
     }

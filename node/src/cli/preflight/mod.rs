@@ -106,6 +106,8 @@ pub(crate) enum Scope<'a> {
         also_run: &'a [String],
         /// The kinds that go to [`Findings::expected`], instead of being warnings or errors.
         expected: &'a [Kind],
+        /// The addresses that a member without a running daemon has in its present file.
+        installed: &'a [IpAddr],
     },
 }
 
@@ -124,9 +126,9 @@ pub(crate) enum Kind {
 pub(crate) fn run(path: &Path, scope: Scope<'_>) -> Findings {
     let mut findings = match (cluster::read_with_sources(path), scope) {
         (Ok((file, _)), Scope::File) => Findings::of(&file).with_timing(&file),
-        (Ok((file, sources)), Scope::Host { socket, run_commands, also_run, expected }) => {
+        (Ok((file, sources)), Scope::Host { socket, run_commands, also_run, expected, installed }) => {
             let may_run = |check: &CheckConfig| run_commands || also_run.contains(&check.name);
-            on_this_host(path, &file, &sources, running(socket).as_ref(), expected, may_run)
+            on_this_host(path, &file, &sources, running(socket).as_ref(), (expected, installed), may_run)
                 .with_timing(&file)
         }
         (Err(why), _) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
@@ -148,7 +150,7 @@ fn on_this_host(
     file: &ClusterFile,
     sources: &Sources,
     running: Option<&Status>,
-    expected: &[Kind],
+    (expected, installed): (&[Kind], &[IpAddr]),
     may_run: impl Fn(&CheckConfig) -> bool,
 ) -> Findings {
     let mut findings = Findings::of(file);
@@ -214,7 +216,13 @@ fn on_this_host(
         let served = look_for_programs(file, &host, of_programs);
         findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
-        ipv6::look_for_disabled(file, &host, running, &mut findings);
+        let loaded = running.iter().flat_map(|status| &status.addresses).map(|one| one.address);
+        ipv6::look_for_disabled(
+            file,
+            &host,
+            &loaded.chain(installed.iter().copied()).collect(),
+            &mut findings,
+        );
         findings.warnings.extend(file.network_warnings());
         findings.warnings.extend(network_manager::warnings(file));
         findings.warnings.extend(subnet_warnings(file, &host, running));

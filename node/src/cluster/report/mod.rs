@@ -44,9 +44,22 @@ pub(crate) enum Tone {
     Good,
 }
 
+const ANOTHER_MAY_SERVE: &str = "Every running node is drained, so another program, such as keepalived, may be serving the \
+    addresses. Stop it first: until then, do not start Standin on its host, and do not end a drain, or two hosts would answer.";
+
+/// Whether no running node would serve an address, as during a switch-over from keepalived.
+pub(crate) fn may_be_served_by_another(status: &Status) -> bool {
+    let mut running = status.nodes.iter().filter(|node| node.up && !node.witness).peekable();
+    status.config_file.is_some()
+        && status.unserved().next().is_some()
+        && running.peek().is_some()
+        && running.all(|node| node.drained().is_some())
+}
+
 /// What is no problem, but needs the operator's attention, a paragraph each.
 pub(crate) fn advice(status: &Status, on_disk: &OnDisk) -> Vec<String> {
-    let mut all = node_lists::advice(status);
+    let mut all = Vec::from_iter(may_be_served_by_another(status).then(|| ANOTHER_MAY_SERVE.to_owned()));
+    all.extend(node_lists::advice(status));
     all.extend(on_disk.renumbering.map(|change| format!("Note: {change}.")));
     all.extend(services::notes(status));
     all.extend(failbacks::notes(status));

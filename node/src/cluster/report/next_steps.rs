@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use standin_core::cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
 
-use super::{beacons, key, nodes, routers, services};
+use super::{beacons, key, may_be_served_by_another, nodes, routers, services};
 use crate::config::words::joined;
 
 pub(crate) const REPAIR_CHECK: &str =
@@ -96,7 +96,12 @@ fn step(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<String>
     } else if matches!(problem, Problem::Unhealthy { .. }) {
         for_unhealthy(node)
     } else if *problem == (Problem::Drained { seconds_left: None }) {
-        format!("after the maintenance, run `standin undrain {}`", nodes::short(status, node.number))
+        let when = if may_be_served_by_another(status) {
+            "once no other program serves the addresses"
+        } else {
+            "after the maintenance"
+        };
+        format!("{when}, run `standin undrain {}`", nodes::short(status, node.number))
     } else if *problem == Problem::FewerAddresses {
         "run `standin apply` on a host that has the current standin.toml, or copy that and run `standin reload` there".into()
     } else if *problem == Problem::Starting {
@@ -112,7 +117,11 @@ fn for_lost(status: &Status, node: &NodeStatus, port: u16) -> Option<String> {
             || matches!(warning, Warning::Disconnected { nodes, .. } if nodes.iter().any(|one| one.number == node.number))
     };
     let sends_beacons = status.beacons.iter().any(|link| link.reaches.contains(&node.number));
-    Some(if node.shut_down_unix_micros.is_some() {
+    Some(if may_be_served_by_another(status) && !sends_beacons {
+        format!(
+            "once no other program serves the addresses there, start its daemon, and check that the network passes port {port}"
+        )
+    } else if node.shut_down_unix_micros.is_some() {
         "run `systemctl start standin` there".into()
     } else if status.warnings.iter().any(has_remedy) {
         return None;

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use standin_core::cluster::{NodeStatus, Problem, Risk, Status, Warning, summarise};
 
-use super::{OnDisk, Tone, is_paused, routers, services};
+use super::{OnDisk, Tone, is_paused, may_be_served_by_another, routers, services};
 use crate::config::words::{counted, joined};
 
 /// The first line of `standin status` on a terminal, and of the status page.
@@ -118,6 +118,9 @@ fn sentence(status: &Status, level: Level) -> String {
         },
         (Level::Unknown, _) => "this node has no quorum, but others have one; ask them.".to_owned(),
         (Level::Outage, None) => "an address is on two hosts (split brain).".to_owned(),
+        (Level::Outage, Some(down)) if status.knows_holders() && may_be_served_by_another(status) => {
+            format!("no node serves {down}, because every running node is drained.")
+        }
         (Level::Outage, Some(down)) if status.knows_holders() => format!("clients get no service at {down}."),
         (Level::Outage, Some(down)) => {
             format!("no {}, and no node is known to serve {down}.", lacking(status))
@@ -243,5 +246,14 @@ mod tests {
         assert_eq!(verdict(&status), "AT RISK: 192.0.2.10 is served, but node 1 (10.0.0.2) is lost.");
         status.addresses[0].node = None;
         assert_eq!(verdict(&status), "OUTAGE: clients get no service at 192.0.2.10.");
+        (status.config_file, status.nodes[0].problems) =
+            (Some("standin.toml".into()), vec![Problem::Drained { seconds_left: None }]);
+        assert_eq!(
+            verdict(&status),
+            "OUTAGE: no node serves 192.0.2.10, because every running node is drained."
+        );
+        let findings = crate::cluster::report::findings::all(&status, &OnDisk::default(), None);
+        let first = |words| findings.iter().position(|(_, _, text)| text.contains(words)).unwrap();
+        assert!(first("another program, such as keepalived") < first("standin undrain 0"), "{findings:?}");
     }
 }

@@ -80,7 +80,8 @@ impl Peers {
         match (has, file) {
             (Has::Other, Some(file)) => Some(format!(
                 "has a different key from this node, and is ignored: copy {file} from a node that serves to the one that \
-                 does not, and run `standin reload` there; or stop that daemon, and run `standin apply` on one that serves"
+                 does not, and run `standin reload` there; or stop that daemon, delete its /var/lib/standin/nodes, and run \
+                 `standin apply` on one that serves"
             )),
             (Has::Other, None) => Some(
                 "has a key, and this node has none: copy the key file from there, set `key-file` in standin.toml, \

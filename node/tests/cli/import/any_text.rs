@@ -4,8 +4,9 @@ use std::fs;
 use std::path::PathBuf;
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use standin_node::cluster_file;
-use standin_node::import::import;
+use standin_node::import::{Kind, import};
 
 /// What files are made of, and what breaks them.
 const PIECES: [&str; 69] = [
@@ -103,5 +104,45 @@ proptest! {
             let read = cluster_file::parse(&imported.toml);
             prop_assert!(read.is_ok(), "{}\n{text}", read.unwrap_err().render("standin.toml", &imported.toml));
         }
+    }
+}
+
+/// A file with nothing to do. `+` marks the places between the statements of blocks that take keywords.
+const KNOWN: &str = "+ global_defs { + router_id a + script_user root + } +
+vrrp_script web { + script /bin/true + interval 2 + weight -60 + } +
+vrrp_track_process db { + process postgres + quorum 2 + } +
+track_file f { + file /run/f + weight 0 + } +
+vrrp_sync_group G { + group { A } + sync_group_tracking_weight + notify /bin/true + } +
+vrrp_instance A { + interface eth0 + virtual_router_id 1 + priority PRIORITY + authentication { + auth_pass x + } +
+virtual_ipaddress { 192.0.2.10/24 } + track_script { web } + track_process { db } + track_file { f } + notify_master /bin/true + } +";
+
+/// The new file without its first line, which names the inputs, and the number of things to do.
+fn with_insertion(at: usize, inserted: &str) -> (String, usize) {
+    let directory = tempfile::tempdir().unwrap();
+    let mut parts: Vec<_> = KNOWN.split('+').collect();
+    parts.insert(at + 1, inserted);
+    let files = ["150", "100"].map(|priority| {
+        let file = directory.path().join(priority);
+        fs::write(&file, parts.join("\n").replace("PRIORITY", priority)).unwrap();
+        file
+    });
+    let imported = import(&files, &["10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap()]).unwrap();
+    let to_do = imported
+        .notes
+        .iter()
+        .filter(|note| matches!(note.kind, Kind::Missing | Kind::Different | Kind::Error));
+    (imported.toml.split_once('\n').unwrap().1.into(), to_do.count())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(128) })]
+    #[test]
+    fn an_unknown_keyword_or_block_changes_the_verdict_and_nothing_else(
+        at in 0..KNOWN.matches('+').count(),
+        unknown in r"(notify_|track_|vrrp_)?new_[a-z]{1,8}( [a-z0-9]{1,4}){0,2}(\n?\{( priority 7\n| inner \{ weight 1 \}| x\n){0,3}\})?",
+    ) {
+        let (toml, to_do) = with_insertion(at, "");
+        prop_assert_eq!(to_do, 0);
+        prop_assert_eq!(with_insertion(at, &unknown), (toml, 1));
     }
 }

@@ -1,6 +1,8 @@
 //! The command: the files that it writes, and its verdict.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -91,4 +93,67 @@ fn the_other_files_are_written_and_replace_no_input() {
             .contains("is an input")
     );
     assert_eq!([read(input), read("notify.conf")], [original, "URL=mine".into()]);
+}
+
+#[test]
+fn no_output_is_more_readable_than_an_input_or_the_file_that_it_replaces() {
+    let set = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+    for (folder, input, old, is_private) in [
+        (0o755, 0o644, 0o644, false),
+        (0o755, 0o640, 0o644, true),
+        (0o700, 0o644, 0o644, true),
+        (0o755, 0o644, 0o600, true),
+    ] {
+        let directory = hosts("static_routes { 10.9.0.0/16 dev eth0 }", "", &[150, 100]);
+        let outputs = ["new.toml", "10.0.0.1.keepalived.conf"].map(|name| directory.path().join(name));
+        for output in &outputs {
+            fs::write(output, "").unwrap();
+            set(output, old);
+        }
+        set(directory.path(), folder);
+        set(&directory.path().join("1.conf"), 0o644);
+        set(&directory.path().join("2.conf"), input);
+        import(&directory, "1.conf 2.conf --output new.toml --overwrite");
+        let is_closed = |path: &Path| {
+            path.metadata().is_ok_and(|it| it.len() > 0 && it.permissions().mode() & 0o077 == 0)
+        };
+        assert_eq!(outputs.map(|path| is_closed(&path)), [is_private; 2], "{folder:o} {input:o} {old:o}");
+    }
+}
+
+#[test]
+fn only_what_needs_an_action_is_a_thing_to_do() {
+    const SAME: &str = "behaves the same";
+    let curl = "vrrp_script s { script \"timeout 1 curl -o /dev/null http://localhost/\" }";
+    for (top, own, flags, expected) in [
+        ("", "lvs_sync_daemon_interface eth0", "", SAME),
+        ("vrrp_script s { script /no/such/program }", "", "", SAME),
+        (curl, "track_script { s }", "", SAME),
+        (
+            "",
+            "virtual_ipaddress_excluded { fe80::10/64 scope link\n192.0.2.11/24 brd 192.0.2.255 }",
+            "",
+            SAME,
+        ),
+        ("", "auth_hmac { key 1 hex:00\nactive_key 1 }\nstrict_mode off", " --with-key", SAME),
+        ("global_defs { vrrp_strict }", "advert_int 2", "", "There is nothing to do"),
+        ("", "auth_hmac { key 1 hex:00 }", "", "1 thing to do"),
+        ("global_defs { vrrp_delay_after_boot 30 }", "", "", "1 thing to do"),
+        ("include absent.conf", "", "", "1 thing to do"),
+        (
+            "virtual_server 198.51.100.1 80 { real_server 10.9.0.1 80 { } }",
+            "",
+            "",
+            "for 198.51.100.1, which is neither",
+        ),
+        ("", "unicast_peer { 10.0.0.9\n10.0.0.1 }", "", "the peer 10.0.0.9 is not in `--nodes`"),
+        (&"vrrp_instance B { }\n".repeat(1_000), "", "", "too many instances (expected at most 1000)"),
+        (&"vrrp_script s { }\n".repeat(1_001), "", "", "too many checks (expected at most 1000)"),
+    ] {
+        let [toml, said] = import(&hosts(top, own, &[150, 100]), &format!("1.conf 2.conf{flags}"));
+        assert!(
+            said.contains(expected) && (flags.is_empty() || !toml.contains("--with-key")),
+            "{own}: {said}{toml}"
+        );
+    }
 }

@@ -54,6 +54,30 @@ fn scripts_keep_their_arguments_and_users() {
     becomes(user, "notify_master \"/bin/up $x\"", &["runuser -u nobody -- /bin/up '$x'"], &[]);
 }
 
+/// The expected arguments are those that keepalived 2.2.7 has passed.
+#[test]
+fn escapes_are_read_twice_like_keepalived_does() {
+    for (arguments, expected) in [
+        (r"'PING\r\n' x\ty", r#""PING\u000D\n", "x", "y""#),
+        (r"'\a\E\e\q' \\t", r#""\u0007\u001Beq", "\u0009""#),
+        (r"\x41\x4g \101\1018 \x414 '\cA' \xg", r#""A\u0004g", "AA8", "\u0014", "\u0001", "xg""#),
+        (r#"\"a b\" a\ b a\\ b"#, r#""a b", "a", "b", "a b""#),
+        (r"\xc3\xa4 a\0b c", r#""ä", "a""#),
+    ] {
+        let top = format!("vrrp_script s {{ script \"/bin/true {arguments}\" }}");
+        let (toml, _) = imported(&top, ["track_script { s }"; 2]);
+        let expected = format!("command = [\"/bin/true\", {expected}]");
+        let probe =
+            |text: &str| format!("{:?}", standin_node::cluster_file::parse(text).unwrap().checks[0].test);
+        assert_eq!(
+            probe(&toml),
+            probe(&format!("nodes = ['10.0.0.1']\n[[check]]\nname = 's'\n{expected}")),
+            "{toml}"
+        );
+    }
+    becomes(r#"vrrp_script s { script "/bin/true \xff" }"#, "track_script { s }", &[], &["not UTF-8"]);
+}
+
 #[test]
 fn weights_that_move_nothing_are_kept_and_reported() {
     let top = "vrrp_script s { script /bin/true }";
@@ -151,7 +175,7 @@ fn no_notify_script_vanishes() {
         &["2.conf:1,3: the instance `CLOUD`"],
     );
     let (toml, _) = imported("", ["notify_master \"/bin/up 1\"", "notify_master \"/bin/up 2\""]);
-    assert!(toml.contains("grep -qF -e \" 10.0.0.1/\"; then\n  /bin/up 2\n  fi"), "{toml}");
+    assert!(toml.contains("10.0.0.2)\n    /bin/up 2\n    ;;\n  *)\n    /bin/up 1\n"), "{toml}");
 }
 
 #[test]

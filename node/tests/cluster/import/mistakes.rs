@@ -39,7 +39,7 @@ const MISTAKES: &[(&str, &str, usize, &str)] = &[
     ("priority 100", "priority 300", 9, "from 1 to 255"),
     ("priority 100", "priority", 9, "keepalived exits at startup"),
     ("state BACKUP", "state SLAVE", 6, "keepalived uses BACKUP"),
-    ("track_script {", "track_scripts {", 13, "keepalived does not read the lines after"),
+    ("track_script {", "track_scripts {", 13, "also skips the lines after"),
     ("    up\n", "    down\n", 14, "keepalived does not watch it"),
     ("script \"/bin/true\"", "# none", 1, "keepalived ignores it"),
     ("interval 2", "interval two", 3, "keepalived uses 1"),
@@ -47,7 +47,7 @@ const MISTAKES: &[(&str, &str, usize, &str)] = &[
     ("192.0.2.10/24", "192.0.2.300/24", 17, "keepalived ignores it"),
     ("192.0.2.10/24", "192.0.2.10/33", 17, "with /32"),
     ("192.0.2.10/24", "192.0.2.10/255.255.255.0", 17, "with /32"),
-    ("192.0.2.10/24", "192.0.2.10/24 device eth0", 17, "keepalived ignores it"),
+    ("192.0.2.10/24", "192.0.2.10/24 device eth0", 17, "2.2.7 ignores it"),
     ("192.0.2.10/24", "192.0.2.10/24\n2001:db8::1/64", 18, "either IPv4 or IPv6"),
     ("192.0.2.10/24", "$VIP", 17, "is not an IP address"),
     ("vrrp_instance VI_1 {", "vrrp_instance {", 5, "it has no name"),
@@ -70,7 +70,8 @@ fn mistakes_are_found_where_keepalived_finds_them() {
             let text = format!("{}{wrong}{}", &RIGHT[..at], &RIGHT[at + right.len()..]);
             fs::write(&file, &text).unwrap();
             let notes = import(std::slice::from_ref(&file), &nodes).unwrap().notes;
-            let told: Vec<_> = notes.iter().filter(|note| note.kind == Kind::Mistake).collect();
+            let told: Vec<_> =
+                notes.iter().filter(|note| matches!(note.kind, Kind::Mistake | Kind::Missing)).collect();
             let place = format!(":{line}");
             let found = told.iter().any(|note| note.text.contains(words) && note.places[0].ends_with(&place));
             assert!(found, "{wrong}: {told:#?}");

@@ -233,9 +233,16 @@ fn a_new_host_gets_the_settings_of_notify_and_keeps_its_failed_hook() {
     assert!(output.contains("/etc/standin/a@b is not copied") && !output.contains("URL=one"), "{output}");
     assert_eq!(reader.on(1, "stat -c %a /etc/standin/notify.conf").trim(), "600");
 
-    reader.on(1, "echo URL=two >/etc/standin/notify.conf");
+    let output = reader.on(0, "echo URL=two >/etc/standin/notify.conf; standin apply --yes");
+    assert!(output.contains("notify.conf is replaced") && !output.contains("URL="), "{output}");
+    reader.on(1, "echo '# its own' >>/etc/standin/notify.conf");
     let output = reader.on(0, &format!("echo '# an edit' >>{FILE}; standin apply --yes"));
-    assert!(!output.contains("notify.conf"), "{output}");
+    assert!(output.contains("notify.conf still differs") && !output.contains("its own"), "{output}");
+    reader.on(0, "standin apply --yes --replace-script /etc/standin/notify.conf");
+    assert_eq!(
+        reader.on(1, "cat /etc/standin/notify.conf; stat -c %a /etc/standin/notify.conf").trim(),
+        "URL=two\n600"
+    );
     reader.on(1, "grep two /etc/standin/notify.conf && standin status --json | grep hook_failed");
     (0..2).for_each(|host| drop(reader.on(host, "standin reload")));
     reader.on(1, "while standin status --json | grep hook_failed; do sleep 0.1; done");

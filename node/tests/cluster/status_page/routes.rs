@@ -78,7 +78,7 @@ fn page_json_and_command_agree_and_no_route_has_a_secret() {
 fn a_reload_opens_the_page_on_loopback_and_it_costs_no_copy_without_a_viewer() {
     let Some(bed) = &hosts("page-reload", 1) else { return };
     let configure = |options: &str| {
-        write(bed, &format!("nodes = ['10.77.0.1']\n{options}\n{}", section(&bed.addresses()[0])))
+        write(bed, &format!("nodes = ['10.77.0.1']\n{options}\n{}", section(&bed.addresses()[0])));
     };
     let local = |path: &str| {
         bed.inside(0, || request(([127, 0, 0, 1], PAGE).into(), &format!("GET {path}"))).unwrap()

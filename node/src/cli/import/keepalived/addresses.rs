@@ -1,6 +1,6 @@
 //! Lines of `virtual_ipaddress`, `virtual_routes` and `virtual_rules`.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::blocks::Statement;
@@ -41,29 +41,32 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
                 read.is_preferred = address.is_ipv6() && value != "0";
                 if read.is_preferred && value != "forever" {
                     notes.add(
-                        Kind::Different,
+                        Kind::Minor,
                         line.place,
                         "`preferred_lft`: the address stays preferred, without a time limit",
                     );
                 }
             }
             "brd" | "broadcast" => {
-                words.next();
-                let what =
-                    format!("`{word}` is omitted: if needed, set it in `address-up` with `ip address`");
-                notes.add(Kind::Missing, line.place, what);
+                let value = words.next().map_or("", String::as_str);
+                // The kernel gives every subnet its usual broadcast address.
+                if value != "+" && value.parse().ok() != usual_broadcast(address, bits) {
+                    let what = format!("`{word}` is omitted: set it in `address-up` with `ip address`");
+                    notes.add(Kind::Missing, line.place, what);
+                }
             }
             "-nodad" | "nodad" => {}
-            "use_vmac" => notes.add(Kind::Different, line.place, VIRTUAL_MAC),
-            "scope" if words.clone().next().is_some_and(|scope| scope == "global") => {
-                words.next();
+            "use_vmac" => notes.add(Kind::Minor, line.place, VIRTUAL_MAC),
+            "scope" if words.clone().next().is_some_and(|scope| has_scope_anyway(address, scope)) => {
+                _ = words.next();
             }
+            "track_group" => _ = words.next(),
             "no_track" => {
                 let what = "`no_track`: an address that vanishes is always restored";
-                notes.add(Kind::Different, line.place, what);
+                notes.add(Kind::Minor, line.place, what);
             }
-            "home" | "mngtmpaddr" | "noprefixroute" | "autojoin" | "scope" | "peer" | "track_group" => {
-                if matches!(word.as_str(), "scope" | "peer" | "track_group") {
+            "home" | "mngtmpaddr" | "noprefixroute" | "autojoin" | "scope" | "peer" => {
+                if matches!(word.as_str(), "scope" | "peer") {
                     words.next();
                 }
                 let what =
@@ -73,18 +76,30 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
             _ => {
                 let is_number = word.starts_with(|first: char| first.is_ascii_digit());
                 let several = if is_number { " (one address a line)" } else { "" };
-                let what =
-                    format!("{} is not an address option: keepalived ignores it{several}", quoted(word));
-                notes.mistake(line.place, what);
+                let what = format!(
+                    "{} is not an address option that the import knows{several}: correct it, or delete it. keepalived 2.2.7 ignores it",
+                    quoted(word)
+                );
+                notes.add(Kind::Missing, line.place, what);
             }
         }
     }
     if read.is_preferred {
         let what = "`deprecated = false` keeps this address preferred, as keepalived does: it can be the source of the host's own \
                     connections, which a move breaks";
-        notes.add(Kind::Needless, line.place, what);
+        notes.comment("deprecated", line.place, what);
     }
     Some(read)
+}
+
+fn usual_broadcast(address: IpAddr, bits: u8) -> Option<Ipv4Addr> {
+    let IpAddr::V4(address) = address else { return None };
+    Some(Ipv4Addr::from_bits(address.to_bits() | u32::MAX.checked_shr(bits.into()).unwrap_or(0)))
+}
+
+/// The kernel derives an IPv6 address's scope from the address, whatever is asked for.
+fn has_scope_anyway(address: IpAddr, scope: &str) -> bool {
+    address.is_ipv6() || scope == "global"
 }
 
 /// A route as `ip route` takes it, for an address of this family.
@@ -130,7 +145,7 @@ fn kernel_words<'a>(line: &'a Statement, notes: &mut Notes) -> Vec<&'a str> {
         match word {
             "no_track" => {
                 notes.add(
-                    Kind::Different,
+                    Kind::Minor,
                     line.place,
                     "`no_track`: a route or rule that vanishes is always restored",
                 );

@@ -1,12 +1,12 @@
-//! Lines and braces → blocks. A keyword that keepalived does not know costs what it costs there: its block's end is taken
-//! for that of the block around it.
+//! Lines and braces → blocks. An unknown keyword costs only itself and its own block, and is a thing to do: a later keepalived
+//! may know it.
 
 use std::iter::Peekable;
 use std::vec::IntoIter;
 
 use standin_core::text::nearest;
 
-use super::super::notes::{Notes, Place, quoted};
+use super::super::notes::{Kind, Notes, Place, quoted};
 use super::keywords::{Meaning, Section};
 use super::source::Token;
 
@@ -112,8 +112,17 @@ impl Parser<'_> {
         }
         let inner = match meaning {
             Meaning::Block(inner) => Some(inner),
+            Meaning::Without(_, _, None)
+                if words[1..].iter().eq(["off"]) || words[1..].iter().eq(["false"]) =>
+            {
+                None
+            }
             Meaning::Without(kind, what, inner) => {
-                self.notes.add(kind, place, what);
+                // Without its line, a note that names no keyword would tell the reader of the new file nothing.
+                match kind == Kind::Needless && !what.contains('`') {
+                    true => self.notes.irrelevant(place, what),
+                    false => self.notes.add(kind, place, what),
+                }
                 inner
             }
             Meaning::Line | Meaning::Flag => None,
@@ -174,20 +183,29 @@ impl Parser<'_> {
 
     fn unknown(&mut self, section: Section, name: &str, place: Place, keyword: &str, opens: bool) {
         let within = if name.is_empty() { String::new() } else { format!(" of {}", quoted(name)) };
-        let lost = match (opens, name) {
-            (false, _) => "it is ignored".to_owned(),
-            (true, "") => "its block is ignored".to_owned(),
-            (true, _) => format!(
-                "it and its `{{` are ignored, and the next `}}` ends {}: keepalived does not read the lines after that",
-                quoted(name)
-            ),
-        };
-        let meant = nearest(keyword, section.names());
-        let meant = meant.map_or(String::new(), |meant| format!(" (did you mean `{meant}`?)"));
-        self.mistake(place, format!("{} is not a keyword{within}: {lost}{meant}", quoted(keyword)));
+        let meant = nearest(keyword, section.names())
+            .map_or(String::new(), |meant| format!(" (did you mean `{meant}`?)"));
+        let costs_later_lines = opens && !name.is_empty();
+        if Section::any_has(keyword) && !costs_later_lines {
+            self.mistake(place, format!("{} does not belong here: keepalived ignores it", quoted(keyword)));
+        } else {
+            let (omitted, there) = match (opens, costs_later_lines) {
+                (false, _) => ("it is omitted", "ignores it too"),
+                (true, false) => ("it is omitted with its block", "ignores them too"),
+                (true, true) => (
+                    "it is omitted with its block",
+                    "also skips the lines after that, which the import has read",
+                ),
+            };
+            let what = format!(
+                "{} is not a keyword{within} that the import knows{meant}: {omitted}. Correct it, or see what your keepalived does \
+                 with it; 2.2.7 {there}",
+                quoted(keyword)
+            );
+            self.notes.add(Kind::Missing, place, what);
+        }
         if opens {
-            self.tokens.next();
-            self.ignored += 1;
+            self.skip();
         }
     }
 

@@ -11,12 +11,16 @@ use super::addresses::{Address, address, route, rule};
 use super::blocks::{Statement, blocks};
 use super::notify::{Notify, notify};
 use super::scripts::{self, Defaults};
+use super::source::Token;
 use super::tracking::{Entry, Track, Trackers, Unweighted, own_interface, tracks};
 use super::values::{number, seconds};
 use super::{remainder, source, source_routes};
 
 /// The priority of a host that owns the addresses: it ignores weights and always preempts.
 pub(in super::super) const OWNER: i64 = 255;
+
+/// The most instances that one host may have, and the most checks.
+const DEFINITIONS_MAX: usize = 1_000;
 
 /// A host, as its file has it.
 #[derive(Debug, Default)]
@@ -90,11 +94,30 @@ struct Group<'a> {
 /// What cannot be read, or is beyond a limit.
 pub(in super::super) fn hosts(path: &Path, notes: &mut Notes) -> Result<Vec<Host>, String> {
     let read = source::read(path, notes)?;
+    read.iter().try_for_each(|tokens| check_limits(tokens, notes))?;
     let one = |tokens: Vec<_>| Host {
         without_vrrp: remainder::without_vrrp(&tokens),
         ..host(blocks(tokens, notes), notes)
     };
     Ok(read.into_iter().map(one).collect())
+}
+
+/// Comes before any block is read, because some steps compare each instance or check with all others.
+fn check_limits(tokens: &[Token], notes: &Notes) -> Result<(), String> {
+    const CHECKS: [&str; 4] = ["vrrp_script", "vrrp_track_process", "vrrp_track_file", "track_file"];
+    for (what, keywords) in [("instances", &["vrrp_instance"][..]), ("checks", &CHECKS)] {
+        let mut definitions = tokens.iter().filter_map(|token| {
+            let Token::Line(place, words, _) = token else { return None };
+            (words.len() > 1 && keywords.contains(&words[0].as_str())).then_some(*place)
+        });
+        if let Some(place) = definitions.nth(DEFINITIONS_MAX) {
+            return Err(format!(
+                "{}: there are too many {what} (expected at most {DEFINITIONS_MAX})",
+                notes.shown(place)
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
@@ -144,7 +167,7 @@ fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
                     let untracked = block.last("dont_track_primary");
                     if let Some(line) = untracked.filter(|_| has_address) {
                         let what = "`dont_track_primary`: a host never serves an address whose interface has no link";
-                        notes.add(Kind::Different, line.place, what);
+                        notes.add(Kind::Minor, line.place, what);
                     }
                     let required = (!has_address && untracked.is_none()).then_some(line.place);
                     own_interface(&mut entries, line.first(), required, notes);

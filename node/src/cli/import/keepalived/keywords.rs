@@ -1,4 +1,4 @@
-//! Every keyword of keepalived 2.2.7, but those of its load balancer: what it opens, or what to do without it.
+//! Every keyword of keepalived 2.2.7 but those of its load balancer, and some later ones: what it opens, or what to do without it.
 
 use super::super::notes::Kind;
 use super::remainder::STATIC;
@@ -14,6 +14,8 @@ pub(super) enum Section {
     File,
     Group,
     Instance,
+    /// `authentication` or `auth_hmac`.
+    Secrets,
     /// Each line is a value of its own.
     List,
     /// Any keyword is accepted, and may have a block.
@@ -48,6 +50,15 @@ const fn instead(what: &'static str) -> Meaning {
     Without(Kind::Missing, what, None)
 }
 
+const fn minor(what: &'static str) -> Meaning {
+    Without(Kind::Minor, what, None)
+}
+
+/// These two do not apply with `--with-key`.
+pub(in super::super) const NO_PASSWORD: &str = "the VRRP password is not imported: the nodes are authenticated only with `key-file`, which `--with-key` adds";
+pub(in super::super) const NO_HMAC: &str =
+    "`auth_hmac` is not imported, so nothing authenticates the nodes: import again with `--with-key`";
+
 const VRRP: Meaning = needless("VRRP settings: Standin uses a different protocol");
 const ANNOUNCED: &str =
     "addresses are announced when they are acquired, and repeatedly while a host has them";
@@ -58,9 +69,9 @@ const TRACK_BFD: Meaning = Without(
     Some(Section::List),
 );
 const DELETED: Meaning =
-    instead("`notify_deleted`: when a reload removes an address, its holder's scripts get BACKUP");
+    minor("`notify_deleted`: when a reload removes an address, its holder's scripts get BACKUP");
 const STRICT: Meaning = Without(
-    Kind::Different,
+    Kind::Minor,
     "in strict mode keepalived drops packets to the virtual addresses, unless `accept` is set; Standin accepts them",
     None,
 );
@@ -74,9 +85,6 @@ const FIFO: Meaning = instead(
     "no events are written to a FIFO: `standin watch --json` prints them, and [commands] are run for them",
 );
 const BALANCER: &str = "settings of the load balancer, which stays with keepalived";
-const SYNC_DAEMON: Meaning = instead(
-    "keepalived no longer synchronises IPVS connections: start both daemons on each director with `ipvsadm --start-daemon`",
-);
 pub(super) const VIRTUAL_MAC: &str = "addresses have the MAC address of their host's interface, and gratuitous ARP or \
     neighbour advertisements announce a change. Standin has no virtual MAC address, because any frame that a former holder \
     sent from it would make the switch direct the traffic back there";
@@ -103,7 +111,7 @@ const TOP: &[Row] = &[
     (
         &["interface_up_down_delays"],
         Without(
-            Kind::Different,
+            Kind::Minor,
             "a host is eligible again immediately, but addresses fail back only once it has been healthy for \
              `return-home-after`",
             Some(Section::Skipped),
@@ -143,7 +151,14 @@ const GLOBALS: &[Row] = &[
         &["vrrp_startup_delay"],
         instead("`vrrp_startup_delay`: set ExecStartPre=/bin/sleep SECONDS in `systemctl edit standin`"),
     ),
-    (&["lvs_sync_daemon"], SYNC_DAEMON),
+    (
+        &["vrrp_delay_after_boot"],
+        instead(
+            "`vrrp_delay_after_boot`: Standin starts as soon as the network is up. To keep the delay, set ExecStartPre=/bin/sleep \
+             SECONDS in `systemctl edit standin`; that delays restarts too",
+        ),
+    ),
+    (&["lvs_sync_daemon"], Flag),
     (&["vrrp_strict"], STRICT),
     (&["enable_script_security"], Flag),
     (
@@ -204,6 +219,8 @@ const GLOBALS: &[Row] = &[
     (
         &[
             "router_id",
+            "lvs_id",
+            "v3_checksum_as_v2",
             "vrrp_mcast_group4",
             "vrrp_mcast_group6",
             "vrrp_lower_prio_no_advert",
@@ -360,15 +377,9 @@ const INSTANCE: &[Row] = &[
         Block(Section::List),
     ),
     (&["track_bfd"], TRACK_BFD),
-    (
-        &["authentication"],
-        Without(
-            Kind::Needless,
-            "the VRRP password is not imported: the nodes are authenticated only with `key-file`, which `--with-key` adds",
-            Some(Section::Skipped),
-        ),
-    ),
-    (&["use_vmac", "use_vmac_addr", "use_ipvlan"], Without(Kind::Different, VIRTUAL_MAC, None)),
+    (&["authentication"], Without(Kind::Needless, NO_PASSWORD, Some(Section::Secrets))),
+    (&["auth_hmac"], Without(Kind::Missing, NO_HMAC, Some(Section::Secrets))),
+    (&["use_vmac", "use_vmac_addr", "use_ipvlan"], Without(Kind::Minor, VIRTUAL_MAC, None)),
     (
         &["no_accept"],
         instead(
@@ -381,11 +392,11 @@ const INSTANCE: &[Row] = &[
     (&["notify_deleted"], DELETED),
     (
         &["notify_master_rx_lower_pri"],
-        instead("`notify_master_rx_lower_pri`: no hook is run when a split brain ends"),
+        minor("`notify_master_rx_lower_pri`: no hook is run when a split brain ends"),
     ),
     (&["notify_priority_changes"], FIFO),
     (&["smtp_alert"], Flag),
-    (&["lvs_sync_daemon_interface"], SYNC_DAEMON),
+    (&["lvs_sync_daemon_interface"], Flag),
     (
         &[
             "garp_master_delay",
@@ -409,6 +420,7 @@ const INSTANCE: &[Row] = &[
             "unicast_fault_no_peer",
             "unicast_ttl",
             "old_unicast_checksum",
+            "v3_checksum_as_v2",
             "lower_prio_no_advert",
             "higher_prio_send_advert",
             "accept",
@@ -423,7 +435,25 @@ const INSTANCE: &[Row] = &[
     (&["advert_int", "down_timer_adverts"], Line),
 ];
 
+const SECRETS: &[Row] =
+    &[(&["auth_type", "auth_pass", "key", "active_key", "anti_replay", "time_window", "mode"], Flag)];
+
 impl Section {
+    /// Whether keepalived has this keyword in any block.
+    pub(super) fn any_has(keyword: &str) -> bool {
+        let all = [
+            Self::Top,
+            Self::Globals,
+            Self::Script,
+            Self::Process,
+            Self::File,
+            Self::Group,
+            Self::Instance,
+            Self::Secrets,
+        ];
+        all.iter().any(|section| section.meaning(keyword).is_some())
+    }
+
     const fn rows(self) -> &'static [Row] {
         match self {
             Self::Top => TOP,
@@ -433,6 +463,7 @@ impl Section {
             Self::File => FILE,
             Self::Group => GROUP,
             Self::Instance => INSTANCE,
+            Self::Secrets => SECRETS,
             Self::List | Self::Unchecked | Self::Skipped => &[],
         }
     }

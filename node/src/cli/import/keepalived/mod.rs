@@ -1,14 +1,15 @@
 //! `keepalived.conf`, as keepalived 2.2.7 reads it: by its manual, and by what it did when it was tried.
 //!
-//! Reading order: `source` (files → lines, with definitions and conditions), `repeats`, `keywords` (what there is, and what
+//! Reading order: `source` (files → lines, with definitions and conditions), `repeats`, `escapes`, `keywords` (what there is, and what
 //! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `addresses`, `trackers` (what can be
 //! tracked), `tracking` (what an instance tracks), `notify`, `scripts`, `values`. Once the nodes are known: `real_servers`,
 //! `mail`, `script_notes`, `script_reader`, and `remainder` (what keepalived goes on doing).
 
 pub(super) mod addresses;
 mod blocks;
+mod escapes;
 pub(super) mod host;
-mod keywords;
+pub(super) mod keywords;
 pub(super) mod mail;
 pub(super) mod notify;
 pub(super) mod real_servers;

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use standin_core::time::Duration;
 
-use super::super::notes::{Kind, Notes};
+use super::super::notes::{Kind, Notes, quoted};
 use super::super::probe::{Check, Probe};
 use super::blocks::Statement;
 use super::host::Host;
@@ -15,12 +15,19 @@ use super::tracking::Track;
 use super::values::seconds;
 use super::{script_notes, script_reader};
 
+/// The keywords of a service with one real server, and of the checkers that can be imported.
+const KEYWORDS: &str = "delay_loop lb_algo lvs_sched lb_kind lvs_method nat_mask protocol ip_family persistence_timeout \
+    persistence_granularity persistence_engine virtualhost ha_suspend alpha omega quorum hysteresis quorum_down ops smtp_alert retry \
+    nb_get_retry delay_before_retry warmup inhibit_on_failure connect_timeout real_server weight uthreshold lthreshold notify_down \
+    TCP_CHECK HTTP_GET SSL_GET MISC_CHECK connect_ip connect_port bindto bind_port bind_if fwmark url path digest regex status_code \
+    http_protocol enable_sni fast_recovery misc_path misc_timeout misc_dynamic user";
+
 /// Makes all instances of a host require its checks of itself. `nodes` begin with those of the files. Returns
 /// what needs keepalived.
 pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut Notes) -> Vec<Need> {
     let mut needs = Vec::new();
     for at in 0..hosts.len() {
-        let mut tracks = Vec::new();
+        let (mut tracks, mut balances) = (Vec::new(), false);
         for service in services(&hosts[at]) {
             let is_sole = service.all("real_server").count() == 1;
             // A host may also have an address in the clients' network, which only its own file names.
@@ -37,11 +44,15 @@ pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut 
             };
             let found = of_service(service, is_sole, is_own, &hosts[at].defaults, &mut needs, notes);
             if found.is_empty() || !is_sole || does_more(service) {
-                needs.push(balancer(service));
+                needs.push(leftover(service, hosts, nodes).unwrap_or_else(|| balancer(service)));
                 report_own_servers(service, nodes, notes);
+                balances = true;
+            } else {
+                report_unknown(service, notes);
             }
             tracks.extend(found);
         }
+        report_sync_daemons(&hosts[at], balances, notes);
         hosts[at].instances.iter_mut().for_each(|instance| instance.tracks.extend(tracks.iter().cloned()));
     }
     needs
@@ -50,6 +61,47 @@ pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut 
 fn balancer(line: &Statement) -> Need {
     let what = "it balances the load of `virtual_server` (see docs/guides/ipvs.md)".into();
     Need { place: line.place, what, remedy: "use another load balancer" }
+}
+
+/// A service at an address that no host is known to have. Distributions install an example file that has some.
+fn leftover(service: &Statement, hosts: &[Host], nodes: &[IpAddr]) -> Option<Need> {
+    let address: IpAddr = service.first().parse().ok()?;
+    let is_imported = hosts.iter().flat_map(Host::addresses).any(|(_, one)| one.address == address);
+    (!is_imported && !nodes.contains(&address)).then(|| Need {
+        place: service.place,
+        what: format!(
+            "it has a `virtual_server` for {address}, which is neither an imported address nor a node's"
+        ),
+        remedy: "delete such a block if it is left over, as from keepalived's example file",
+    })
+}
+
+fn report_sync_daemons(host: &Host, balances: bool, notes: &mut Notes) {
+    let lines = host.blocks.iter().flat_map(|block| &block.block);
+    for line in lines.filter(|line| line.keyword().starts_with("lvs_sync_daemon")) {
+        if balances {
+            let what = "keepalived no longer synchronises IPVS connections: start both daemons on each director with \
+                        `ipvsadm --start-daemon`";
+            notes.add(Kind::Missing, line.place, what);
+        } else {
+            notes.irrelevant(line.place, "there are no IPVS connections to synchronise");
+        }
+    }
+}
+
+/// No keepalived will read a service that has become a check, so all its keywords must be known here.
+fn report_unknown(block: &Statement, notes: &mut Notes) {
+    for line in &block.block {
+        if KEYWORDS.split(' ').any(|known| known == line.keyword()) {
+            report_unknown(line, notes);
+        } else {
+            let what = format!(
+                "{} is not a keyword of `virtual_server` that the import knows: correct it, or delete it",
+                quoted(line.keyword())
+            );
+            notes.add(Kind::Missing, line.place, what);
+        }
+    }
 }
 
 /// With direct routing or tunnels, a real server usually has the address on an interface of its own.
@@ -124,7 +176,7 @@ fn of_service(
                 "`{keyword}`: {why}, so this `real_server` becomes a health check of the host. Without keepalived the \
                  script is no longer run, so a failed primary returns by itself as soon as the check passes"
             );
-            notes.add(Kind::Different, line.place, what);
+            notes.add(Kind::Minor, line.place, what);
         }
     }
     tracks

@@ -1,5 +1,6 @@
 //! Lines that stand for several: `~SEQ(X, 1, 9) …` and `~LST(X, a, b) …`.
 
+use super::super::notes::Kind;
 use super::super::notes::Place;
 use super::source::Source;
 
@@ -7,9 +8,11 @@ use super::source::Source;
 pub(super) fn line(source: &mut Source<'_>, text: &str, place: Place, nesting: usize) -> Result<(), String> {
     let rounds = parts(text).and_then(|(kind, values, rest)| Some((rounds(kind, values)?, rest)));
     let Some((rounds, rest)) = rounds else {
-        source
-            .notes
-            .mistake(place, "neither `~SEQ(NAME, FIRST, LAST) …` nor `~LST(NAME, VALUE, …) …`: omitted");
+        source.notes.add(
+            Kind::Missing,
+            place,
+            "neither `~SEQ(NAME, FIRST, LAST) …` nor `~LST(NAME, VALUE, …) …`: write the lines out",
+        );
         return Ok(());
     };
     for round in rounds {

@@ -149,7 +149,7 @@ impl Reader {
         }
         // After a wrapper, any word may be the program.
         let (is_wrapped, mut is_interpreted) = (is_in(WRAPPERS, program) || !at.is_shell, false);
-        for (written, word) in written.iter().zip(&expanded) {
+        for (at_word, (written, word)) in written.iter().zip(&expanded).enumerate() {
             let name = base_name(word).trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
             let is_installed = !word.contains(' ') && (!word.contains('/') || word.contains("bin/"));
             if word.starts_with('-') || is_in("pipefail <", word) {
@@ -163,7 +163,18 @@ impl Reader {
             } else {
                 self.line(written, at);
             }
-            if is_interpreted || !is_wrapped {
+            // What follows the wrapped program are its arguments. A user may have the name of a program.
+            let is_user =
+                at_word > 0 && is_in("-u -g --user - -l su runuser", base_name(&expanded[at_word - 1]));
+            let is_tool =
+                || find_program(word).is_some_and(|path| SYSTEM.iter().any(|it| path.starts_with(it)));
+            if is_interpreted
+                || !is_wrapped
+                || at.is_shell
+                    && !is_user
+                    && !is_in(WRAPPERS, base_name(word))
+                    && (is_in(PRINTERS, base_name(word)) || is_tool())
+            {
                 break;
             }
         }

@@ -9,6 +9,7 @@ use nix::unistd::User;
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::super::probe::{Probe, word};
 use super::blocks::Statement;
+use super::escapes::Word;
 
 /// keepalived runs scripts as this user if it exists and the file names no other.
 const DEFAULT_USER: &str = "keepalived_script";
@@ -89,6 +90,7 @@ pub(super) fn user(words: &[String]) -> Option<String> {
 /// keepalived 1.2.
 pub(super) fn program(text: &str, place: Place, notes: &mut Notes) -> Option<Probe> {
     let (words, has_operators) = split(text);
+    let words: Vec<_> = words.into_iter().map(|word| word.finish(place, notes)).collect();
     let first = words.first().filter(|first| !first.is_empty())?;
     let is_assignment = first.split('/').next().is_some_and(|start| start.contains('='));
     let needs_bash = text.contains("/dev/tcp/") || text.contains("[[");
@@ -103,7 +105,7 @@ pub(super) fn program(text: &str, place: Place, notes: &mut Notes) -> Option<Pro
     };
     if let Some(difference) = difference {
         notes.add(
-            Kind::Different,
+            Kind::Minor,
             place,
             format!("{}: Standin runs this in a shell; {difference}", quoted(text)),
         );
@@ -139,13 +141,13 @@ pub(super) fn is_executable(path: &Path) -> bool {
 }
 
 /// The arguments that keepalived makes of a text, and whether a shell would see operators in it.
-fn split(text: &str) -> (Vec<String>, bool) {
-    let (mut words, mut word, mut quote, mut has_operators) = (Vec::new(), None::<String>, None, false);
-    let mut letters = text.chars().peekable();
+fn split(text: &str) -> (Vec<Word>, bool) {
+    let (mut words, mut word, mut quote, mut has_operators) = (Vec::new(), None::<Word>, None, false);
+    let mut letters = text.chars();
     while let Some(letter) = letters.next() {
         match (quote, letter) {
             (Some(open), _) if open == letter => quote = None,
-            (_, '\\') => word.get_or_insert_default().extend(letters.next()),
+            (_, '\\') => word.get_or_insert_default().push_escape(&mut letters),
             (Some(_), _) => word.get_or_insert_default().push(letter),
             (None, '"' | '\'') => {
                 quote = Some(letter);
@@ -155,8 +157,8 @@ fn split(text: &str) -> (Vec<String>, bool) {
             (None, _) => {
                 // A single `&` within a word belongs to a URL.
                 has_operators |= "|;<>`".contains(letter)
-                    || letter == '&' && (word.is_none() || letters.peek() == Some(&'&'))
-                    || letter == '$' && letters.peek() == Some(&'(');
+                    || letter == '&' && (word.is_none() || letters.as_str().starts_with('&'))
+                    || letter == '$' && letters.as_str().starts_with('(');
                 word.get_or_insert_default().push(letter);
             }
         }

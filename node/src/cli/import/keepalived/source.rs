@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use standin_core::text::decode;
 
 use super::super::notes::{Kind, Notes, Place, quoted};
+use super::escapes::Word;
 use super::repeats;
 use crate::runtime::jobs::files::read_now;
 
@@ -162,12 +163,11 @@ impl Source<'_> {
         files.sort_unstable();
         if files.is_empty() {
             let what = format!(
-                "there is no file {}: keepalived continues without it",
+                "this machine has no file {}: copy it here and import again, or delete this line",
                 quoted(&path.to_string_lossy())
             );
-            self.notes.mistake(place, what);
-        }
-        if pattern.starts_with('/') {
+            self.notes.add(Kind::Missing, place, what);
+        } else if pattern.starts_with('/') {
             let what = "this path is read on this machine. If the hosts' files differ there, import a copy of each host's \
                         directory, with a relative path in this line";
             self.notes.add(Kind::Different, place, what);
@@ -218,13 +218,13 @@ impl Source<'_> {
     /// Cuts a line into words and braces.
     fn words(&mut self, text: &str, place: Place) {
         let mut words = Vec::new();
-        let mut word: Option<String> = None;
+        let mut word: Option<Word> = None;
         let mut quote = None;
         let (mut letters, mut rest) = (text.chars(), text);
         while let Some(letter) = letters.next() {
             match (quote, letter) {
                 (Some(open), _) if open == letter => quote = None,
-                (Some(_), '\\') => word.get_or_insert_default().extend(letters.next()),
+                (Some(_), '\\') => word.get_or_insert_default().push_escape(&mut letters),
                 (Some(_), _) => word.get_or_insert_default().push(letter),
                 (None, '"' | '\'') => {
                     quote = Some(letter);
@@ -233,23 +233,26 @@ impl Source<'_> {
                 (None, '$') if letters.as_str().starts_with('{') => {
                     let name: String = letters.by_ref().take_while(|letter| *letter != '}').skip(1).collect();
                     let what = format!(
-                        "{} is not defined: keepalived mistakes its braces for a block, and skips lines",
+                        "{} is not defined in the file: write its value here, and import again. keepalived 2.2.7 mistakes its \
+                         braces for a block, and skips lines",
                         quoted(&name)
                     );
-                    self.notes.mistake(place, what);
-                    word.get_or_insert_default().push_str(&format!("${name}"));
+                    self.notes.add(Kind::Missing, place, what);
+                    format!("${name}").chars().for_each(|letter| word.get_or_insert_default().push(letter));
                 }
                 (None, '{' | '}') => {
-                    words.extend(word.take());
+                    words.extend(word.take().map(|word| word.finish(place, self.notes)));
                     self.end_line(&mut words, &rest[..rest.len() - letters.as_str().len() - 1], place);
                     rest = letters.as_str();
                     self.tokens.push(if letter == '{' { Token::Open(place) } else { Token::Close(place) });
                 }
-                (None, _) if letter.is_whitespace() => words.extend(word.take()),
+                (None, _) if letter.is_whitespace() => {
+                    words.extend(word.take().map(|word| word.finish(place, self.notes)));
+                }
                 (None, _) => word.get_or_insert_default().push(letter),
             }
         }
-        words.extend(word);
+        words.extend(word.map(|word| word.finish(place, self.notes)));
         if quote.is_some() {
             let what = format!("the quotes of {} are not closed: keepalived ignores it", quoted(&words[0]));
             self.notes.mistake(place, what);

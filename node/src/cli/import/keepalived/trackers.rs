@@ -92,7 +92,7 @@ fn script(block: &Statement, defaults: &Defaults, notes: &mut Notes) -> Option<C
         block.last("interval").filter(|_| timeout.is_none() && every > Duration::from_secs(60))
     {
         let what = "keepalived uses the interval as the timeout; in Standin a run fails after 60 s";
-        notes.add(Kind::Different, line.place, what);
+        notes.add(Kind::Minor, line.place, what);
     }
     let mut count = |keyword: &str| {
         block.last(keyword).map_or(1, |line| {
@@ -112,7 +112,7 @@ fn script(block: &Statement, defaults: &Defaults, notes: &mut Notes) -> Option<C
 
 fn at_most_1000(count: i64, line: &Statement, notes: &mut Notes) -> i64 {
     if count > 1_000 {
-        notes.add(Kind::Different, line.place, format!("`{}` is limited to 1000 runs", line.keyword()));
+        notes.add(Kind::Minor, line.place, format!("`{}` is limited to 1000 runs", line.keyword()));
     }
     count.min(1_000)
 }
@@ -127,7 +127,7 @@ fn time(line: &Statement, seconds_max: u64, notes: &mut Notes) -> Duration {
     let limited = time.clamp(Duration::from_millis(100), Duration::from_secs(seconds_max));
     if limited != time {
         notes.add(
-            Kind::Different,
+            Kind::Minor,
             line.place,
             format!("`{keyword}` is limited to between 0.1 and {seconds_max} s"),
         );

@@ -37,16 +37,19 @@ pub(super) enum Unweighted {
     Owner,
 }
 
-/// The definitions so far, and whether each is tracked.
+/// The definitions so far, whether each is tracked, and its notes, of which most matter only then.
 #[derive(Debug, Default)]
-pub(super) struct Trackers(BTreeMap<(List, String), (Tracker, bool)>);
+pub(super) struct Trackers(BTreeMap<(List, String), (Tracker, bool, Notes)>);
 
 impl Trackers {
     /// Reads a `vrrp_script`, `vrrp_track_process` or `track_file`.
     pub(super) fn define(&mut self, block: &Statement, defaults: &Defaults, notes: &mut Notes) {
-        let Some(tracker) = Tracker::read(block, defaults, notes) else { return };
+        let mut own = Notes::default();
+        let Some(tracker) = Tracker::read(block, defaults, &mut own) else {
+            return notes.adopt(own, |_| true);
+        };
         let key = (tracker.list, block.first().to_owned());
-        let (first, _) = self.0.entry(key).or_insert((tracker, false));
+        let (first, ..) = self.0.entry(key).or_insert((tracker, false, own));
         if first.place != block.place {
             let what = format!("{} is already defined: keepalived uses the first one", quoted(block.first()));
             notes.mistake(block.place, what);
@@ -82,7 +85,7 @@ impl Trackers {
         let name = line.keyword();
         let tracker = if list == List::Interface {
             Tracker::interface(name, line.place)
-        } else if let Some((tracker, is_tracked)) = self.0.get_mut(&(list, name.to_owned())) {
+        } else if let Some((tracker, is_tracked, _)) = self.0.get_mut(&(list, name.to_owned())) {
             *is_tracked = true;
             tracker.clone()
         } else {
@@ -97,14 +100,19 @@ impl Trackers {
 
     /// Reports what nothing tracks. Returns the shell lines that initialise tracked files.
     pub(super) fn finish(self, notes: &mut Notes) -> Vec<String> {
-        for (tracker, _) in self.0.values().filter(|(_, is_tracked)| !is_tracked) {
-            let what = format!(
-                "{} is tracked by no instance: keepalived never runs it",
-                quoted(&tracker.check.name)
-            );
-            notes.add(Kind::Needless, tracker.place, what);
+        let mut lines = Vec::new();
+        for (tracker, is_tracked, own) in self.0.into_values() {
+            notes.adopt(own, |kind| is_tracked || kind == Kind::Mistake);
+            if !is_tracked {
+                let what = format!(
+                    "{} is tracked by no instance: keepalived never runs it",
+                    quoted(&tracker.check.name)
+                );
+                notes.add(Kind::Needless, tracker.place, what);
+            }
+            lines.extend(tracker.init);
         }
-        self.0.into_values().filter_map(|(tracker, _)| tracker.init).collect()
+        lines
     }
 }
 
