@@ -36,7 +36,15 @@ impl Sudo {
         let mut command = Command::new("sudo");
         command.arg("--").arg(env::current_exe().map_err(failure)?).arg("drill-host");
         command.args(instance::name().into_iter().flat_map(|name| ["--instance", name]));
-        command.args(socket.into_iter().flat_map(|path| [Path::new("--socket"), path]));
+        // sudo clears the environment, and its process would then drill the default daemon.
+        let inherited =
+            env::var_os("CTDB_SOCKET").filter(|path| !path.is_empty() && instance::name().is_none());
+        command.args(
+            socket
+                .or(inherited.as_deref().map(Path::new))
+                .into_iter()
+                .flat_map(|path| [Path::new("--socket"), path]),
+        );
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(failure)?;
         let (output, (sender, events)) = (child.stdout.take().expect("it is piped"), channel());
         let read = move || {

@@ -147,6 +147,11 @@ impl Notes {
         }
     }
 
+    /// Whether a note on this line begins with these words.
+    pub(super) fn has(&self, place: Place, beginning: &str) -> bool {
+        self.found.iter().any(|((_, text), places)| text.starts_with(beginning) && places.contains(&place))
+    }
+
     /// Removes the notes with this text, which has turned out not to apply.
     pub(super) fn withdraw(&mut self, text: &str) {
         self.found.retain(|(_, other), _| other != text);

@@ -350,3 +350,34 @@ fn a_real_server_that_stops_its_own_keepalived_is_a_check() {
         assert!(!toml.contains("tcp =") && said.contains("keep keepalived"), "{toml}{said}");
     }
 }
+
+#[test]
+fn what_would_be_lost_or_fail_is_a_thing_to_do() {
+    let tasks = |top: &str, lines: &str| {
+        let (_, said) = imported(top, [lines; 2]);
+        let mut is_task = false;
+        let lines = said.lines().filter(|line| {
+            if !line.starts_with(' ') {
+                is_task = line.starts_with("Not imported") || line.starts_with("Imported, but");
+            }
+            is_task && line.starts_with(' ')
+        });
+        lines.map(str::to_owned).collect::<Vec<_>>()
+    };
+    let script = "vrrp_script s { script \"true\" }";
+    for (top, lines) in [
+        ("", "no_accept off"),
+        ("", "use_vmac vrrp5\nvirtual_routes { 10.9.0.0/16 via 10.0.0.254 dev vrrp5 }"),
+        ("", "virtual_router_id 7\nuse_vmac\nnotify_master \"/bin/echo vrrp.7\""),
+        ("", "notify_master_rx_lower_pri /bin/true"),
+        ("", "unicast_peer { 10.0.0.2 newer 3 }"),
+        (script, "track_script { s newer 3 }"),
+        (script, "track_script { s weight -60 newer }"),
+        ("vrrp_script s { script \"/no/such/program\" }", "track_script { s }"),
+    ] {
+        assert_eq!(tasks(top, lines).len(), 1, "{lines}: {:?}", tasks(top, lines));
+    }
+    for lines in ["use_vmac vrrp5", "strict_mode off"] {
+        assert_eq!(tasks("", lines), [""; 0]);
+    }
+}

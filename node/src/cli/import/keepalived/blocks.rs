@@ -9,6 +9,7 @@ use standin_core::text::nearest;
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::keywords::{Meaning, Section};
 use super::source::Token;
+use super::virtual_mac;
 
 /// A line, and the lines of its block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -112,8 +113,10 @@ impl Parser<'_> {
         }
         let inner = match meaning {
             Meaning::Block(inner) => Some(inner),
-            Meaning::Without(_, _, None)
-                if words[1..].iter().eq(["off"]) || words[1..].iter().eq(["false"]) =>
+            // Other keywords without a counterpart take no such value, and ignore it.
+            Meaning::Without(..)
+                if keyword == "strict_mode"
+                    && words.get(1).is_some_and(|word| ["off", "false", "no"].contains(&word.as_str())) =>
             {
                 None
             }
@@ -144,7 +147,8 @@ impl Parser<'_> {
                 self.section(inner, &words.join(" "))
             }
         };
-        let is_read = !matches!(meaning, Meaning::Without(..));
+        let is_read =
+            !matches!(meaning, Meaning::Without(..)) || virtual_mac::KEYWORDS.contains(&keyword.as_str());
         is_read.then_some(Statement { place, words, block })
     }
 

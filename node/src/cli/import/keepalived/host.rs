@@ -121,6 +121,7 @@ fn check_limits(tokens: &[Token], notes: &Notes) -> Result<(), String> {
 }
 
 fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
+    super::virtual_mac::report_uses(&blocks, notes);
     let mut host = Host::default();
     let (mut trackers, mut defaults) = (Trackers::default(), Defaults::default());
     let (mut instances, mut groups) = (Vec::new(), Vec::new());
@@ -293,6 +294,15 @@ fn instance(block: &Statement, default_interface: &str, notes: &mut Notes) -> In
             "unicast_peer" => {
                 let peer = |line: &Statement| host_address(line, line.keyword(), "this peer", notes);
                 instance.peers.extend(line.block.iter().filter_map(peer));
+                for peer in &line.block {
+                    let mut options = peer.words.iter().skip(1).step_by(2);
+                    if let Some(option) =
+                        options.find(|word| !["min_ttl", "max_ttl"].contains(&word.as_str()))
+                    {
+                        let what = "is not an option of a peer that the import knows (one address a line)";
+                        notes.add(Kind::Missing, peer.place, format!("{} {what}", quoted(option)));
+                    }
+                }
             }
             "virtual_ipaddress" | "virtual_ipaddress_excluded" => {
                 let is_excluded = line.keyword() != "virtual_ipaddress";

@@ -392,7 +392,9 @@ const INSTANCE: &[Row] = &[
     (&["notify_deleted"], DELETED),
     (
         &["notify_master_rx_lower_pri"],
-        minor("`notify_master_rx_lower_pri`: no hook is run when a split brain ends"),
+        instead(
+            "`notify_master_rx_lower_pri`: no hook is run when a split brain ends; alert on the problem `other_holder` instead",
+        ),
     ),
     (&["notify_priority_changes"], FIFO),
     (&["smtp_alert"], Flag),

@@ -23,3 +23,4 @@ mod source_routes;
 mod trackers;
 pub(super) mod tracking;
 mod values;
+mod virtual_mac;

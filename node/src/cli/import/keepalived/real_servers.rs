@@ -174,9 +174,10 @@ fn of_service(
             };
             let what = format!(
                 "`{keyword}`: {why}, so this `real_server` becomes a health check of the host. Without keepalived the \
-                 script is no longer run, so a failed primary returns by itself as soon as the check passes"
+                 script is no longer run, so a failed primary returns by itself as soon as the check passes. If it must \
+                 not, for example with stale data, have the check test that too"
             );
-            notes.add(Kind::Minor, line.place, what);
+            notes.add(Kind::Different, line.place, what);
         }
     }
     tracks

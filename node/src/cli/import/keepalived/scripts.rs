@@ -33,13 +33,21 @@ impl Defaults {
         let exists = |name: &str| User::from_name(name).is_ok_and(|user| user.is_some());
         let Some(user) = named.or_else(|| self.user.clone()) else {
             let found = exists(DEFAULT_USER);
+            if self.is_secure && !found {
+                let what = format!(
+                    "no user is specified, and this machine has no user `{DEFAULT_USER}`: keepalived ignores the script, but \
+                     Standin will run it as root. Set its `user`, or remove it"
+                );
+                notes.add(Kind::Different, place, what);
+                return None;
+            }
             let otherwise = if self.is_secure { "ignores it" } else { "runs it as root" };
             let here = if found { "does, so it runs as that user" } else { "does not, so it runs as root" };
             let what = format!(
                 "no user is specified: keepalived runs the script as `{DEFAULT_USER}` if that user exists, and otherwise \
                  {otherwise}; on this machine it {here}"
             );
-            notes.add(if self.is_secure && !found { Kind::Different } else { Kind::Needless }, place, what);
+            notes.add(Kind::Needless, place, what);
             return found.then(|| DEFAULT_USER.to_owned());
         };
         let name = user.split(':').next().unwrap_or_default();
@@ -113,13 +121,18 @@ pub(super) fn program(text: &str, place: Place, notes: &mut Notes) -> Option<Pro
     Some(Probe::Shell(if needs_bash { in_shell("bash", text) } else { text.to_owned() }))
 }
 
+/// How the note on a missing program begins.
+pub(super) const NO_PROGRAM: &str = "this machine has no program";
+
 /// keepalived drops a check whose program is missing, so such a configuration can seem to work for years.
 pub(super) fn report_if_missing(probe: &Probe, place: Place, notes: &mut Notes) {
     let Probe::Program(words) = probe else { return };
     let problem = match find_program(&words[0]) {
         Some(path) if is_executable(&path) => return,
         Some(_) => format!("{} is not executable: on such a host", quoted(&words[0])),
-        None => format!("this machine has no program {}: on a host without it", quoted(&words[0])),
+        None => {
+            format!("{NO_PROGRAM} {}, so the import cannot read it: on a host without it", quoted(&words[0]))
+        }
     };
     notes.add(
         Kind::Different,

@@ -121,10 +121,9 @@ fn weight(line: &Statement, default: Weight, notes: &mut Notes) -> Option<Weight
     let words: Vec<&str> = line.words[1..].iter().map(String::as_str).collect();
     let ["weight", value, ref rest @ ..] = words[..] else {
         if !words.is_empty() {
-            notes.mistake(
-                line.place,
-                "expected one name on a line, then `weight NUMBER`: keepalived ignores the line",
-            );
+            let what = "expected one name on a line, then `weight NUMBER`: keepalived 2.2.7 ignores the line, and so does the \
+                import. Correct it, and import again";
+            notes.add(Kind::Missing, line.place, what);
         }
         return words.is_empty().then_some(default);
     };
@@ -138,7 +137,8 @@ fn weight(line: &Statement, default: Weight, notes: &mut Notes) -> Option<Weight
         Some(&"reverse") => true,
         Some(&"noreverse") => false,
         Some(other) => {
-            notes.mistake(
+            notes.add(
+                Kind::Missing,
                 line.place,
                 format!("{} is neither `reverse` nor `noreverse`: it is ignored", quoted(other)),
             );
