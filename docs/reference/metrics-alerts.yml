@@ -107,6 +107,14 @@ groups:
         annotations:
           summary: "A host of {{ $labels.job }} cannot write its state directory"
           description: "A restart there forgets drains and changes of the nodes. `standin status` has the host and the error."
+      - alert: StandinLocalRoute
+        expr: max by (job) (standin_problem{kind="local_route"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A host of {{ $labels.job }} answers for a virtual IP without a lease"
+          description: "Google Cloud's guest agent has added a local route. `standin status` has the host and the remedy."
       - alert: StandinRecorderStopped
         expr: max by (job) (standin_problem{kind="recorder_stopped"}) > 0
         for: 5m

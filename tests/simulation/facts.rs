@@ -35,6 +35,7 @@ const NOT_PRODUCED: &[(&str, &str)] = &[
         "the driver probes its state directory outside the machine, and only the status depends on this",
     ),
     ("RecorderStopped", "the flight recorder runs outside the machine, and only the status depends on this"),
+    ("LocalRoutes", "the simulated kernel has no local routes, and only the status depends on this"),
     ("OtherVrfs", "the simulated kernel has no VRFs"),
     ("MacChanged", "the simulated client's neighbour entries name hosts, not MAC addresses"),
     ("StateCleanedUp", "the launcher process, which runs that hook for a hung daemon, is not modelled"),

@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use standin_base::host;
 use standin_base::time::Instant;
@@ -33,6 +34,8 @@ pub(crate) struct HostFacts {
     pub(crate) cannot_store: Option<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) recorder_stopped: Option<String>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) local_routes: Vec<IpAddr>,
 }
 
 impl HostFacts {
@@ -47,6 +50,7 @@ impl HostFacts {
                 | Fact::CannotRestart(_)
                 | Fact::CannotStore(_)
                 | Fact::RecorderStopped(_)
+                | Fact::LocalRoutes(_)
         ));
         match fact {
             Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
@@ -57,6 +61,7 @@ impl HostFacts {
             Fact::CannotRestart(why) => self.cannot_restart = why,
             Fact::CannotStore(why) => self.cannot_store = why,
             Fact::RecorderStopped(why) => self.recorder_stopped = why,
+            Fact::LocalRoutes(addresses) => self.local_routes = addresses,
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::PacketFence(state) => self.fence_failure = state.err(),
             Fact::Host(_)

@@ -142,6 +142,8 @@ pub(super) struct Active {
     net: Net,
     /// The interfaces whose uplinks are watched.
     interfaces: watch::Sender<BTreeSet<String>>,
+    /// The addresses whose local routes are watched.
+    configured: watch::Sender<Arc<[IpAddr]>>,
     /// The sockets that `status-group` may use.
     read_only_sockets: Vec<PathBuf>,
 }
@@ -164,6 +166,7 @@ impl Active {
             metrics,
             net,
             interfaces,
+            configured: super::silent_faults::watch_local_routes(kernel.facts.clone()),
             read_only_sockets,
         };
         active.apply(loaded);
@@ -242,6 +245,7 @@ impl Active {
         let floating = file.addresses.iter().chain(&self.file.addresses).map(|one| one.public.address);
         self.floating = Arc::new(floating.collect());
         self.interfaces.send_replace(served.flat_map(|one| one.public.interfaces.iter().cloned()).collect());
+        self.configured.send_replace(file.addresses.iter().map(|one| one.public.address).collect());
         self.metrics.name_nodes(file.names.clone());
         self.edits.activated(&file, &sources, labels);
         self.sources = Arc::clone(&sources);

@@ -1,18 +1,23 @@
-//! Two faults of a host that no job's result shows for long: stalled TCP connections, and a state directory that cannot be written.
+//! Faults of a host that no job's result shows for long: stalled TCP connections, a state directory that cannot be written, and
+//! a local route to a floating address.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
+use std::net::IpAddr;
 use std::path::Path;
-use std::time::Duration;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::statvfs;
 use nix::unistd::{AccessFlags, access};
 use standin_core::cluster::Fact;
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::task::spawn_local;
+use tokio::sync::watch;
+use tokio::task::{spawn_blocking, spawn_local};
 use tokio::time::sleep;
 
+use crate::net::local_routes;
 use crate::os::blocking::on_file;
 use crate::os::instance;
 use crate::runtime::jobs::files;
@@ -21,8 +26,11 @@ use crate::runtime::streams::retransmissions;
 /// The machine expects to learn of a retransmission within three seconds.
 const CONNECTIONS_EVERY: Duration = Duration::from_secs(2);
 const DIRECTORY_EVERY: Duration = Duration::from_secs(4);
+const ROUTES_EVERY: Duration = Duration::from_secs(8);
+/// The kernel may walk a router's million routes to find the local ones. The next pause is then this many times as long.
+const ROUTES_PAUSE_FACTOR: u32 = 1_000;
 
-/// Reports both to the machine from now on, whenever they change. The other nodes listen on `port`.
+/// Reports the first two to the machine from now on, whenever they change. The other nodes listen on `port`.
 pub(super) fn watch(facts: &UnboundedSender<Fact>, port: u16) {
     let of_connections = facts.clone();
     spawn_local(async move {
@@ -55,6 +63,33 @@ pub(super) fn watch(facts: &UnboundedSender<Fact>, port: u16) {
             sleep(DIRECTORY_EVERY).await;
         }
     });
+}
+
+/// Reports for which of the configured addresses a cloud's guest agent has added a local route. The caller sends those addresses.
+pub(super) fn watch_local_routes(facts: UnboundedSender<Fact>) -> watch::Sender<Arc<[IpAddr]>> {
+    let (sender, mut configured) = watch::channel(Arc::<[IpAddr]>::default());
+    spawn_local(async move {
+        let mut last = Vec::new();
+        loop {
+            let addresses = Arc::clone(&configured.borrow_and_update());
+            let look = move || {
+                let began = Instant::now();
+                (local_routes::covered(addresses.iter().copied()), began.elapsed())
+            };
+            let Ok((covered, took)) = spawn_blocking(look).await else { return };
+            if let Ok(covered) = covered
+                && covered != last
+            {
+                last.clone_from(&covered);
+                let _ = facts.send(Fact::LocalRoutes(covered));
+            }
+            tokio::select! {
+                () = sleep((took * ROUTES_PAUSE_FACTOR).clamp(ROUTES_EVERY, ROUTES_EVERY * 4)) => {}
+                Ok(()) = configured.changed() => {}
+            }
+        }
+    });
+    sender
 }
 
 /// Writes a file only if there is reason for doubt, so that a healthy disk may sleep. Blocks.

@@ -8,7 +8,7 @@
 //! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
 //! `address_filter` (which ARP packets and advertisements wake the daemon),
 //! `beacon_socket` (beacons sent and received), `next_hops` and `gateways` (whether they answer), `vrfs`,
-//! `router_probe` (whether a router reaches the floating addresses),
+//! `router_probe` (whether a router reaches the floating addresses), `local_routes` (those that defeat the fence),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies), `guard_instructions` and `orphaned_guards`,
 //! `unix_sockets` (who is behind one), `fence` (which of the two a host uses).
@@ -53,6 +53,7 @@ mod holder_search;
 mod kernel_state;
 mod link_layers;
 pub(crate) mod link_scope;
+pub(crate) mod local_routes;
 mod ndp;
 mod netlink;
 mod netlink_monitor;

@@ -19,11 +19,14 @@ mod blackbox;
 mod clouds;
 mod dns;
 mod haproxy;
+mod hetzner;
 mod init;
 mod kubernetes;
 mod notifications;
+mod pass_through;
 mod patroni;
 mod recipes;
+mod routed_clients;
 mod routers;
 
 use std::cell::RefCell;

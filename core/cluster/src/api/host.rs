@@ -412,6 +412,8 @@ pub enum Fact {
     CannotStore(Option<String>),
     /// Why the flight recorder has stopped, although it is enabled; none if it records again.
     RecorderStopped(Option<String>),
+    /// The floating addresses for which the guest agent of Google Cloud has added a local route on this host.
+    LocalRoutes(Vec<IpAddr>),
 }
 
 /// What the operator asks for.

@@ -91,6 +91,7 @@ fn of_node(node: &mut NodeStatus, visit: Visit<'_>) {
         paths: _,
         drain_persists: _,
         shut_down_unix_micros: _,
+        local_routes: _,
         version: _,
     } = node;
     for problem in problems {

@@ -116,6 +116,13 @@ problems! {
             why: String,
         } => "the flight recorder has stopped on node {node} ({why}), so an incident there could not be replayed: repair that; \
             if this stays, drain the node and restart its daemon";
+        /// A node has a local route of Google Cloud's guest agent, and so answers for addresses that it does not hold.
+        "local_route" LocalRoute {
+            /// That node.
+            node: NodeName,
+            /// The addresses.
+            addresses: Vec<IpAddr>,
+        } => "node {node} answers for {} {}", summarise(addresses.iter().copied()).unwrap_or_default(), Risk::LOCAL_ROUTE_ADVICE;
         /// A holder has had no route from addresses to other networks for 30 s.
         "no_route" NoRoute {
             /// That node.
@@ -142,6 +149,13 @@ problems! {
     }
 }
 
+impl Risk {
+    /// The cause and remedy of [`Risk::LocalRoute`], for `standin check`.
+    #[doc(hidden)]
+    pub const LOCAL_ROUTE_ADVICE: &'static str = "even without a lease, because Google Cloud's guest agent has added a local route \
+        (`proto 66`): set `ip_forwarding = false` under `[NetworkInterfaces]` in /etc/default/instance_configs.cfg, and reboot that host";
+}
+
 fn describe_no_standby(node: &NodeName, addresses: &[IpAddr], failing: &[FailingCheck]) -> String {
     let addresses = summarise(addresses.iter().copied()).unwrap_or_default();
     let Some(FailingCheck { check, .. }) = failing.first() else {
@@ -165,6 +179,11 @@ impl Status {
     #[must_use]
     pub fn typed_risks(&self) -> Vec<Risk> {
         let mut risks = self.router_risks();
+        let with_local_routes = self.nodes.iter().filter(|node| !node.local_routes.is_empty());
+        risks.extend(
+            with_local_routes
+                .map(|node| Risk::LocalRoute { node: node.name(), addresses: node.local_routes.clone() }),
+        );
         risks.extend(self.quorum_risks());
         // With one serving node by design, having no second is no news.
         if self.nodes.iter().filter(|node| !node.witness).count() >= 2 {

@@ -154,6 +154,9 @@ pub struct NodeStatus {
     /// Why its flight recorder has stopped, if it has.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub recorder_stopped: Option<String>,
+    /// The floating addresses for which Google Cloud's guest agent has added a local route there.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub local_routes: Vec<IpAddr>,
     /// What it reports of its units and checks, apart from their states.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub remarks: Vec<Remark>,
@@ -188,6 +191,7 @@ impl NodeStatus {
             cannot_restart: None,
             cannot_store: None,
             recorder_stopped: None,
+            local_routes: Vec::new(),
             remarks: Vec::new(),
             version: None,
         }

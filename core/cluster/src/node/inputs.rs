@@ -213,6 +213,7 @@ impl Node {
                 | Fact::CannotRestart(_)
                 | Fact::CannotStore(_)
                 | Fact::RecorderStopped(_)
+                | Fact::LocalRoutes(_)
                 | Fact::OtherVrfs(_)),
             ) => {
                 self.note_fact(cx, fact);

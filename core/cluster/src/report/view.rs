@@ -118,6 +118,7 @@ impl<'a> View<'a> {
             cannot_restart: self.details().and_then(|details| details.cannot_restart.clone()),
             cannot_store: self.details().and_then(|details| details.cannot_store.clone()),
             recorder_stopped: self.details().and_then(|details| details.recorder_stopped.clone()),
+            local_routes: self.details().map(|details| details.local_routes.clone()).unwrap_or_default(),
             remarks: self.details().map(|details| details.remarks.clone()).unwrap_or_default(),
             version: self.details().map(|details| match details.version.as_str() {
                 "" => NodeStatus::EARLIER_VERSION.into(),

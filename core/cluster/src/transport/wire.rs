@@ -111,6 +111,8 @@ pub(crate) struct Details {
     /// The findings of `router_watch`. They stay encoded, so that nothing that places addresses can read them.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) router_watch: Vec<u8>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) local_routes: Vec<IpAddr>,
 }
 
 /// A stall that has ended the reporting node's lease, in microseconds. It `ended` by the clock in that node's heartbeats.
@@ -321,7 +323,7 @@ layouts! {
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
         + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store
-        + recorder_stopped + router_watch }
+        + recorder_stopped + router_watch + local_routes }
     Stall { ended, length, tolerated }
     Retry { name, is_check, due, keeps_turn }
     Remark { name, is_check, kind, detail }

@@ -6,11 +6,11 @@ use std::net::IpAddr;
 
 use nix::ifaddrs::getifaddrs;
 use standin_core::address_options::is_link_local;
-use standin_core::cluster::summarise;
+use standin_core::cluster::{Risk, summarise};
 
 use super::ClusterFile;
 use super::host::{Host, share_network};
-use crate::net::{conntrack, routes, socket_diagnostics_warning, uplinks};
+use crate::net::{conntrack, local_routes, routes, socket_diagnostics_warning, uplinks};
 
 impl ClusterFile {
     /// A line for each interface whose own networks do not contain its floating addresses. An interface without an address
@@ -38,9 +38,9 @@ impl ClusterFile {
         {
             let address = public.address;
             let is_alone = public.bits == if address.is_ipv4() { 32 } else { 128 };
-            // A provider routes it, or a hook may.
-            let is_routed =
-                self.claims.contains_key(&address) || is_alone && self.commands.address_up.is_some();
+            // A provider routes it, or a hook or a load balancer may.
+            let is_routed = self.claims.contains_key(&address)
+                || is_alone && (self.commands.address_up.is_some() || self.holder_endpoint.is_some());
             for name in public.interfaces.iter().filter(|_| !is_routed && !is_link_local(address)) {
                 if let Some(own) = networks.get(&(name, address.is_ipv4()))
                     && !own.iter().any(|&(own, bits)| share_network(address, own, bits.min(public.bits)))
@@ -70,6 +70,10 @@ summarise(addresses.into_iter())?))).collect()
                 "the route `{route}` of {address} conflicts with a route of this host, which will leave the address to \
                  other nodes (expected {split}a higher metric on the host's route)"
             ));
+        }
+        let covered = local_routes::covered(self.addresses.iter().map(|one| one.public.address));
+        if let Some(addresses) = summarise(covered.unwrap_or_default().into_iter()) {
+            warnings.push(format!("this host answers for {addresses} {}", Risk::LOCAL_ROUTE_ADVICE));
         }
         if !self.no_beacons {
             for name in with_vrrp_mac().iter().filter(|name| names.contains(*name)) {

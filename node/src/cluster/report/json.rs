@@ -108,6 +108,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     if let Some(why) = &node.recorder_stopped {
         object["recorder_stopped"] = json!(why);
     }
+    if !node.local_routes.is_empty() {
+        object["local_routes"] = json!(node.local_routes);
+    }
     if !node.remarks.is_empty() {
         object["remarks"] = json!(node.remarks);
     }

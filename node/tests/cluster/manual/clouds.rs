@@ -55,7 +55,7 @@ fn slow_late_calls_on_aws_are_corrected() {
 fn slow_an_elastic_ip_on_aws() {
     let Some(mut aws) = Aws::new("guide-eip") else { return };
     aws.follow("## AWS: a private address", "## AWS: an elastic IP");
-    aws.follow("## AWS: an elastic IP", "## What is promised");
+    aws.follow("## AWS: an elastic IP", "## Hetzner: floating IPs");
     aws.prints(0, "standin addresses", &format!("{ELASTIC} …claim verified"));
     let old = aws.elastic_ip_target().unwrap();
 

@@ -122,9 +122,9 @@ fn messages_round_trip_and_may_grow() {
 fn details_of_an_earlier_release_end_before_the_timing() {
     let message = Message::Details { details: Details::default().into() };
     let mut bytes = frame(&message);
-    // `router_watch`, `recorder_stopped`, `cannot_store`, `version`, `last_stall`, `remarks`, `retries`,
+    // `local_routes`, `router_watch`, `recorder_stopped`, `cannot_store`, `version`, `last_stall`, `remarks`, `retries`,
     // `withdrawn`, `cannot_restart`, `readded`, `unplaced` and `lacks_guard`.
-    for length in [4, 1, 1, 4, 1, 4, 4, 4, 1, 4, 4, 1] {
+    for length in [4, 4, 1, 1, 4, 1, 4, 4, 4, 1, 4, 4, 1] {
         bytes.truncate(bytes.len() - usize::from(length));
         // The lengths of the frame and of the record.
         bytes[4] -= length;

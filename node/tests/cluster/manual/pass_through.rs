@@ -1,0 +1,116 @@
+//! The guide's file for GCP and Azure, behind an imitation of each load balancer.
+
+use std::cell::Cell;
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Instant;
+
+use super::routed_clients::CLIENT;
+use super::{Reader, section};
+use crate::LIMIT;
+use crate::common::bed::{has_words, wait};
+
+const BALANCER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/manual/pass_through_balancer.py");
+const FRONT_END: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 10));
+
+fn follow_the_guide(name: &str) -> Option<Reader> {
+    let mut reader = Reader::new(name, 4)?;
+    reader.follow_text(&section("guides/clouds.md", "GCP and Azure"));
+    reader.wait_until_healthy();
+    Some(reader)
+}
+
+#[test]
+fn only_the_local_route_of_gcps_guest_agent_is_reported() {
+    let Some(reader) = follow_the_guide("gcp-agent") else { return };
+    let check = |host| reader.execute(host, "standin check");
+    let risks = |expected: &str| {
+        reader.run("# On every host\nstandin status --json | jq -c '[.risk_kinds[]?]'", Some(expected));
+    };
+    // As in the IPVS guide; and the agent's route to an address that is not ours.
+    reader.on(0, "ip route append local 198.51.100.10 dev lo table local");
+    reader.on(0, "ip route add local 198.51.100.11 dev eth0 proto 66");
+    reader.on(1, "ip route append local 198.51.100.10 dev eth0 scope host proto 66");
+    reader.on(2, "ip route add local 198.51.100.0/24 dev eth0 scope host proto 66");
+    risks(r#"["local_route","local_route"]"#);
+
+    for host in 0..3 {
+        let output = check(host);
+        let text = output.out + &output.err;
+        assert_eq!(has_words(&text, "`ip_forwarding = false`"), host > 0, "{text}");
+        assert!(output.status == 0 && !has_words(&text, "none of its networks"), "{text}");
+    }
+    let status = reader.execute(0, "standin status").out;
+    assert!(
+        has_words(&status, "node 1 (10.0.0.2) answers for 198.51.100.10 even without a lease"),
+        "{status}"
+    );
+    assert!(has_words(&status, "`ip_forwarding = false`") && !status.contains("HEALTHY"), "{status}");
+
+    reader.on(1, "ip route flush table local proto 66");
+    reader.on(2, "ip route flush table local proto 66");
+    risks("[]");
+}
+
+#[test]
+#[ignore = "slow: waits for the balancer's probes, and measures the downtime"]
+fn slow_behind_gcps_load_balancer() {
+    measure("gcp", 1, 2);
+}
+
+#[test]
+#[ignore = "slow: waits for the balancer's probes, and measures the downtime"]
+fn slow_behind_gcps_load_balancer_with_its_default_probes() {
+    measure("gcp", 5, 2);
+}
+
+#[test]
+#[ignore = "slow: waits for the balancer's probes, and measures the downtime"]
+fn slow_behind_azures_load_balancer() {
+    measure("azure", 5, 1);
+}
+
+/// Prints the time from each fault until the balancer uses only the new holder.
+fn measure(cloud: &str, interval: u32, threshold: u32) {
+    let Some(mut reader) = follow_the_guide(&format!("{cloud}-{interval}")) else { return };
+    reader.assert_no_warnings();
+    reader.start_routed_service();
+    let probe = format!("4382 /holder/{FRONT_END} {interval} {threshold}");
+    reader.spawn(CLIENT, "balancer", &format!("python3 {BALANCER} {cloud} {FRONT_END} {probe}"));
+    let follow = |reader: &Reader, old: Option<usize>, began: Instant| {
+        let log =
+            || std::fs::read_to_string(reader.bed.root(CLIENT).unwrap().join("run/balancer.log")).unwrap();
+        let only_target = || {
+            let number: usize = log().lines().last()?.strip_prefix("healthy: ")?.parse().ok()?;
+            Some(number - 1)
+                .filter(|&host| Some(host) != old && reader.answering_host(FRONT_END) == Some(host))
+        };
+        let found = Cell::new(None);
+        let is_found = || {
+            found.set(only_target());
+            found.get().is_some()
+        };
+        wait(LIMIT, is_found, log);
+        (found.get().unwrap(), began.elapsed().as_secs_f64())
+    };
+    let (first, _) = follow(&reader, None, Instant::now());
+
+    let began = Instant::now();
+    reader.on(first, &format!("standin move {FRONT_END} 10.0.0.{}", (first + 1) % 3 + 1));
+    let (second, moved) = follow(&reader, Some(first), began);
+
+    let began = Instant::now();
+    reader.on(second, "kill -STOP $(cat /run/standin.pid)");
+    let (_, frozen) = follow(&reader, Some(second), began);
+    reader.on(second, "kill -CONT $(cat /run/standin.pid)");
+    reader.wait_until_healthy();
+
+    let holds = |host: &usize| !reader.on(*host, &format!("ip -o address show to {FRONT_END}")).is_empty();
+    let holder = (0..3).find(holds).unwrap();
+    wait(LIMIT, || follow(&reader, None, began).0 == holder, || "the balancer uses another host".into());
+    let began = Instant::now();
+    reader.bed.power_off(holder).unwrap();
+    let (_, lost) = follow(&reader, Some(holder), began);
+    println!(
+        "{cloud}, {threshold} × {interval} s: move {moved:.1} s, frozen daemon {frozen:.1} s, power loss {lost:.1} s"
+    );
+}
