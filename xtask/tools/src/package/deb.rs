@@ -15,12 +15,15 @@ pub(super) fn make(tree: &Tree) -> io::Result<PathBuf> {
     let Tree { version, glibc, .. } = tree;
     let files = tree.stage("deb")?;
     follow_policy(&files, version)?;
-    let architecture = output(Command::new("dpkg").arg("--print-architecture"))?;
+    let architecture = match tree.cross {
+        Some(target) => target.debian_name().to_owned(),
+        None => output(Command::new("dpkg").arg("--print-architecture"))?,
+    };
     let (architecture, size) = (architecture.trim(), size_of(&files)? / 1024);
     let control = format!(
         "Package: standin\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {MAINTAINER}\n\
          Installed-Size: {size}\nDepends: libc6 (>= {glibc}), passwd\n\
-         Suggests: awscli, ca-certificates, ctdb, iproute2\nSection: net\nPriority: optional\n\
+         Suggests: awscli, ca-certificates, ctdb, curl, iproute2, jq\nSection: net\nPriority: optional\n\
          Description: {SUMMARY}\n {}\n",
         DESCRIPTION.replace('\n', "\n ")
     );

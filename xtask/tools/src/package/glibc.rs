@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use super::target::Target;
 use super::tools::{self, output};
 
 /// The oldest that Rust's standard library supports: CentOS 7's.
@@ -26,21 +27,25 @@ impl fmt::Display for Version {
 }
 
 /// A linker for [`FLOOR`], which is installed at its first use. `None` means the host's linker and glibc.
-pub(super) fn linker() -> io::Result<Option<PathBuf>> {
+pub(super) fn linker(cross: Option<Target>) -> io::Result<Option<PathBuf>> {
+    if let Some(target) = cross {
+        // The host's linker cannot take its place.
+        return install_linker(target.cpu()).map(Some);
+    }
     // On 32-bit hosts, `fcntl` passes open file description locks on correctly only since glibc 2.28.
     if !matches!(ARCH, "x86_64" | "aarch64") {
         return Ok(None);
     }
-    install_linker().map(Some).or_else(|error| {
+    install_linker(ARCH).map(Some).or_else(|error| {
         let error = io::Error::other(format!("cannot install the linker for glibc {FLOOR}: {error}"));
         tools::warn_unless_ci(error, "linking against this host's glibc").map(|()| None)
     })
 }
 
-fn install_linker() -> io::Result<PathBuf> {
+fn install_linker(cpu: &str) -> io::Result<PathBuf> {
     let home = std::env::home_dir().ok_or_else(|| io::Error::other("there is no home directory"))?;
     let environment = home.join(format!(".cache/standin/zig-{ZIG}-{ZIGBUILD}"));
-    let target = format!("{ARCH}-linux-gnu.{FLOOR}");
+    let target = format!("{cpu}-linux-gnu.{FLOOR}");
     let linker = environment.join(format!("bin/{target}-cc"));
     if !linker.exists() {
         eprintln!("xtask: installing ziglang and cargo-zigbuild in {}", environment.display());

@@ -10,13 +10,16 @@ mod programs;
 mod rpm;
 mod symbols;
 mod tarball;
+mod target;
 pub(crate) mod tools;
 mod tree;
 
+use std::env::consts::ARCH;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use self::target::Target;
 use self::tree::Tree;
 use crate::failure::Failure;
 
@@ -30,6 +33,9 @@ pub struct Args {
     /// go into target/package/without-simulator.
     #[arg(long, conflicts_with = "trial")]
     without_simulator: bool,
+    /// Build for this architecture instead of the host's. This adds the Rust target with rustup.
+    #[arg(long, value_name = "ARCHITECTURE", conflicts_with_all = ["debug", "trial"])]
+    target: Option<Target>,
     /// The packages' version; by default the workspace's.
     #[arg(long, value_name = "VERSION", value_parser = version)]
     version: Option<String>,
@@ -42,7 +48,12 @@ pub struct Args {
 impl Args {
     /// As CI tries it.
     pub(crate) const fn trial() -> Self {
-        Self { debug: true, without_simulator: false, version: None, trial: true }
+        Self { debug: true, without_simulator: false, target: None, version: None, trial: true }
+    }
+
+    /// The target, unless that is the host's own architecture.
+    fn cross(&self) -> Option<Target> {
+        self.target.filter(|target| target.cpu() != ARCH)
     }
 }
 
@@ -88,7 +99,7 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
         // The files have the same names, so that either package upgrades the other.
         output.push("without-simulator");
     }
-    let mut tree = Tree::fill(root, output, &programs, version, args.debug)?;
+    let mut tree = Tree::fill(root, output, &programs, version, args)?;
     let mut packages = Vec::new();
     for format in &formats {
         let package = format(&tree)?;
@@ -96,7 +107,7 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
         packages.push(package);
     }
     if !args.debug {
-        eprintln!("xtask: the symbols are in {}", symbols::make(&tree.output, &programs, version)?.display());
+        eprintln!("xtask: the symbols are in {}", symbols::make(&tree, &programs)?.display());
     }
     eprintln!("xtask: the programs need glibc {} or later", tree.glibc);
     if !args.trial {

@@ -13,9 +13,13 @@ pub(super) fn make(tree: &Tree) -> io::Result<PathBuf> {
     tools::make_readable(&files)?;
     // In an RPM, `-` ends the version, and `~` marks a pre-release. A Debian epoch becomes the first number.
     let version = tree.version.replace('-', "~").replace(':', ".");
-    let architecture = output(Command::new("rpmbuild").args(["--eval", "%{_target_cpu}"]))?;
+    let architecture = match tree.cross {
+        Some(target) => target.cpu().to_owned(),
+        None => output(Command::new("rpmbuild").args(["--eval", "%{_target_cpu}"]))?,
+    };
     let name = format!("standin-{version}-1.{}.rpm", architecture.trim());
     let mut rpmbuild = Command::new("rpmbuild");
+    rpmbuild.args(tree.cross.map(|target| format!("--target={}-linux", target.cpu())));
     for (name, value) in [
         ("_topdir", files.to_string_lossy().as_ref()),
         ("_rpmdir", &tree.output.to_string_lossy()),

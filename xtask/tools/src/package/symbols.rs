@@ -1,16 +1,18 @@
 //! The symbols of the packaged programs, in an archive that is unpacked into `/usr/lib/debug`.
 
-use std::env::consts::ARCH;
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use super::programs::Program;
+use super::target;
 use super::tools::{self, output};
+use super::tree::Tree;
 
-/// Writes the archive into `directory`, and returns its path. `perf` and `gdb` find each file by the program's build ID.
-pub(super) fn make(directory: &Path, programs: &[Program], version: &str) -> io::Result<PathBuf> {
+/// Writes the archive beside the packages, and returns its path. `perf` and `gdb` find each file by the program's build ID.
+pub(super) fn make(tree: &Tree, programs: &[Program]) -> io::Result<PathBuf> {
+    let Tree { output: directory, version, .. } = tree;
     let files = directory.join("symbols");
     tools::empty_directory(&files)?;
     for Program { built, .. } in programs {
@@ -19,10 +21,11 @@ pub(super) fn make(directory: &Path, programs: &[Program], version: &str) -> io:
             .map(|name| files.join(name))
             .map_err(|lack| io::Error::other(format!("{} has no {lack}", built.display())))?;
         place.parent().map_or(Ok(()), fs::create_dir_all)?;
-        output(Command::new("objcopy").arg("--only-keep-debug").arg(built).arg(&place))?;
+        output(Command::new(&tree.objcopy).arg("--only-keep-debug").arg(built).arg(&place))?;
     }
     tools::make_readable(&files)?;
-    let archive = directory.join(format!("standin-symbols-{version}-linux-{ARCH}.tar.gz"));
+    let archive =
+        directory.join(format!("standin-symbols-{version}-linux-{}.tar.gz", target::cpu(tree.cross)));
     let mut tar = Command::new("tar");
     tar.args([
         "--create",

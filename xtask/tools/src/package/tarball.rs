@@ -1,10 +1,10 @@
 //! The tarball: one directory with `etc`, `usr` and the script `install`.
 
-use std::env::consts::ARCH;
 use std::io;
 use std::path::PathBuf;
 use std::process::Command;
 
+use super::target;
 use super::tools::{self, output};
 use super::tree::Tree;
 
@@ -12,7 +12,7 @@ pub(super) fn make(tree: &Tree) -> io::Result<PathBuf> {
     let files = tree.stage("tarball")?;
     tools::copy(&tree.sources.join("install"), &files.join("install"), 0o755)?;
     tools::make_readable(&files)?;
-    let name = format!("standin-{}-linux-{ARCH}", tree.version);
+    let name = format!("standin-{}-linux-{}", tree.version, target::cpu(tree.cross));
     let package = tree.output.join(format!("{name}.tar.gz"));
     let mut tar = Command::new("tar");
     tar.args(["--create", "--sort=name", "--owner=root:0", "--group=root:0"]);

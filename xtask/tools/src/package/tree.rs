@@ -5,18 +5,20 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::glibc;
 use super::programs::Program;
+use super::target::{self, Target};
 use super::tools::{self, copy, empty_directory, output};
+use super::{Args, glibc};
 
 /// Files of `xtask/package`, where they go, and their mode.
-const TEXTS: [(&str, &str, u32); 9] = [
+const TEXTS: [(&str, &str, u32); 10] = [
     ("standin.service", "usr/lib/systemd/system", 0o644),
     ("standin@.service", "usr/lib/systemd/system", 0o644),
     ("standin-ctdb.service", "usr/lib/systemd/system", 0o644),
     ("standin-witness.service", "usr/lib/systemd/system", 0o644),
     ("ctdb-node-lost", "usr/lib/standin", 0o755),
     ("claim-aws", "usr/lib/standin", 0o755),
+    ("claim-hetzner", "usr/lib/standin", 0o755),
     ("notify", "usr/lib/standin", 0o755),
     ("witness-files", "usr/lib/standin", 0o755),
     ("lifecycle", "usr/lib/standin", 0o755),
@@ -49,6 +51,11 @@ pub(super) struct Tree {
     pub(super) glibc: glibc::Version,
     /// Whether to compress quickly rather than well.
     pub(super) is_debug: bool,
+    /// The architecture, unless it is the host's.
+    pub(super) cross: Option<Target>,
+    pub(super) objcopy: PathBuf,
+    /// The configuration template, without its title.
+    template: String,
 }
 
 impl Tree {
@@ -57,15 +64,20 @@ impl Tree {
         output: PathBuf,
         programs: &[Program],
         version: &str,
-        is_debug: bool,
+        args: &Args,
     ) -> io::Result<Self> {
+        let daemon = programs.iter().find(|program| program.installed.ends_with("standind"));
+        let daemon = daemon.expect("every package has the daemon");
         let mut tree = Self {
             files: output.join("tree"),
             sources: root.join("xtask/package"),
             output,
             version: String::new(),
             glibc: glibc::needed_by(&programs.iter().map(|program| &program.built).collect::<Vec<_>>())?,
-            is_debug,
+            is_debug: args.debug,
+            cross: args.cross(),
+            objcopy: target::objcopy(root, args.cross())?,
+            template: tools::output(Command::new(&daemon.for_host).arg("--template"))?,
         };
         empty_directory(&tree.files)?;
         for program in programs {
@@ -85,11 +97,10 @@ impl Tree {
     /// Sets the version, which the configuration template also names. Upgrades of the RPM and the tarball read it there.
     pub(super) fn set_version(&mut self, version: &str) -> io::Result<()> {
         version.clone_into(&mut self.version);
-        let template = output(Command::new(self.files.join("usr/sbin/standind")).arg("--template"))?;
         let place = "usr/share/standin/standin.toml";
         let title =
             format!("# The options of standin {version}. The installed version's template is /{place}.");
-        tools::write(&self.files.join(place), format!("{title}\n\n{template}"), 0o644)
+        tools::write(&self.files.join(place), format!("{title}\n\n{}", self.template), 0o644)
     }
 
     /// A new directory with hard links to all files, to which a format can add its own.
@@ -109,10 +120,11 @@ impl Tree {
     fn add_program(&self, program: &Program) -> io::Result<()> {
         let installed = self.files.join(&program.installed);
         copy(&program.built, &installed, 0o755)?;
-        output(Command::new("strip").arg(&installed))?;
+        output(Command::new(&self.objcopy).arg("--strip-all").arg(&installed))?;
+        target::check_alignment(&installed, self.cross)?;
         let manual = self.output.join("manual");
         empty_directory(&manual)?;
-        output(Command::new(&installed).arg("--write-manual").arg(&manual))?;
+        output(Command::new(&program.for_host).arg("--write-manual").arg(&manual))?;
         for page in fs::read_dir(&manual)? {
             let page = page?.path();
             let name = page.file_name().unwrap_or_default();
