@@ -368,7 +368,7 @@ fn what_would_be_lost_or_fail_is_a_thing_to_do() {
     for (top, lines) in [
         ("", "no_accept off"),
         ("", "use_vmac vrrp5\nvirtual_routes { 10.9.0.0/16 via 10.0.0.254 dev vrrp5 }"),
-        ("", "virtual_router_id 7\nuse_vmac\nnotify_master \"/bin/echo vrrp.7\""),
+        ("", "use_vmac\nnotify_master \"/bin/echo vrrp.1\""),
         ("", "notify_master_rx_lower_pri /bin/true"),
         ("", "unicast_peer { 10.0.0.2 newer 3 }"),
         (script, "track_script { s newer 3 }"),
