@@ -237,6 +237,8 @@ fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr
     let others: Vec<_> =
         file.nodes.iter().copied().filter(|node| *node != local && takes_part(node)).collect();
     let mut paths = file.named_paths(own_directory());
+    // A hook may read it like a script, but it has a token, and another server's ID on each host.
+    paths.retain(|path, _| Path::new(path) != Path::new("/etc/standin/hetzner"));
     let notifies = file.named_paths(Path::new("/")).keys().any(|path| path.ends_with("lib/standin/notify"));
     if notifies {
         paths.insert(NOTIFY_SETTINGS.into(), true);

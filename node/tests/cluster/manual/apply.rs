@@ -247,3 +247,18 @@ fn a_new_host_gets_the_settings_of_notify_and_keeps_its_failed_hook() {
     (0..2).for_each(|host| drop(reader.on(host, "standin reload")));
     reader.on(1, "while standin status --json | grep hook_failed; do sleep 0.1; done");
 }
+
+#[test]
+fn the_settings_for_hetzner_are_neither_copied_nor_shown() {
+    let Some(reader) = Reader::new("apply-hetzner", 3) else { return };
+    reader.start_sshd([1, 2]);
+    reader.on(0, "standin init --nodes 10.0.0.1,10.0.0.2,10.0.0.3 --address 192.0.2.10/24");
+    reader.on(0, &format!("printf '[commands]\\naddress-up = \". /etc/standin/hetzner; true\"\\n' >>{FILE}"));
+    for host in [0, 1] {
+        reader.on(host, &format!("umask 077; echo HCLOUD_TOKEN=secret{host} >/etc/standin/hetzner"));
+    }
+    let output = reader.on(0, "standin apply --yes --no-start 2>&1");
+    assert!(!output.contains("secret"), "{output}");
+    reader.on(1, "grep secret1 /etc/standin/hetzner");
+    reader.on(2, &format!("test -e {FILE} && test ! -e /etc/standin/hetzner"));
+}

@@ -95,6 +95,8 @@ fn the_script_judges_hetzners_errors_by_their_code() {
     cloud.set(&json!({ "needs_unassigning": true }));
     assert!(cloud.requests_during(|| cloud.expect(1, IPV4, "take", 0, "")).contains("/unassign"));
     cloud.expect(1, IPV4, "verify", 0, "");
+    cloud.fault("html", "/v1/actions/", 1);
+    cloud.expect(1, ALIASES[0], "take", 0, "");
     // Only the last step of a move counts as accepted.
     cloud.fault("rate_limit_exceeded", "/v1/actions/", 2);
     cloud.expect(1, IPV6, "take", 75, "unassign was accepted, but");
@@ -286,7 +288,9 @@ impl Hetzner {
             self.reader.start_routed_service();
         }
         let guide = section("guides/clouds.md", heading).replace("/usr/lib/standin/", "/run/shared/");
-        self.reader.follow_text(&guide.replace("4711", "10").replace("4712", "64").replace("4713", "7"));
+        self.reader.follow_text(
+            &guide.replace("4711", "10").replace("4712", "64").replace("4713", "7").replace("enp7s0", "eth0"),
+        );
     }
 
     /// Starts a cluster with the guide's settings for many addresses. One host serves them all.
