@@ -21,7 +21,7 @@ fn built_from() -> Option<String> {
     // `TARGET/PROFILE/build/PACKAGE/out`; `$PROFILE` is `release` for all that inherit it.
     let out = env::var("OUT_DIR").unwrap_or_default();
     let profile = Path::new(&out).ancestors().nth(3)?.file_name()?;
-    if (profile != "release" && profile != "dist") || !Path::new("../.git").exists() {
+    if !["release", "dist", "manual"].iter().any(|name| profile == *name) || !Path::new("../.git").exists() {
         return None;
     }
     if moves.exists() {

@@ -131,6 +131,8 @@ pub(crate) struct LocalAddresses {
     loaded: Instant,
     link_revision: u64,
     held_revision: u64,
+    #[cfg_attr(feature = "serde", serde(default))]
+    presence_revision: u64,
 }
 
 impl LocalAddresses {

@@ -300,7 +300,10 @@ impl Node {
     }
 
     pub(crate) const fn holder_revision(&self) -> u64 {
-        self.status_revision() + self.blocked_revision() + self.quorum.leases().changes()
+        self.status_revision()
+            + self.blocked_revision()
+            + self.addresses.local().presence_revision()
+            + self.quorum.leases().changes()
     }
 
     pub(crate) fn renewed_addresses(&self) -> Vec<IpAddr> {

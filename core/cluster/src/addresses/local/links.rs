@@ -59,16 +59,23 @@ impl LocalAddresses {
         if let Fact::Appeared(place) | Fact::Vanished(place) = fact {
             let (address, has_several) = (place.address, self.has_several_links(place.address));
             self.held_revision += u64::from(has_several);
+            self.presence_revision += u64::from(self.held.contains_key(&address));
             let may_have_twin = !self.in_other_vrfs.is_empty() && self.configured.contains_key(&address);
             if has_several || may_have_twin || self.scopes.contains_key(&address) {
                 self.reconciler.mark(address);
             }
         } else if let Fact::Interface { name, .. } | Fact::InterfaceGone { name } = fact {
+            self.presence_revision += 1;
             for (address, _) in self.scopes.iter().filter(|(_, names)| names.contains(name)) {
                 self.config_revision += 1;
                 self.reconciler.mark(*address);
             }
         }
+    }
+
+    /// Grows whenever the kernel may have lost or regained an address that stays held, as during a repair.
+    pub(crate) const fn presence_revision(&self) -> u64 {
+        self.presence_revision
     }
 
     /// A rename is reported as one interface that goes, and another with the same index that comes. The index stays in the
