@@ -265,8 +265,8 @@ fn an_interrupted_drill_returns_the_address_but_a_disturbed_one_moves_nothing() 
 fn a_drill_counts_waits_and_failed_runs_and_doubts_a_test_without_the_address() {
     let limit = "nodes = ['10.77.0.1', '10.77.0.2']\nprefer = '10.77.0.1'\n";
     let Some(bed) = site("drill-counts", &(address(FIRST, limit) + &address(SECOND, limit))) else { return };
-    // On node 1 only the third run passes.
-    let test = "--test 'case $STANDIN_NODE in *.2) echo >>/run/runs; [ $(wc -l </run/runs) = 3 ] ;; esac'";
+    // On node 1 only the fifth run passes, which is later than the shortest stay ends.
+    let test = "--test 'case $STANDIN_NODE in *.2) echo >>/run/runs; [ $(wc -l </run/runs) = 5 ] ;; esac'";
     for (at_most, results_expected) in
         [("", ["1 passed", "0 passed"]), ("--at-most 1m", ["1 failed", "0 passed"])]
     {
@@ -281,10 +281,10 @@ fn a_drill_counts_waits_and_failed_runs_and_doubts_a_test_without_the_address() 
         );
         assert_eq!(
             [&row["runs"], &row["failed_runs"], &row["failed_runs_later"]],
-            [runs, runs - 1, runs - 3],
+            [runs, runs - 1, runs - 5],
             "{report:#}"
         );
-        assert!(row["wait_seconds"].as_f64() >= Some(0.6) && report["warning"].is_null(), "{report:#}");
+        assert!(row["wait_seconds"].as_f64() >= Some(1.2) && report["warning"].is_null(), "{report:#}");
     }
     let output = standin(&bed, 0, "drill --yes --test true --at-most 1ms");
     assert_says(&output, &["passed later than `--at-most 1ms`", "0 passed, 4 failed"]);

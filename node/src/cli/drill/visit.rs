@@ -49,6 +49,8 @@ impl Runner<'_> {
             self.output.say(format_args!("  waiting {} s to see that {what}", stay.as_secs()));
         }
         let (mut addresses, mut last_run) = (round.tested.iter().cycle(), Instant::now());
+        // A host that has passed late has used up its stay, and must still be asked again.
+        let mut owes_run = test.is_some();
         loop {
             // A host that answers only now and then has passed once too.
             if let Some(test) = test.filter(|_| last_run.elapsed() >= RETRY_AFTER)
@@ -56,11 +58,12 @@ impl Runner<'_> {
             {
                 test.run_again((*address, node.name()), counts, &mut || self.watch_host(round, node))?;
                 last_run = Instant::now();
+                owes_run = false;
             }
             // The test's answer counts only if this host still has the address afterwards.
             self.wait(&round.addresses, Some(target))?;
             self.watch_host(round, node)?;
-            let is_over = available.elapsed() >= stay;
+            let is_over = available.elapsed() >= stay && !owes_run;
             // An earlier failure of `address-up` lasts until the hook has succeeded.
             if let Some(warning @ Warning::HookFailed { hook, address: Some(address), problem, .. }) =
                 failed_hook(&self.now, target)
