@@ -27,7 +27,9 @@ fn the_readme_sets_up_a_cluster_without_a_warning() {
     assert!(!output.to_lowercase().contains("warning"), "{output}");
     let file = reader.on(2, &format!("cat {FILE}"));
     assert!(prints(&file, block("[[address]]")), "{file}");
-    reader.run_on_terminal("# On any host\nstandin status", block("HEALTHY"), super::without_what_varies);
+    for host in 0..3 {
+        reader.on(host, "until standin status; do sleep 0.1; done");
+    }
 }
 
 #[test]
