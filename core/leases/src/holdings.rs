@@ -160,6 +160,8 @@ impl Leases {
             (self.needs_admission(), self.lease.is_held() && self.has_lease(now));
         let holdings = &mut self.holdings;
         let was_complete = !holdings.incomplete && holdings.awaits_admission == needs_admission;
+        // The leader ignores a manual move to this node while it releases the address.
+        self.offers_changed += u64::from(holdings.lists().wants.contains(&address));
         if !holdings.released(address) {
             return;
         }

@@ -69,9 +69,10 @@ impl Lists {
         addresses.len() <= ADDRESSES_MAX && all.to_bytes().len() <= ENCODED_MAX
     }
 
-    /// Whether both lead to the same placement. The progress of acquiring and releasing does not matter.
+    /// Whether both lead to the same placement. The progress of acquiring and releasing does not matter, except that a manual
+    /// move counts only once its target has finished releasing the address.
     pub(super) fn same_placement_inputs(&self, other: &Self) -> bool {
-        let Self { holds, coming: _, leaving: _, offers, refused, failed, wants, checks, useless } = self;
+        let Self { holds, coming: _, leaving, offers, refused, failed, wants, checks, useless } = self;
         (holds, offers, refused, failed, wants, checks, useless)
             == (
                 &other.holds,
@@ -82,6 +83,7 @@ impl Lists {
                 &other.checks,
                 &other.useless,
             )
+            && wants.iter().all(|address| leaving.contains(address) == other.leaving.contains(address))
     }
 
     /// The assigned addresses that the host has added, in order.
