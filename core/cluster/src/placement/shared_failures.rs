@@ -202,7 +202,11 @@ pub(super) fn addresses_by_holder(
 ) -> BTreeMap<Member, Vec<IpAddr>> {
     let mut held: BTreeMap<Member, Vec<IpAddr>> = BTreeMap::new();
     for address in config.addresses.iter().map(|one| one.address) {
-        let has_it = |lists: &Lists| lists.holds.contains(&address) || lists.leaving.contains(&address);
+        // A host that has failed to add it has not replaced its last holder.
+        let has_it = |lists: &Lists| {
+            (lists.holds.contains(&address) || lists.leaving.contains(&address))
+                && !(lists.coming.contains(&address) && lists.rank(address).is_impaired())
+        };
         let present = reports.iter().find(|(_, report)| has_it(report.lists()));
         let last = || reports.iter().find(|(member, _)| Some(*member) == last_holder(address));
         if let Some((holder, report)) = present.or_else(last)
