@@ -125,10 +125,12 @@ bitflags::bitflags! {
         const CLOSED = 1;
         /// Another host's kernel has had the connection's address.
         const SUPERSEDED = 1 << 1;
-        /// A leader has assigned the connection's address to another host, or an operator has moved it there.
+        /// A leader has assigned the connection's address to another host, an operator has moved it there, or its next holder has just died.
         const ASSIGNED = 1 << 2;
         /// A planned move is wrong only in its downtime, and that is at most 0.2 s.
         const SLIGHTLY_SLOW = 1 << 3;
+        /// The holder whose fault has begun an outage was repaired before its end.
+        const HOLDER_RETURNED = 1 << 4;
     }
 }
 

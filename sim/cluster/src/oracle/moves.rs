@@ -47,8 +47,7 @@ pub(super) fn departures(holders: &[(Range<Moment>, Option<HostId>)], end: Momen
 impl Case<'_> {
     pub(super) fn moves(&self) -> Vec<Finding> {
         let start_up = START_UP + self.ideal.long_timing();
-        let first =
-            self.holders.iter().find(|(_, host)| host.is_some()).map_or(self.end, |(time, _)| time.start);
+        let first = self.first_served();
         let mut findings = Vec::new();
         let mut last_planned = None;
         let mut troubled = 0;
@@ -107,6 +106,10 @@ impl Case<'_> {
             });
         }
         findings
+    }
+
+    fn first_served(&self) -> Moment {
+        self.holders.iter().find(|(_, host)| host.is_some()).map_or(self.end, |(time, _)| time.start)
     }
 
     /// Whether no fault gives a holder a reason to stop at this moment, not even one that has just been repaired.
@@ -171,7 +174,7 @@ impl Case<'_> {
     fn may_fail(&self, target: HostId, gap: &Range<Moment>) -> bool {
         let time = before(gap.start, self.ideal.failover())..gap.end;
         let faults = self.assumed.during(time);
-        faults.has(target, (UNFIT - Trouble::STARTING) | Trouble::REFUSAL | Trouble::ROUTE)
+        faults.has(target, (UNFIT - Trouble::STARTING) | Trouble::REFUSAL | Trouble::ROUTE | Trouble::WEIGHT)
             || faults.is_cut(target)
     }
 
@@ -220,7 +223,10 @@ impl Case<'_> {
         if self.last_pin(left) == Some(successor) || earlier.has(holder, Trouble::REFUSAL) {
             return None;
         }
-        let away = self.last_absence(successor, holder, left)?;
+        // A host that returns during the start-up has no delay.
+        let away = self
+            .last_absence(successor, holder, left)
+            .filter(|away| *away > self.first_served() + START_UP)?;
         let delay = self.ideal.config().return_home_after;
         if left + AT_ONCE >= away + delay {
             return None;

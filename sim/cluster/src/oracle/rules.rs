@@ -145,7 +145,12 @@ impl<'r> Case<'r> {
                         "gives the client {client} no answer {}, although {host} could serve it within {budget}",
                         describe(&time)
                     );
-                    findings.push(Finding { over: outage.end, ..self.finding(Harm::Outage, time, &what) });
+                    let is_sound = |host, at| self.ideal.is_sound(&self.actual.during(at..at), host);
+                    let has_returned =
+                        holder.is_some_and(|host| !is_sound(host, time.start) && is_sound(host, time.end));
+                    let mut finding = Finding { over: outage.end, ..self.finding(Harm::Outage, time, &what) };
+                    finding.evidence.set(Evidence::HOLDER_RETURNED, has_returned);
+                    findings.push(finding);
                 }
             }
         }
@@ -204,8 +209,23 @@ impl<'r> Case<'r> {
         let faults = self.actual.during(life.clone());
         let is_moved = self.ideal.nodes().any(|host| host != server && faults.has(host, Trouble::MOVE));
         let is_assigned = session.assigned_elsewhere.is_some_and(|at| at <= life.end);
-        finding.evidence.set(Evidence::ASSIGNED, is_assigned || is_moved);
+        finding
+            .evidence
+            .set(Evidence::ASSIGNED, is_assigned || is_moved || self.has_lost_its_successor(session));
         Some(finding)
+    }
+
+    /// Whether another server's daemon has ended between a session's loss and the release just before it.
+    fn has_lost_its_successor(&self, session: &Session) -> bool {
+        let places = self.record.places.get(&self.needs.address).into_iter().flatten();
+        let releases = places.filter(|(_, host)| host.is_none()).map(|(at, _)| *at);
+        let Some(lost) = session.lost else { return false };
+        releases.filter(|at| (before(lost, AT_ONCE)..=lost).contains(at)).any(|released| {
+            self.ideal.servers().filter(|host| *host != session.server).any(|host| {
+                !self.actual.during(released..released).has(host, Trouble::DAEMON)
+                    && self.actual.during(lost..lost).has(host, Trouble::DAEMON)
+            })
+        })
     }
 
     fn missing_reset(&self, session: &Session) -> Option<Finding> {
