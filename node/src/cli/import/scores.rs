@@ -200,7 +200,12 @@ fn report_members(unit: &Unit<'_>, notes: &mut Notes) {
                     if has_weights { own != first } else { own.signum() != first.signum() }
                 })
             };
-            if listed(instance) != listed(host.first) || unit.hosts.iter().any(ranks_differently) {
+            let used = listed(host.first);
+            if listed(instance).iter().any(|one| !used.contains(one)) {
+                let what = "a sync group gets only the weights of the instance with the first address, so this \
+                            instance's weighted check is left out: add it to that address's `weights`";
+                notes.add(Kind::Different, instance.place, what);
+            } else if listed(instance) != used || unit.hosts.iter().any(ranks_differently) {
                 let what = "the instances of this sync group have different priorities or weights: those of the \
                             instance with the first address are used";
                 notes.add(Kind::Minor, instance.place, what);

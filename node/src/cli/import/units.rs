@@ -119,8 +119,12 @@ pub(super) fn shared<'a>(
             }
             one.interfaces.insert(*owner, &address.interface);
             one.hosts.push((*owner, instance));
-            if (address.bits, &address.label) != (one.first.bits, &one.first.label) {
-                let what = "the prefix length or label differs between the hosts: the first file's is used";
+            if address.bits != one.first.bits {
+                let what = "the prefix length differs between the hosts, and the first file's is used: check that it is \
+                            the right one";
+                notes.add(Kind::Different, place, what);
+            } else if address.label != one.first.label {
+                let what = "the label differs between the hosts: the first file's is used";
                 notes.add(Kind::Minor, place, what);
             }
             if instance.router_id != one.instance().router_id {
@@ -209,12 +213,14 @@ pub(super) fn units<'a>(
     for one in shared.iter().filter(|one| one.hosts.len() < hosts.len()) {
         let allowed = &units[one.unit].nodes;
         let result = match allowed[..] {
-            [only] => format!("only {only} serves it, so it never fails over"),
+            [only] => format!(
+                "only {only} serves it, so it never fails over. Remove its `nodes` unless that is meant"
+            ),
             _ if allowed.len() < nodes.len() => format!("it has `nodes = {}`", list(allowed)),
             _ => "the others now serve it too, with the rest of its group".to_owned(),
         };
         let what = format!("{} is not in the files of all hosts: {result}", one.first.address);
-        notes.add(Kind::Minor, one.first.place, what);
+        notes.add(if allowed.len() == 1 { Kind::Different } else { Kind::Minor }, one.first.place, what);
     }
     units
 }

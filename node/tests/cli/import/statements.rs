@@ -234,6 +234,8 @@ fn scripts_are_read_and_never_run() {
     let placed = |text: &str| text.replace("DIR", directory.path().to_str().unwrap());
     nix::unistd::mkfifo(&path("fifo"), nix::sys::stat::Mode::S_IRWXU).unwrap();
     fs::write(path("lib"), "UNIT=keepalived\nsystemctl stop \"${UNIT}\"").unwrap();
+    fs::copy(path("lib"), path("stop.sh")).unwrap();
+    fs::set_permissions(path("stop.sh"), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     fs::write(path("large"), "#".repeat(2 << 20)).unwrap();
     let said = |command: &str, script: &str| {
         fs::write(path("s"), placed(&format!("{script}\ntouch DIR/ran"))).unwrap();
@@ -245,6 +247,8 @@ fn scripts_are_read_and_never_run() {
         ("sh -c 'true; sh DIR/s'", ". \"$(dirname \"$0\")/lib\"", "`DIR/lib` (used by `DIR/s`) controls"),
         ("python3 DIR/s", "run(['systemctl', 'stop', 'keepalived'])", "`DIR/s` controls"),
         ("sh DIR/s", "systemd-cat systemctl stop keepalived", "`DIR/s` controls"),
+        ("sh DIR/s", "sudo -Hu mysql DIR/stop.sh", "`DIR/stop.sh` (used by `DIR/s`) controls"),
+        ("sh DIR/s", "nice -n 5 taskset -c 0 DIR/stop.sh", "`DIR/stop.sh` (used by `DIR/s`) controls"),
         ("sh DIR/s", "ps ax | grep [k]eepalived", "`DIR/s` mentions"),
         ("sh DIR/s", ". DIR/s\nsleep 1", "line 2 of `DIR/s` sleeps"),
         ("sh DIR/s", "kill $PPID", "signals its parent"),

@@ -86,6 +86,12 @@ fn report(line: &Statement, found: &Findings, timeout: Option<Duration>, notes: 
             format!("{place} signals its parent, which is no longer keepalived: use `pkill -x keepalived`");
         notes.add(Kind::Missing, line.place, what);
     }
+    if let Some(place) = &found.names_virtual_mac {
+        let what = format!(
+            "{place} names an interface that only keepalived creates: name the host's own interface there"
+        );
+        notes.add(Kind::Different, line.place, what);
+    }
     if found.names_conntrackd {
         let what = "set `DisableExternalCache on` in conntrackd.conf: the new holder answers before this script commits \
                     the cache, which resets busy connections";

@@ -50,6 +50,8 @@ pub(super) struct Findings {
     pub(super) signals_parent: Option<String>,
     pub(super) effects: Effects,
     pub(super) names_conntrackd: bool,
+    /// The first place that names an interface as `use_vmac` does by default.
+    pub(super) names_virtual_mac: Option<String>,
     /// The longest `sleep`.
     pub(super) sleep: Option<(Duration, String)>,
 }
@@ -62,6 +64,16 @@ pub(super) fn read(command: &str) -> Findings {
         reader.found.effects = reader.found.effects.max(Effects::Possible);
     }
     reader.found
+}
+
+fn has_script_suffix(word: &str) -> bool {
+    word.rsplit_once('.').is_some_and(|(_, end)| is_in("sh bash py pl rb", end))
+}
+
+fn looks_like_a_program(word: &str) -> bool {
+    let path = Path::new(word);
+    word.contains('/') && path.is_file() && is_executable(path)
+        || has_script_suffix(word) && !word.contains(':')
 }
 
 #[derive(Default)]
@@ -135,6 +147,10 @@ impl Reader {
             }
         }
         self.found.names_conntrackd |= words.iter().any(|word| word.contains("conntrackd"));
+        if words.iter().any(|word| word.strip_prefix("vrrp.").is_some_and(|id| id.parse::<u8>().is_ok())) {
+            let place = self.place(at);
+            self.found.names_virtual_mac.get_or_insert(place);
+        }
         // Elsewhere the bare name is part of a message.
         let is_meant = |word: &str| has_verb || at.has_query || word.contains(['/', '.', '$']);
         if words.iter().any(|word| names_keepalived(word, has_verb) && is_meant(word)) {
@@ -149,6 +165,7 @@ impl Reader {
         }
         // After a wrapper, any word may be the program.
         let (is_wrapped, mut is_interpreted) = (is_in(WRAPPERS, program) || !at.is_shell, false);
+        let mut is_argument = false;
         for (at_word, (written, word)) in written.iter().zip(&expanded).enumerate() {
             let name = base_name(word).trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
             let is_installed = !word.contains(' ') && (!word.contains('/') || word.contains("bin/"));
@@ -157,32 +174,33 @@ impl Reader {
             } else if word == "." || is_in(INTERPRETERS, name) && is_installed {
                 is_interpreted = true;
                 continue;
+            } else if is_argument && !is_interpreted && !looks_like_a_program(word) {
+                continue;
             } else if Path::new(word).is_file() || !written.contains([' ', ';', '|', '&', '(']) {
                 let first = word.split(' ').next().filter(|_| !Path::new(word).is_file());
                 self.follow(first.unwrap_or(word).trim_matches(['[', ']']), is_interpreted, at);
             } else {
                 self.line(written, at);
             }
-            // What follows the wrapped program are its arguments. A user may have the name of a program.
+            if is_interpreted || !is_wrapped {
+                break;
+            }
+            // A tool's arguments are mostly data, such as `/dev/null`, but `taskset` or `ssh` runs one. A user may have the name
+            // of a program.
             let is_user =
                 at_word > 0 && is_in("-u -g --user - -l su runuser", base_name(&expanded[at_word - 1]));
             let is_tool =
                 || find_program(word).is_some_and(|path| SYSTEM.iter().any(|it| path.starts_with(it)));
-            if is_interpreted
-                || !is_wrapped
-                || at.is_shell
-                    && !is_user
-                    && !is_in(WRAPPERS, base_name(word))
-                    && (is_in(PRINTERS, base_name(word)) || is_tool())
-            {
-                break;
-            }
+            is_argument |= at.is_shell
+                && !is_user
+                && !is_in(WRAPPERS, base_name(word))
+                && (is_in(PRINTERS, base_name(word)) || is_tool());
         }
     }
 
     /// Reads the file that a word names, if that is a script.
     fn follow(&mut self, word: &str, is_interpreted: bool, at: At<'_>) {
-        let is_script = word.rsplit_once('.').is_some_and(|(_, end)| is_in("sh bash py pl rb", end));
+        let is_script = has_script_suffix(word);
         // A computed directory is nearly always the script's own.
         let computed = word.rsplit_once('$').and_then(|(_, rest)| rest.split_once('/'));
         let directory = at.file.and_then(Path::parent).unwrap_or(Path::new("/"));
