@@ -65,6 +65,21 @@ fn missing_and_invalid_settings_are_reported() {
 }
 
 #[test]
+fn settings_may_depend_on_the_event_and_the_host() {
+    let Some(reader) = Reader::new("guide-conditional", 1) else { return };
+    reader.substitute("sendmail", "cat >/dev/null");
+    for settings in [
+        r"case $1 in test) MAIL_TO=a@x ;; esac",
+        r"MAIL_TO=a@x\ncase $(uname -n) in\nother)\nURL=http://127.0.0.1/ ;;\nesac",
+        r"MAIL_TO=a@x\nurl=http://127.0.0.1/\nif false; then\nURL=$url; fi",
+    ] {
+        let output =
+            reader.execute(0, &format!("printf '{settings}\\n' >/etc/standin/notify.conf; {SCRIPT} test"));
+        assert!(output.status == 0, "{settings}: {output:?}");
+    }
+}
+
+#[test]
 fn a_standbys_check_is_mailed_but_no_role_even_if_the_webhook_cannot_be_read() {
     let Some(mut reader) = Reader::new("guide-standby", 2) else { return };
     reader.substitute("sendmail", "cat >>/run/shared/mail");
