@@ -1,8 +1,9 @@
 //! `watch-router` on real pairs, with a Linux router between them and the client: faults that it reports, and working setups
 //! that it leaves alone. A row takes a minute or two, so those of a test run side by side.
 
-use std::io::ErrorKind;
+use std::io::{BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::os::unix::net::UnixStream;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{self, sleep};
@@ -409,6 +410,12 @@ fn slow_unset_a_lost_route_is_reported_until_a_reload() {
         assert_eq!(site.expect_risk(), "no_route");
         let verdict = format!("AT RISK: clients in other networks may not reach {}.", site.address);
         assert!(has_words(&standin(&site.bed, 1, "status --verbose"), &verdict));
+        // This is how `standin apply` reloads hosts that nobody has looked at.
+        let socket = site.bed.root(0).unwrap().join("run/standin/control.socket");
+        let mut stream = UnixStream::connect(socket).unwrap();
+        writeln!(stream, r#"{{"version":1,"command":"reload-edited"}}"#).unwrap();
+        assert!(BufReader::new(stream).lines().next().unwrap().unwrap().contains("reloaded"));
+        assert!(site.risk(0).is_some());
         standin(&site.bed, 0, "reload");
         site.wait(|| site.risk(1).is_none());
     });

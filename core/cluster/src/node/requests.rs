@@ -373,6 +373,9 @@ impl Node {
             self.changes.record(self.host.set_failed_hook(None));
         }
         self.changes.record(Changed::STATE.when(!forgets_all));
+        if forgets_all {
+            self.router_watch.forget_routes();
+        }
         self.changes.record(self.router_watch.reloaded(cx.now, &self.settings, &self.addresses));
     }
 

@@ -173,13 +173,13 @@ impl RouterWatch {
         changed
     }
 
-    /// A reload forgets which routes are expected, so that an operator can accept the removal of one.
+    /// Follows the file.
     pub(crate) fn reloaded(&mut self, now: Instant, settings: &Settings, addresses: &Addresses) -> Changed {
-        self.forget_routes();
         self.follow(now, settings, addresses.local().held().map(|place| place.address))
     }
 
-    fn forget_routes(&mut self) {
+    /// Forgets which routes are expected, so that an operator can accept the removal of one.
+    pub(crate) fn forget_routes(&mut self) {
         self.routed.clear();
         for one in self.served.values_mut().filter(|one| one.mode == Mode::LostRoute) {
             (one.route_since, one.misses) = (None, None);
