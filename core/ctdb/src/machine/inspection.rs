@@ -244,7 +244,7 @@ impl Ctdb {
             None => self.quorum.as_ref()?.lists_of(node, self.pnn()?)?,
         };
         Some(match () {
-            () if lists.refused.contains(&address) => Offer::Refused,
+            () if lists.rank(address).is_impaired() => Offer::Refused,
             () if lists.failed.contains(&address) => Offer::Failed,
             () if lists.offers.contains(&address) => Offer::Yes,
             () => Offer::No,
