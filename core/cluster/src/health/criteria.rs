@@ -48,8 +48,8 @@ pub(crate) struct Ranking<'a> {
     /// Where operators have moved addresses.
     pub(crate) manual: &'a BTreeMap<IpAddr, Member>,
     pub(crate) address_of: &'a dyn Fn(Member) -> Option<IpAddr>,
-    /// Whether a check counts as down for the addresses of a holder on another node, which has had the same failure.
-    pub(crate) counts_as_down: &'a dyn Fn(&str, Member, Member) -> bool,
+    /// Whether a check counts as down on another node than the holder, if there is one, because of a shared failure.
+    pub(crate) counts_as_down: &'a dyn Fn(&str, Option<Member>, Member) -> bool,
 }
 
 /// The result of a check among those that a node has reported.
@@ -256,7 +256,8 @@ impl Group {
         let holder = able.iter().copied().filter(|at| held(*at) > 0).max_by_key(|at| held(*at));
         let weight = |at: usize| {
             let is_shared = |name: &str| {
-                holder.is_some_and(|it| (ranking.counts_as_down)(name, reports[it].0, reports[at].0))
+                holder != Some(at)
+                    && (ranking.counts_as_down)(name, holder.map(|it| reports[it].0), reports[at].0)
             };
             self.weight_if(|name| Some(result_of(&lists(at).checks, name)? && !is_shared(name)))
         };

@@ -138,11 +138,13 @@ impl SharedFailures {
         self.due
     }
 
-    /// Whether a check counts as down on the `other` host, for the addresses of the `holder`.
-    pub(super) fn counts_as_down(&self, check: &str, holder: Member, other: Member) -> bool {
-        self.checks.get(check).is_some_and(|followed| {
-            followed.waits.binary_search_by_key(&(other, holder), |wait| (wait.other, wait.holder)).is_ok()
-        })
+    /// Whether a weighted check counts as down on the `other` host, for the addresses of the `holder`.
+    ///
+    /// While its runs fail, that holds for all addresses. Otherwise its score would win one that has just left for a third host.
+    pub(super) fn counts_as_down(&self, check: &str, holder: Option<Member>, other: Member) -> bool {
+        let waits = self.waits(check);
+        let own = waits[waits.partition_point(|wait| wait.other < other)..].iter();
+        own.take_while(|wait| wait.other == other).any(|wait| wait.is_failing || Some(wait.holder) == holder)
     }
 
     /// The waits for one check.
