@@ -1,5 +1,7 @@
 //! Hooks keep their order and their limit, an address's own hooks are covered by a cleanup, states are true, and failures are shown.
 
+use std::collections::BTreeSet;
+
 use standin_base::time::Duration;
 use standin_cluster::{Alarm, HookConfig, Warning};
 use standin_sim_engine::check::Violation;
@@ -18,6 +20,8 @@ const SHOWN_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(super) struct Hooks {
+    /// The checks that a reload has removed after their `check-down`. One of the same name is a new check, and owes no `check-up`.
+    removed_checks: BTreeSet<(HostId, String)>,
     looked: u64,
 }
 
@@ -89,11 +93,20 @@ fn check_states(seen: &Observer, world: &World<impl Simulated>, host: HostId) ->
 }
 
 /// Compares the last `check-down` or `check-up` of each check with its service. Checks whose role is guessed are left out.
-fn check_reports(seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
+fn check_reports(
+    seen: &Observer,
+    world: &World<impl Simulated>,
+    host: HostId,
+    removed: &mut BTreeSet<(HostId, String)>,
+) -> Verdict {
     let it = seen.hosts.get(host);
     let Some(activity) = host::activity(world, host).filter(|_| it.file.hooks.check_down.is_some()) else {
         return Ok(());
     };
+    let down = &activity.hook_log.checks_down;
+    removed.retain(|(at, name)| *at != host || down.contains(name));
+    let missing = down.iter().filter(|name| it.file.checks.iter().all(|check| check.name != **name));
+    removed.extend(missing.map(|name| (host, name.clone())));
     let Some(from) = before(world.now(), seen.hosts.reaction() + SHOWN_WITHIN) else { return Ok(()) };
     // The last reload may have changed what a check's name means.
     let is_settled = seen.hosts.steady(from).contains(host)
@@ -101,9 +114,9 @@ fn check_reports(seen: &Observer, world: &World<impl Simulated>, host: HostId) -
         && activity.hook_log.runs.iter().rev().take(2).all(|run| run.time.end < from);
     for check in it.file.checks.iter().filter(|_| is_settled) {
         let is_service = !is_for_addresses(&it.file, &check.name) || check.alarm == Alarm::AnyDown;
-        let is_reported = activity.hook_log.checks_down.contains(&check.name);
+        let is_reported = down.contains(&check.name);
         let is_wrong = match it.eligibility.is_up(&check.name, from) {
-            Some(true) => is_reported,
+            Some(true) => is_reported && !removed.contains(&(host, check.name.clone())),
             Some(false) => {
                 is_service && !is_reported && it.file.checks_for(seen.layout.address(host)).contains(check)
             }
@@ -132,7 +145,7 @@ impl Rule for Hooks {
             let (it, runs) =
                 (seen.hosts.get(host), host::activity(world, host).map_or(&[][..], |it| &it.hook_log.runs));
             check_states(seen, world, host)?;
-            check_reports(seen, world, host)?;
+            check_reports(seen, world, host, &mut self.removed_checks)?;
             let new = runs
                 .iter()
                 .enumerate()

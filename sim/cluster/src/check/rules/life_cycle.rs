@@ -113,9 +113,10 @@ impl<M: Simulated> Case<'_, M> {
         let lists = reported_leases(self.machine)?.lists();
         let [holds, coming, leaving] =
             [&lists.holds, &lists.coming, &lists.leaving].map(|list| list.contains(&self.address));
-        let it = self.seen.hosts.get(self.host);
+        // The observer learns of a reload only from its notice, which follows this check.
+        let file = host::active_config(self.world, self.host);
         let is_configured =
-            || it.file.addresses_for(self.machine.address()).any(|one| one.address == self.address);
+            || file.addresses_for(self.machine.address()).any(|one| one.address == self.address);
         let is_right = match self.known.state.value {
             // The leader has yet to withdraw the assignment of an address that a reload has removed.
             AddressState::Absent => !leaving && !holds || !is_configured(),

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use standin_base::time::Duration;
-use standin_cluster::{Config, Notice};
+use standin_cluster::{AddressState, Config, Notice};
 use standin_leases::lists::Lists;
 use standin_leases::message::Message;
 use standin_sim_engine::check::Violation;
@@ -22,7 +22,7 @@ use crate::check::observe::timeline::before;
 use crate::check::observe::wire::Sent;
 use crate::check::{Rule, Verdict};
 use crate::clients::{Destruction, socket_losses};
-use crate::daemon::Simulated;
+use crate::daemon::{Simulated, daemon};
 use crate::host;
 
 /// The time in which a daemon acts on what it has heard, or on a timer.
@@ -332,8 +332,17 @@ impl Rule for Sockets {
         if let Notice::Acquired { address, .. } = notice {
             // A repeated attempt logs only its success.
             self.added.insert((*address, host));
+            // The jobs of the same input precede its notices, and may be removing the address again.
+            let mut recent = host::clients(world).destructions.iter().rev();
+            let last = recent.find(|it| (it.address, it.host) == (*address, host));
+            let has_ended = last.is_some_and(|it| it.until >= world.now())
+                && daemon(world, host)
+                    .is_some_and(|(it, _)| it.address_state(*address) != AddressState::Open);
             self.follow_destructions(seen, world)?;
             self.acquired(seen, world, (*address, host))?;
+            if has_ended {
+                self.tenures.remove(&(*address, host));
+            }
         } else if let Notice::Claiming { address } = notice {
             self.unclaimed.insert((*address, host), Moment::NEVER);
         } else if let Notice::Claimed { address, .. } = notice {

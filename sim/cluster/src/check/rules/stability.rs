@@ -120,6 +120,8 @@ impl Stability {
                 && there.loaded == there.started
                 && Rc::ptr_eq(&there.file, &it.file)
                 && seen.membership.counts(other)
+                // Neither of two daemons that start together has served first.
+                && there.started.since(it.started.min(there.started)) > STALE_AFTER
                 && has_served(there.started)
                 && world.now().since(there.started) > STALE_AFTER
         });
