@@ -133,7 +133,12 @@ impl<'r> Case<'r> {
                 // The file leaves the address with a holder whose service has stopped.
                 let earlier = self.holders.iter().filter(|(tenure, _)| tenure.start <= time.start);
                 let holder = earlier.rev().find_map(|(_, host)| *host);
-                if holder.is_some_and(|host| faults.has(host, Trouble::WEIGHT)) && !self.needs.preempts() {
+                // One whose service had stopped before it got the address has never answered.
+                let places = self.record.places.get(&self.needs.address).into_iter().flatten();
+                let place = places.take_while(|(at, _)| *at <= time.start).last().and_then(|(_, host)| *host);
+                if place.or(holder).is_some_and(|host| faults.has(host, Trouble::WEIGHT))
+                    && !self.needs.preempts()
+                {
                     continue;
                 }
                 let mut budget = self.budget(&time);
