@@ -132,15 +132,16 @@ impl Case<'_> {
         // A cut that loses the answer leaves the outcome unknown, so the move may follow the repair.
         let mut cuts = self.actual.times_with(at, |faults| !faults.cuts.is_empty());
         cuts.retain(|cut| {
-            cut.end >= from && self.record.waiting_moves.iter().any(|time| time.contains(&cut.start))
+            let mut waits = self.record.waiting_moves.iter();
+            cut.end >= from && waits.any(|time| time.start < cut.end && cut.start < time.end)
         });
-        let is_outstanding = |host, cut: Moment| {
-            let mut tenures = self.holders.iter().filter(|(time, _)| time.end > cut && time.start < at);
-            self.actual.during(before(cut, AT_ONCE)..cut).has(host, Trouble::MOVE)
+        let is_outstanding = |host, cut: &Range<Moment>| {
+            let mut tenures = self.holders.iter().filter(|(time, _)| time.end > cut.start && time.start < at);
+            self.actual.during(before(cut.start, AT_ONCE)..cut.end).has(host, Trouble::MOVE)
                 && tenures.all(|(_, holder)| *holder != Some(host))
         };
         let is_target =
-            |host| recent.has(host, Trouble::MOVE) || cuts.iter().any(|cut| is_outstanding(host, cut.start));
+            |host| recent.has(host, Trouble::MOVE) || cuts.iter().any(|cut| is_outstanding(host, cut));
         self.ideal.nodes().filter(|host| is_target(*host)).collect()
     }
 
