@@ -85,7 +85,11 @@ impl Monitor {
             let pause = if self.due.is_empty() { CONFIGURED_EVERY } else { Duration::ZERO };
             let is_readable = self.wait(pause.saturating_sub(configured_checked.elapsed()));
             match self.reloads.try_recv() {
-                Ok(configured) => drop(self.fenced.with_scope(|scope| scope.configured = configured)),
+                Ok(configured) => {
+                    // Reloads can come faster than this loop turns.
+                    let newest = self.reloads.try_iter().last().unwrap_or(configured);
+                    self.fenced.with_scope(|scope| scope.configured = newest);
+                }
                 Err(TryRecvError::Empty) => {}
                 Err(TryRecvError::Disconnected) => return,
             }
