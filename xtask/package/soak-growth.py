@@ -17,7 +17,7 @@ print(f"{'':20}{'warm-up: most':>15}{'end: median':>15}{'whole run: most':>17}")
 for host in sorted({sample[1] for sample in samples}):
     for column, (name, margin) in enumerate(RESOURCES, start=2):
         values = [(sample[0], sample[column]) for sample in samples if sample[1] == host]
-        before = max(value for minute, value in values if minute < warm_up)
+        before = max([values[0][1]] + [value for minute, value in values if minute < warm_up])
         after = statistics.median_low(value for minute, value in values if minute >= minutes - 10)
         verdict = "  GROWN" if after > before + margin else ""
         has_grown |= bool(verdict)
