@@ -201,7 +201,7 @@ fn report_members(unit: &Unit<'_>, notes: &mut Notes) {
                 })
             };
             let used = listed(host.first);
-            if listed(instance).iter().any(|one| !used.contains(one)) {
+            if listed(instance).iter().any(|(check, _)| used.iter().all(|(other, _)| other != check)) {
                 let what = "a sync group gets only the weights of the instance with the first address, so this \
                             instance's weighted check is left out: add it to that address's `weights`";
                 notes.add(Kind::Different, instance.place, what);

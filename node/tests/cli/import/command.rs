@@ -140,7 +140,6 @@ fn only_what_needs_an_action_is_a_thing_to_do() {
         ("", "auth_hmac { key 1 hex:00 }", "", "1 thing to do"),
         ("global_defs { vrrp_delay_after_boot 30 }", "", "", "1 thing to do"),
         ("include absent.conf", "", "", "1 thing to do"),
-        ("", "notify_master \"/bin/sh -c 'ip link set vrrp.7 up'\"", "", "1 thing to do"),
         (
             "virtual_server 198.51.100.1 80 { real_server 10.9.0.1 80 { } }",
             "",

@@ -249,6 +249,7 @@ fn scripts_are_read_and_never_run() {
         ("sh DIR/s", "systemd-cat systemctl stop keepalived", "`DIR/s` controls"),
         ("sh DIR/s", "sudo -Hu mysql DIR/stop.sh", "`DIR/stop.sh` (used by `DIR/s`) controls"),
         ("sh DIR/s", "nice -n 5 taskset -c 0 DIR/stop.sh", "`DIR/stop.sh` (used by `DIR/s`) controls"),
+        ("sh DIR/s", "ip link set vrrp.7 up", "`DIR/s` names an interface that only keepalived creates"),
         ("sh DIR/s", "ps ax | grep [k]eepalived", "`DIR/s` mentions"),
         ("sh DIR/s", ". DIR/s\nsleep 1", "line 2 of `DIR/s` sleeps"),
         ("sh DIR/s", "kill $PPID", "signals its parent"),

@@ -69,9 +69,10 @@ fn settings_may_depend_on_the_event_and_the_host() {
     let Some(reader) = Reader::new("guide-conditional", 1) else { return };
     reader.substitute("sendmail", "cat >/dev/null");
     for settings in [
-        r"case $1 in test) MAIL_TO=a@x ;; esac",
+        r"case $1 in test | --send) MAIL_TO=a@x ;; esac",
         r"MAIL_TO=a@x\ncase $(uname -n) in\nother)\nURL=http://127.0.0.1/ ;;\nesac",
         r"MAIL_TO=a@x\nurl=http://127.0.0.1/\nif false; then\nURL=$url; fi",
+        r"MAIL_TO=a@x\nif false; then\nURL=${UNSET:?}\nfi",
     ] {
         let output =
             reader.execute(0, &format!("printf '{settings}\\n' >/etc/standin/notify.conf; {SCRIPT} test"));

@@ -175,8 +175,12 @@ impl Case<'_> {
     fn may_fail(&self, target: HostId, gap: &Range<Moment>) -> bool {
         let time = before(gap.start, self.ideal.failover())..gap.end;
         let faults = self.assumed.during(time);
-        faults.has(target, (UNFIT - Trouble::STARTING) | Trouble::REFUSAL | Trouble::ROUTE | Trouble::WEIGHT)
+        let unchecked = before(gap.start, self.ideal.check_time() + self.ideal.failover())..gap.end;
+        let is_weight_new = faults.has(target, Trouble::WEIGHT)
+            && self.actual.within(unchecked).any(|(_, faults)| !faults.has(target, Trouble::WEIGHT));
+        faults.has(target, (UNFIT - Trouble::STARTING) | Trouble::REFUSAL | Trouble::ROUTE)
             || faults.is_cut(target)
+            || is_weight_new
     }
 
     /// Whether anything fails during a move or just before, or a move is requested on top of another.

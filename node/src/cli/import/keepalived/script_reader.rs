@@ -71,6 +71,8 @@ fn has_script_suffix(word: &str) -> bool {
 }
 
 fn looks_like_a_program(word: &str) -> bool {
+    // It may be a quoted command with its arguments.
+    let word = word.split(' ').next().unwrap_or(word);
     let path = Path::new(word);
     word.contains('/') && path.is_file() && is_executable(path)
         || has_script_suffix(word) && !word.contains(':')
@@ -147,7 +149,10 @@ impl Reader {
             }
         }
         self.found.names_conntrackd |= words.iter().any(|word| word.contains("conntrackd"));
-        if words.iter().any(|word| word.strip_prefix("vrrp.").is_some_and(|id| id.parse::<u8>().is_ok())) {
+        // The lines of `keepalived.conf` itself have a note of their own.
+        let is_virtual_mac =
+            |name: &str| name.strip_prefix("vrrp.").is_some_and(|id| id.parse::<u8>().is_ok());
+        if at.file.is_some() && words.iter().flat_map(|word| word.split(['/', '='])).any(is_virtual_mac) {
             let place = self.place(at);
             self.found.names_virtual_mac.get_or_insert(place);
         }

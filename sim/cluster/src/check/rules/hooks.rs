@@ -118,6 +118,7 @@ fn check_reports(
         let is_wrong = match it.eligibility.is_up(&check.name, from) {
             Some(true) => is_reported && !removed.contains(&(host, check.name.clone())),
             Some(false) => {
+                removed.remove(&(host, check.name.clone()));
                 is_service && !is_reported && it.file.checks_for(seen.layout.address(host)).contains(check)
             }
             None => false,
