@@ -66,7 +66,7 @@ fn missing_and_invalid_settings_are_reported() {
 
 #[test]
 fn settings_may_depend_on_the_event_and_the_host() {
-    let Some(reader) = Reader::new("guide-conditional", 1) else { return };
+    let Some(reader) = Reader::new("guide-branch", 1) else { return };
     reader.substitute("sendmail", "cat >/dev/null");
     for settings in [
         r"case $1 in test | --send) MAIL_TO=a@x ;; esac",
