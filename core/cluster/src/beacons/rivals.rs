@@ -58,10 +58,10 @@ pub(super) enum Weight {
 }
 
 impl Answer {
-    /// Its sender has joined this cluster. The leases wait neither for a lease that it has granted itself, nor, in a pair, for one
-    /// that other voters have granted it.
+    /// Its sender has joined this cluster. The leases wait neither for a lease that it has granted itself, nor, where one node is a
+    /// quorum, for one that other voters have granted it.
     fn cover_lease(&mut self, now: Instant, own: &Sender) {
-        let may_have_lease = self.holder.is_quorum_alone() || own.is_paired;
+        let may_have_lease = self.holder.is_quorum_alone() || own.is_quorum_alone();
         self.until = self.until.min(if may_have_lease { now + self.grant } else { now });
         (self.has_joined, self.log_at) = (true, Instant::NEVER);
     }

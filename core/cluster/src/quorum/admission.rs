@@ -1,5 +1,9 @@
 //! Connects [permits](super::permits) to the leases: an assigned address is acquired only with a permit, and released before
 //! that ends. A node that is a quorum alone reserves and records grants too, so that it is ready for more voters.
+//!
+//! A list that descends from a restored one can take the votes of nodes that still serve. The leader does not wait for those,
+//! and no majority of that list need have reservations for them. So a node also reserves what a non-voter's heartbeats name,
+//! and acquires nothing that it has reserved for a node without a vote. Such a node's lease is not renewed, so that wait ends.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -109,6 +113,8 @@ impl Quorum {
             if self.effects[known..].iter().any(is_grant) {
                 let refused = reservations.reserve(now, &heartbeat);
                 refusals.extend((!refused.is_empty()).then_some(((report.life, number), refused)));
+            } else if !self.leases.voters().contains(&envelope.from) {
+                reservations.reserve(now, &heartbeat);
             } else {
                 reservations.release(now, &heartbeat);
             }
@@ -235,7 +241,8 @@ impl Quorum {
         // A permit that ends before the lease must leave time for a release.
         let release_time = Duration(timing.lease.0 / 4);
         let needed = (now + release_time).min(Instant(lease_end.0.saturating_sub(1))).max(now);
-        let admitted = it.open_waiting(needed, group_of);
+        let must_wait = it.reservations.is_held_outside(now, it.permits.voters(), &it.waiting);
+        let admitted = if must_wait { Vec::new() } else { it.open_waiting(needed, group_of) };
         let deadline = it.permits.deadline();
         let mut withdrawn = if deadline <= needed { it.permits.expiring(needed) } else { Vec::new() };
         withdrawn.retain(|address| it.withdrawn.insert(*address));

@@ -128,6 +128,13 @@ impl Reservations {
         self.by_node.values().flatten().all(|one| !one.addresses.contains(address))
     }
 
+    /// Whether any of these addresses is reserved for a node that is not among the `voters`.
+    pub(super) fn is_held_outside(&self, now: Instant, voters: &[IpAddr], addresses: &[IpAddr]) -> bool {
+        let outside = self.by_node.iter().filter(|(node, _)| !voters.contains(node));
+        let mut running = outside.flat_map(|(_, all)| all).filter(|one| one.is_running(now));
+        running.any(|one| addresses.iter().any(|address| one.addresses.contains(address)))
+    }
+
     /// A daemon has died, and its addresses are silent.
     pub(super) fn death_notice(&mut self, node: IpAddr, incarnation: u64) {
         self.remove(node, incarnation);
@@ -198,6 +205,10 @@ impl Permits {
     /// From now on only the grants of these nodes count.
     pub(super) fn set_voters(&mut self, voters: Vec<IpAddr>) {
         self.voters = voters;
+    }
+
+    pub(super) fn voters(&self) -> &[IpAddr] {
+        &self.voters
     }
 
     /// This node sends a heartbeat. What it omits must be silent by now. `fence` is how late the fence may close.
