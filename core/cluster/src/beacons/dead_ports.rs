@@ -188,11 +188,13 @@ impl Link {
         })
     }
 
-    /// Repeats the bursts of old losses when this side becomes the smaller one.
-    fn recheck_old_losses(&mut self, now: Instant, is_outnumbered: bool) {
+    /// Repeats the bursts of old losses when this side becomes the smaller one. A loss is also old if a node has `joined`
+    /// since: the other side may have grown by that node, which this one has yet to ping.
+    fn recheck_old_losses(&mut self, now: Instant, joined: Option<Instant>, is_outnumbered: bool) {
         let was_outnumbered = core::mem::replace(&mut self.is_outnumbered, is_outnumbered);
         if is_outnumbered && !was_outnumbered && !self.is_cut_off {
-            let old = self.contacts.values_mut().filter(|it| now.since(it.burst_began) > LOSS_IS_OLD);
+            let is_old = |began: Instant| now.since(began) > LOSS_IS_OLD || joined > Some(began);
+            let old = self.contacts.values_mut().filter(|it| is_old(it.burst_began));
             old.filter(|it| it.rechecks == 0).for_each(|it| it.rechecks = BURST);
         }
     }
@@ -235,6 +237,7 @@ impl Beacons {
         let mut contacts = links.iter().flat_map(|link| link.contacts.iter());
         ports.is_bursting = contacts.any(|(at, contact)| contact.is_in_burst() && is_up(at));
 
+        let joined = parts.peers.iter().filter(|(_, peer)| peer.up).map(|(_, peer)| peer.up_since).max();
         let mut losses = SortedMap::<u32, u16>::new();
         for (at, &side) in sides.iter().enumerate() {
             let link = &*links[at];
@@ -261,7 +264,7 @@ impl Beacons {
             let is_current = link.is_cut_off || !link.gateway.awaits_first_result();
             let lacks_gateway =
                 link.gateway.is_missing() && is_current || plants.has(Plant::GatewayIsIgnored);
-            link.recheck_old_losses(cx.now, is_outnumbered);
+            link.recheck_old_losses(cx.now, joined, is_outnumbered);
             let is_confirmed = link.is_cut_off
                 || link.contacts.iter().any(|(at, it)| {
                     it.is_lost() && it.rechecks == 0 && (is_isolated || is_up(at) && outnumbers(*at))
