@@ -53,6 +53,7 @@ impl Membership {
         leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
         if let Some(end) = lease_limit {
             leases.lease.limit_carried_over(end);
+            self.reinstate_partner(leases);
         }
         (self.name, self.list, self.removed_by, self.changed) = (list.name(), list, None, true);
         self.constrain(now, leases);

@@ -16,6 +16,8 @@
 //!    leader waits one longest grant before it asks whether such a node has expired, unless it has granted it a lease since.
 //! 3. The node that has not committed the list may learn of it when that wait is over. So it keeps its lease only as far as its
 //!    partner has granted it. Until it learns, the majority respects its beacons.
+//!
+//! That node also withdraws its revocation of the partner, which no majority has confirmed.
 
 use core::net::IpAddr;
 
@@ -137,6 +139,16 @@ impl Membership {
         }
         let granted = leases.others().find_map(|partner| leases.last_granted_by(partner));
         Some(granted.map_or(now, |sent| now.max(sent + leases.timing.lease)))
+    }
+
+    /// This node learns that others have ended its pair. It may have revoked the partner for its silence alone, while that
+    /// kept its lease. Only a pair [spares](Leases::spares_partner) such an incarnation, so the revocation must end with the pair.
+    pub(super) fn reinstate_partner(&self, leases: &mut Leases) {
+        for partner in self.list.voters().filter(|node| *node != leases.me) {
+            if !leases.grants.is_dead(partner) {
+                leases.grants.reinstate(partner);
+            }
+        }
     }
 
     /// Whether others have ended this node's pair while it was apart. They may serve its addresses, so the lease that it has
