@@ -71,6 +71,8 @@ pub(crate) fn troubles(status: &Status, on_disk: &OnDisk) -> Vec<String> {
     let describe = |warning: &Warning| {
         if *warning == Warning::NodesPending && on_disk.renumbering.is_some() {
             "the `nodes` of standin.toml are not active yet: this host needs a restart".into()
+        } else if let Some(text) = node_lists::wait_for_new_nodes(status, warning) {
+            text
         } else if let Warning::NotReloaded { file, valid: true } = warning
             && let Some(error) = &on_disk.reload_error
         {

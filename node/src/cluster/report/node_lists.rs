@@ -1,6 +1,6 @@
 //! What `standin status` says when hosts use different node lists or the quorum is lost, and the remedy.
 
-use standin_core::cluster::{HostList, Problem, Status, Warning};
+use standin_core::cluster::{HostList, NodeName, NodeStatus, Problem, Status, Warning};
 
 use crate::config::words::joined;
 
@@ -30,6 +30,40 @@ pub(crate) fn advice(status: &Status) -> Vec<String> {
         });
     }
     all
+}
+
+/// The text of a warning whose cause is a new node that does not run. Another reload would not help then.
+pub(super) fn wait_for_new_nodes(status: &Status, warning: &Warning) -> Option<String> {
+    let is_joining = |name: NodeName| {
+        status.warnings.iter().any(|it| matches!(it, Warning::NotVoting { node, .. } if *node == name))
+    };
+    let down = || status.nodes.iter().filter(|node| !node.up);
+    let absent: Vec<NodeName> = down().map(NodeStatus::name).filter(|name| is_joining(*name)).collect();
+    let files_differ = status.warnings.iter().any(|it| {
+        matches!(it, Warning::ConfigDiffers { sections, .. } if sections.iter().any(|name| name == "nodes"))
+    });
+    if absent.is_empty() || files_differ || status.quorum_lost {
+        return None;
+    }
+    let (noun, pronoun) = if absent.len() == 1 { ("node", "it") } else { ("nodes", "them") };
+    let remedy = format!(
+        "start {noun} {}, or remove {pronoun} from `nodes` and run `standin reload` on every running host",
+        joined(&absent, ", ")
+    );
+    let is_lone_survivor =
+        status.nodes.iter().filter(|node| node.votes).count() == 2 && down().any(|node| node.votes);
+    if *warning == Warning::NodesPending {
+        Some(format!("the `nodes` of standin.toml are not active yet: {remedy}"))
+    } else if let Warning::NotVoting { node, .. } = warning
+        && is_lone_survivor
+        && !absent.contains(node)
+    {
+        Some(format!(
+            "node {node} has no vote yet, because a pair with a host down waits for all new nodes: {remedy}"
+        ))
+    } else {
+        None
+    }
 }
 
 /// Why this node has no lease although most voters are up.
@@ -93,4 +127,53 @@ pub(crate) fn are_of_two_clusters(one: &HostList, other: &HostList) -> bool {
     one.committed
         && other.committed
         && one.founded.zip(other.founded).is_some_and(|(one, other)| one != other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{OnDisk, troubles};
+    use super::*;
+
+    /// Node 0 has survived its partner. Of the new nodes 2 and 3, only the first runs.
+    fn growing_pair() -> Status {
+        let mut status = Status::default();
+        status.warnings.push(Warning::NodesPending);
+        for number in 0..4_u8 {
+            let mut node = NodeStatus::new(number.into(), [10, 0, 0, number + 1].into());
+            (node.up, node.votes) = (number.is_multiple_of(2), number < 2);
+            status
+                .warnings
+                .extend((!node.votes).then(|| Warning::NotVoting { node: node.name(), pair: true }));
+            status.nodes.push(node);
+        }
+        status
+    }
+
+    /// Whether each warning has its usual text.
+    fn are_usual(status: &Status) -> Vec<bool> {
+        let texts = troubles(status, &OnDisk::default());
+        status.warnings.iter().zip(texts).map(|(warning, text)| warning.to_string() == text).collect()
+    }
+
+    #[test]
+    fn a_change_that_waits_for_an_absent_node_names_it() {
+        let mut status = growing_pair();
+        let remedy = "start node 3 (10.0.0.4), or remove it from `nodes`";
+        let texts = troubles(&status, &OnDisk::default());
+        assert!(texts[0].contains(remedy) && texts[1].contains(remedy), "{texts:?}");
+
+        // With its partner, a node of a pair can give the running node a vote.
+        status.nodes[1].up = true;
+        assert_eq!(are_usual(&status), [false, true, true]);
+        status.nodes[3].up = true;
+        assert_eq!(are_usual(&status), [true; 3]);
+    }
+
+    #[test]
+    fn a_reload_is_still_advised_while_the_files_name_different_nodes() {
+        let mut status = growing_pair();
+        let node = status.nodes[2].name();
+        status.warnings.push(Warning::ConfigDiffers { node, sections: vec!["nodes".into()] });
+        assert_eq!(are_usual(&status), [true; 4]);
+    }
 }
