@@ -3,13 +3,12 @@
 //! When the partition heals, a node that started later and has never received anything from the other releases its
 //! addresses. Otherwise the node with the later term leads, and withdraws its revocation once the other's heartbeat
 //! names that term. An address that both hold stays with the other node if that one reported it before the partition,
-//! in the same incarnation, and has acquired it; else it stays with the leader. A heartbeat that a granted one has
-//! overtaken makes no node release anything.
+//! in the same incarnation; else it stays with the leader. A heartbeat that a granted one has overtaken makes no node
+//! release anything.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
 
 use super::message::{Addresses, Report};
@@ -68,8 +67,7 @@ impl Leases {
             None if incarnation == report.life && is_contested() => self.pair.senior = early,
             None => self.pair.senior.clear(),
             Some(last) if !was_live && self.pair.senior.is_empty() => {
-                // A partner that has yet to acquire an address has no clients on it, although its assignment has lasted.
-                self.pair.senior = difference(&last.lists().holds, &report.lists().coming).copied().collect();
+                self.pair.senior = last.lists().holds.clone();
             }
             Some(_) => {}
         }

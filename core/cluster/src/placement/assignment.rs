@@ -217,7 +217,7 @@ impl Assignment {
         let Inputs { config, criteria, beacons, .. } = *inputs;
         let (leases, membership, effects) = quorum.for_placement();
         let list = membership.list();
-        let holdings = Holdings::of(leases.reports(now), leases, list, beacons);
+        let holdings = Holdings::of(leases.reports(now), leases, list, beacons, config);
         let candidates = self.candidates(now, &holdings, inputs, list);
         let rules = Rules {
             preferences: &self.preferences,

@@ -1,6 +1,6 @@
 //! The first stage of a placement: which node counts as the holder of each address, and what operators have asked for.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use core::net::IpAddr;
 
@@ -11,6 +11,7 @@ use standin_leases::ranks::Rank;
 use standin_leases::{Leases, Member, Mode};
 
 use super::rules::{Goal, Reports};
+use crate::api::config::Config;
 use crate::beacons::Beacons;
 
 /// The nodes' reports, in which no address has two holders.
@@ -25,7 +26,13 @@ pub(super) struct Holdings {
 
 impl Holdings {
     /// Corrects what the nodes have reported to the leader.
-    pub(super) fn of(mut reports: Reports, leases: &Leases, list: &NodeList, beacons: &Beacons) -> Self {
+    pub(super) fn of(
+        mut reports: Reports,
+        leases: &Leases,
+        list: &NodeList,
+        beacons: &Beacons,
+        config: &Config,
+    ) -> Self {
         let was_split = is_split(&reports);
         claim_kept_addresses(&mut reports, leases);
         for (member, report) in &mut reports {
@@ -36,8 +43,10 @@ impl Holdings {
         }
         if leases.mode() == Mode::Pair {
             demote_isolated_partner(&mut reports, beacons);
+            let unserved = unserved_by_partner(&reports, config);
             resolve_claims(&mut reports, |address| {
-                beacons.partner_keeps(address).unwrap_or_else(|| leases.partner_keeps(address))
+                let is_senior = || leases.partner_keeps(address) && !unserved.contains(&address);
+                beacons.partner_keeps(address).unwrap_or_else(is_senior)
             });
         }
         Self { manual: manual_moves(&reports), reports, was_split }
@@ -78,6 +87,14 @@ fn demote_isolated_partner(reports: &mut [(Member, Report)], beacons: &Beacons) 
             is_contested && beacons.partner_keeps(address) == Some(false)
         });
     }
+}
+
+/// What a pair's partner has yet to acquire. It has no clients there, so an assignment that has lasted gives it no seniority.
+/// An address with a `claim` is also reported as coming while its holder renews that, which the nodes of a split pair do in turn.
+fn unserved_by_partner(reports: &[(Member, Report)], config: &Config) -> BTreeSet<IpAddr> {
+    let [(_, partner), _] = reports else { return BTreeSet::new() };
+    let unclaimed = config.addresses.iter().filter(|one| one.claim.is_none()).map(|one| one.address);
+    unclaimed.filter(|address| partner.lists().coming.contains(address)).collect()
 }
 
 /// Where both nodes of a pair hold an address after a partition, only one claim counts: the partner's if
