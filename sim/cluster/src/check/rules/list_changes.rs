@@ -22,6 +22,8 @@ const SILENCE: Duration = Duration::from_millis(700);
 #[derive(Default)]
 pub(super) struct ListChanges {
     senders: SortedMap<HostId, Sender>,
+    /// Who has acknowledged each version. That can precede the proposal in `senders`, which needs its predecessor to be observed.
+    acknowledged: SortedMap<ListVersion, HostSet>,
     /// A clone acknowledges in another host's name.
     had_clone: bool,
     looked: u64,
@@ -32,8 +34,8 @@ struct Sender {
     life: u32,
     list: u64,
     since: Instant,
-    /// Its last proposal, with the hosts that have acknowledged it.
-    proposal: Option<(NodeList, HostSet)>,
+    /// Its last proposal.
+    proposal: Option<NodeList>,
 }
 
 /// Whether two voters that need each other stay, and no other node is listed to stay.
@@ -152,9 +154,9 @@ impl Rule for ListChanges {
         }
         if self.senders.get(&host).is_none_or(|it| (it.life, it.list) != (sent.life, list)) {
             let next = Sender { life: sent.life, list, since: sent.clock, proposal: None };
-            if let Some(Sender { life, list: old, proposal: Some((new, acknowledged)), .. }) =
-                self.senders.insert(host, next)
+            if let Some(Sender { life, list: old, proposal: Some(new), .. }) = self.senders.insert(host, next)
                 && (life, new.name()) == (sent.life, list)
+                && let acknowledged = self.acknowledged.get(&new.made).copied().unwrap_or_default()
                 && seen.lists.named(old).is_some_and(|old| !may_commit(seen, host, [old, &new], acknowledged))
             {
                 return violation(format!(
@@ -165,11 +167,11 @@ impl Rule for ListChanges {
         }
         if let Message::Nodes { list: new, in_use: false } = &sent.envelope.message
             && let Some(it) = self.senders.get_mut(&host)
-            && it.proposal.as_ref().is_none_or(|(last, _)| last != &**new)
+            && it.proposal.as_ref().is_none_or(|last| last != &**new)
             && let Some(old) = seen.lists.named(list)
         {
             self.looked += 1;
-            let last = it.proposal.replace((NodeList::clone(new), HostSet::default()));
+            let last = it.proposal.replace(NodeList::clone(new));
             let why = match () {
                 () if old.is_committed()
                     && sent.clock.since(it.since) < SILENCE
@@ -177,7 +179,7 @@ impl Rule for ListChanges {
                 {
                     Some("follows the last too soon")
                 }
-                () if last.is_some_and(|(last, _)| last.made == new.made) => Some("reuses a version"),
+                () if last.is_some_and(|last| last.made == new.made) => Some("reuses a version"),
                 () => wrong_step(old, new).or_else(|| lacking_consent(seen, sent, old, new)),
             };
             return why.map_or(Ok(()), |why| violation(format!("{host} has proposed a list that {why}")));
@@ -189,11 +191,8 @@ impl Rule for ListChanges {
             if seen.lists.owns_stored_list(host, sent.disk) && !has_stored(sent.disk, made) {
                 return violation(format!("{host} has acknowledged a version that is not on its disk"));
             }
-            for it in self.senders.values_mut() {
-                if let Some((_, hosts)) = it.proposal.as_mut().filter(|(new, _)| new.made == made) {
-                    *hosts = hosts.with(host);
-                }
-            }
+            let hosts = self.acknowledged.entry(made).or_default();
+            *hosts = hosts.with(host);
         }
         Ok(())
     }

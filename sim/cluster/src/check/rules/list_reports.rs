@@ -57,8 +57,11 @@ fn wrong_status(
         seen.lists.of(other).is_some_and(|its| its.leased_at.is_none_or(|at| at < from))
             && seen.hosts.link(at, other).value == Link::Clear
     };
+    // A node cannot tell a clone from its original, so it may hear a voter that is out of reach.
+    let may_hear_clone = others.iter().any(|other| world.original_of(other).is_some());
     let is_lost = !has_lease
         && !has_left
+        && !may_hear_clone
         && !reachable.with(at).is_majority_of(own.voters)
         && reachable.iter().all(|other| heard.contains(other) && is_idle(other));
     let is_active = |other| {

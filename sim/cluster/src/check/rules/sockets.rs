@@ -39,6 +39,8 @@ struct Tenure {
     acquired: Moment,
     /// Every node has seen it. Until then one may remember an earlier holder, and say so.
     is_known: bool,
+    /// When its daemon began the release. `keep-connections` counts from then, even if a stall delays the end.
+    releasing: Option<Moment>,
     /// When its daemon last logged the release, and the start of that daemon.
     released: Option<(Moment, u32)>,
     /// That was only a lapse, which `keep-connections` does not limit.
@@ -96,7 +98,8 @@ fn has_own_reason(
 ) -> bool {
     let ((address, host), there) = (key, seen.hosts.get(key.1));
     let file = host::active_config(world, host);
-    let kept_for = it.released.map_or(Duration::ZERO, |(at, _)| world.now().since(at));
+    let kept_since = it.released.map(|(at, _)| it.releasing.map_or(at, |began| began.min(at)));
+    let kept_for = kept_since.map_or(Duration::ZERO, |at| world.now().since(at));
     let is_fenced = world.host(host).has_packet_fence() && there.stopping.is_none();
     kept_for + REACTION + Duration(kept_for.0 / 50) >= file.keep_connections
         || there.daemon.value == Daemon::Unreliable
@@ -201,6 +204,7 @@ impl Sockets {
             losses,
             acquired,
             is_known,
+            releasing: None,
             released: None,
             is_lapse: false,
             may_end,
@@ -356,6 +360,10 @@ impl Rule for Sockets {
             }
         } else if let Notice::AcquireFailed { address } = notice {
             self.added.remove(&(*address, host));
+        } else if let Notice::Releasing { address } = notice
+            && let Some(it) = self.tenures.get_mut(&(*address, host))
+        {
+            it.releasing.get_or_insert(world.now());
         } else if let Notice::Released { address } | Notice::AddressFenced { address } = notice
             && let Some(it) = self.tenures.get_mut(&(*address, host))
         {
