@@ -167,14 +167,15 @@ impl Grants {
         *until = (*until).max(now + with_drift(validity));
     }
 
-    /// Refuses an incarnation for good.
+    /// Refuses an incarnation. Only a pair [withdraws](Self::reinstate) that.
     pub(super) fn revoke(&mut self, member: Member, incarnation: u64) {
         // One entry per node is enough: earlier incarnations are refused as superseded.
         self.revoked.retain(|(of, _)| *of != member);
         self.revoked.insert((member, incarnation));
     }
 
-    /// Withdraws a revocation. Under the two-node rule the current leader decides whose incarnation is over.
+    /// Withdraws a revocation. Under the two-node rule the current leader decides whose incarnation is over. The end of a
+    /// pair withdraws one too.
     pub(super) fn reinstate(&mut self, member: Member) {
         self.revoked.retain(|(of, _)| *of != member);
     }

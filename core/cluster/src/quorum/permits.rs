@@ -92,7 +92,7 @@ impl Reservations {
         }
     }
 
-    /// This voter grants a heartbeat. Returns the named addresses that it refuses.
+    /// This voter grants a heartbeat, or has one from a node [without a vote](super::admission). Returns the named addresses that it refuses.
     pub(super) fn reserve(&mut self, now: Instant, heartbeat: &Heartbeat<'_>) -> Addresses {
         self.release(now, heartbeat);
         let is_unchanged =
