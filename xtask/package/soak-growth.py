@@ -9,9 +9,10 @@ import sys
 # Each with its value in the warm-up, and the growth that is still accepted.
 # Memory has peaks while an incident is saved, which would hide a leak. Descriptors and files depend on the host's role at that moment.
 RESOURCES = [
-    ("allocated, kB", statistics.median_low, 128),
-    # Each of glibc's arenas keeps the pages of its busiest moment, and locked memory cannot be trimmed. That adds about 2 MB in an hour.
-    ("resident, kB", statistics.median_low, 4096),
+    # It varies by about 300 kB with the host's role and the events in the page's history.
+    ("allocated, kB", statistics.median_low, 512),
+    # Each of glibc's arenas keeps the pages of its busiest moment, and locked memory cannot be trimmed. That adds 2 to 4 MB in an hour.
+    ("resident, kB", statistics.median_low, 5120),
     ("descriptors", max, 0),
     ("files", max, 2),
     ("files, kB", max, 256),
