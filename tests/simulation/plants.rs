@@ -70,6 +70,7 @@ fn a_scenario_catches_each_planted_bug_by_an_invariant() {
 
 /// With permits, the scenarios of these bugs do no harm. Most are safety rules of the leases, which permits make a second guard.
 const MASKED_BY_PERMITS: &[&str] = &[
+    "both-halves-grow",
     "clone-is-believed",
     "early-query-waits",
     "gives-unheard",
