@@ -19,7 +19,7 @@ use crate::api::config::{AddressConfig, Config};
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::transport::datagram;
-use crate::transport::peers::Peer;
+use crate::transport::peers::{Peer, Peers};
 
 /// The tag of the heartbeat's field, which says that its sender replies to beacons. For each node that it has lost, a u16
 /// with that node's number follows, and a u16 with the size of the sender's side.
@@ -188,11 +188,25 @@ impl Link {
         })
     }
 
-    /// Repeats the bursts of old losses when this side becomes the smaller one. A loss is also old if a node has `joined`
-    /// since: the other side may have grown by that node, which this one has yet to ping.
-    fn recheck_old_losses(&mut self, now: Instant, joined: Option<Instant>, is_outnumbered: bool) {
+    /// When the last node joined that has neither replied here since, nor missed a ping.
+    fn last_untried_join(&self, peers: &Peers) -> Option<Instant> {
+        // The first ping of a burst counts as a miss when it is sent.
+        let is_untried = |at: IpAddr, peer: &Peer| {
+            self.contacts.get(&at).is_none_or(|it| it.misses <= 1 && it.replied < Some(peer.up_since))
+        };
+        peers
+            .iter()
+            .filter(|(at, peer)| peer.up && is_untried(*at, peer))
+            .map(|(_, peer)| peer.up_since)
+            .max()
+    }
+
+    /// Repeats the bursts of old losses when this side becomes the smaller one. A loss is also old if a node has joined
+    /// since that this one has yet to ping: the other side may have grown by that node.
+    fn recheck_old_losses(&mut self, now: Instant, peers: &Peers, is_outnumbered: bool) {
         let was_outnumbered = core::mem::replace(&mut self.is_outnumbered, is_outnumbered);
         if is_outnumbered && !was_outnumbered && !self.is_cut_off {
+            let joined = self.last_untried_join(peers);
             let is_old = |began: Instant| now.since(began) > LOSS_IS_OLD || joined > Some(began);
             let old = self.contacts.values_mut().filter(|it| is_old(it.burst_began));
             old.filter(|it| it.rechecks == 0).for_each(|it| it.rechecks = BURST);
@@ -237,7 +251,6 @@ impl Beacons {
         let mut contacts = links.iter().flat_map(|link| link.contacts.iter());
         ports.is_bursting = contacts.any(|(at, contact)| contact.is_in_burst() && is_up(at));
 
-        let joined = parts.peers.iter().filter(|(_, peer)| peer.up).map(|(_, peer)| peer.up_since).max();
         let mut losses = SortedMap::<u32, u16>::new();
         for (at, &side) in sides.iter().enumerate() {
             let link = &*links[at];
@@ -264,7 +277,7 @@ impl Beacons {
             let is_current = link.is_cut_off || !link.gateway.awaits_first_result();
             let lacks_gateway =
                 link.gateway.is_missing() && is_current || plants.has(Plant::GatewayIsIgnored);
-            link.recheck_old_losses(cx.now, joined, is_outnumbered);
+            link.recheck_old_losses(cx.now, parts.peers, is_outnumbered);
             let is_confirmed = link.is_cut_off
                 || link.contacts.iter().any(|(at, it)| {
                     it.is_lost() && it.rechecks == 0 && (is_isolated || is_up(at) && outnumbers(*at))
