@@ -98,6 +98,8 @@ struct Host {
     has_slow_beacons: bool,
     /// Its partner has had a better rank, so it may yield.
     was_outranked: bool,
+    /// The rank that it had before its last change, and until when its partner may still believe that.
+    former_fitness: (Fitness, Instant),
     /// What it has sent and the other daemon has not read, each with the time of its arrival.
     messages: Vec<(Instant, Message)>,
     beacons: Vec<(Instant, Option<Mark<Duration>>)>,
@@ -288,8 +290,11 @@ impl State {
                 host.daemon.leaves_at = Some(now + UNITS_STOP);
             }
             Fault::Becomes(fitness) if runs && fitness != host.daemon.fitness => {
+                host.former_fitness = (host.daemon.fitness, now + TIMES.notice + TIMES.grant);
                 host.daemon.fitness = fitness;
-                host.was_outranked |= other.daemon.fitness > fitness;
+                // The partner's last beacon with its former rank takes up to the notice, and counts for a grant.
+                let (former, until) = other.former_fitness;
+                host.was_outranked |= other.daemon.fitness > fitness || now <= until && former > fitness;
                 other.was_outranked |= fitness > other.daemon.fitness;
             }
             Fault::Heartbeats(path) if path != host.path => host.path = path,
@@ -400,10 +405,11 @@ fn search(faults: u8, plants: Plants) -> Option<String> {
     let checker =
         Search { faults, plants }.checker().finish_when(HasDiscoveries::AnyFailures).spawn_dfs().join();
     println!("{} states with {faults} faults", checker.unique_state_count());
-    let steps = checker.discovery("one holder").or_else(|| checker.discovery("nobody yields"))?.into_vec();
+    let found = |name| Some((name, checker.discovery(name)?.into_vec()));
+    let (broken, steps) = found("one holder").or_else(|| found("nobody yields"))?;
     let faults: Vec<_> = steps.iter().filter_map(|(state, action)| Some((state.now, (*action)??))).collect();
     let first = steps[0].0.hosts.each_ref().map(|it| (it.daemon.in_kernel, it.path, it.has_slow_beacons));
-    Some(format!("from {first:?}: {faults:?} until {:?}", steps.last()?.0.now))
+    Some(format!("`{broken}` fails from {first:?}: {faults:?} until {:?}", steps.last()?.0.now))
 }
 
 #[test]
