@@ -245,7 +245,9 @@ impl Sockets {
         // Heartbeats say that the host has had some address without reporting that, but not which.
         let is_unreported = |address: &IpAddr| {
             let is_given_up = earlier.coming.contains(address) && !lists.holds.contains(address);
-            is_given_up && self.added.contains(&(*address, host))
+            // A repeated attempt logs no beginning, but keeps the address leaving until its result is known.
+            let is_retried = || sent.daemon.address_state(*address) == AddressState::Leaving;
+            is_given_up && (self.added.contains(&(*address, host)) || is_retried())
         };
         if earlier.holds.iter().any(is_unreported) {
             earlier.coming.iter().for_each(|address| self.taken(*address, host));
