@@ -5,8 +5,8 @@
 //! Nodes do not recover at the same instant, so the others wait a moment for it. They do not where only one node at a time
 //! can serve, as with a database's primary: there the gap between two holders is a switchover.
 //!
-//! A node of a pair gets its next lease at once, so its lapse looks like no outage. The last holder is preferred then too, but
-//! not awaited.
+//! A node of a pair gets its next lease at once, so its lapse looks like no outage. The last holder is preferred then too, and
+//! awaited only between the heartbeat that reports its lapse and the one that reports its next lease.
 //!
 //! Every node follows the outages, because any may lead next.
 
@@ -135,6 +135,7 @@ impl Outages {
         last_holder: impl Fn(IpAddr) -> Option<Member>,
     ) {
         self.due = None;
+        let is_pair = self.followed.is_some_and(|inputs| inputs.incarnations.is_some());
         let mut awaited = Addresses::new();
         for (&address, &(until, had_standby)) in
             self.waits.iter().filter(|(_, (until, _))| *until != Instant::NEVER)
@@ -147,8 +148,14 @@ impl Outages {
             let is_outage = had_standby || !reports.iter().any(|(_, report)| is_eligible(report, address));
             let report = reports.iter_mut().find(|(member, _)| *member == last).map(|(_, report)| report);
             let may_return = report.as_ref().is_none_or(|report| may_return(report, address));
+            let is_between_leases = report
+                .as_ref()
+                .is_some_and(|report| is_pair && !report.leased && report.lists().leaving.contains(&address));
             if let Some(report) = report.filter(|report| is_eligible(report, address)) {
                 report.lists.iter_mut().for_each(|lists| _ = Arc::make_mut(lists).holds.insert(address));
+            } else if is_between_leases {
+                // This needs no deadline: the partner cannot acquire an address that is still leaving.
+                awaited.insert(address);
             } else if now < until && is_outage && may_return {
                 awaited.insert(address);
                 self.due = Some(self.due.map_or(until, |due| due.min(until)));
