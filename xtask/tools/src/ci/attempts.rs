@@ -25,6 +25,8 @@ const FORWARD_EVERY: Duration = Duration::from_millis(500);
 
 /// What `unwrap` prints before the text of an error of the testbed.
 const UNWRAPPED: &str = "called `Result::unwrap()` on an `Err` value: Error(\"";
+/// The panic with which `thread::scope` follows that of one of its threads. It adds no cause.
+const SCOPE_FAILED: &str = "a scoped thread panicked";
 
 /// How one attempt ended.
 #[derive(Debug, PartialEq, Eq)]
@@ -94,6 +96,7 @@ fn judge(status: i32, stderr: &str) -> Attempt<'_> {
         .skip(1)
         .map(|panic| panic.lines().nth(1).unwrap_or_default())
         .map(|message| message.strip_prefix(UNWRAPPED).unwrap_or(message))
+        .filter(|message| *message != SCOPE_FAILED)
         .collect();
     match (status, messages.first()) {
         (0, _) => Attempt::Passed,
@@ -113,6 +116,9 @@ mod tests {
         let panic = |message: &str| format!("thread 'a' (7) panicked at a.rs:1:1:\n{message}\n");
         let late = panic("LATE: no answer");
         assert_eq!(judge(PANICKED, &late), Attempt::Late("LATE: no answer"));
+        let in_scope = |first: &str| panic(first) + &panic(SCOPE_FAILED);
+        assert_eq!(judge(PANICKED, &in_scope("LATE: no answer")), Attempt::Late("LATE: no answer"));
+        assert_eq!(judge(PANICKED, &in_scope("two leaders")), Attempt::Failed(PANICKED));
         for (status, stderr) in [
             (PANICKED, String::new()),
             (PANICKED, panic("two leaders; LATE: no answer")),
