@@ -63,16 +63,25 @@ fn floating_address(samba: &Samba, node: usize) -> Ipv4Addr {
 struct Contest<'a> {
     samba: &'a Samba,
     file: String,
-    _clients: [SmbClient; 2],
+    clients: Vec<SmbClient>,
 }
 
 impl<'a> Contest<'a> {
     fn start(samba: &'a Samba, file: &str, [first, second]: [Ipv4Addr; 2]) -> Self {
-        let first = samba.writer(first, file, 0).unwrap();
+        let mut contest = Self::with_first(samba, file, first);
+        contest.add_second(second);
+        assert!(!contest.clients[1].next_open().unwrap(), "{file} is locked on all hosts");
+        contest
+    }
+
+    fn with_first(samba: &'a Samba, file: &str, address: Ipv4Addr) -> Self {
+        let first = samba.writer(address, file, 0).unwrap();
         assert!(first.next_open().unwrap(), "{file} is free");
-        let second = samba.writer(second, file, 1).unwrap();
-        assert!(!second.next_open().unwrap(), "{file} is locked on all hosts");
-        Self { samba, file: file.to_owned(), _clients: [first, second] }
+        Self { samba, file: file.to_owned(), clients: vec![first] }
+    }
+
+    fn add_second(&mut self, address: Ipv4Addr) {
+        self.clients.push(self.samba.writer(address, &self.file, 1).unwrap());
     }
 
     /// How many writes of each client have reached the storage.
@@ -113,13 +122,15 @@ fn slow_a_split_never_lets_two_clients_write_through_floating_addresses() {
     let follower = (samba.leader().unwrap() + 1) % ALL.len();
     let [moves, stays] = contests(&samba, follower);
     let own_address = Ipv4Addr::new(10, 78, 0, follower as u8 + 1);
-    let unprotected =
-        Contest::start(&samba, "unprotected", [own_address, floating_address(&samba, others(follower)[0])]);
+    let mut unprotected = Contest::with_first(&samba, "unprotected", own_address);
     samba.settle().unwrap();
 
     samba.bed.partition(Network::Private, &[&others(follower), &[follower]]).unwrap();
     let last_write = moves.wait_for_second();
     // Through a host's own address it does happen, as the guide warns. So this test can see it.
+    // This second client starts after the split. Each of its attempts moves the file's lock record to its own node, and a
+    // cut-off smbd that needs the record back would block.
+    unprotected.add_second(floating_address(&samba, others(follower)[0]));
     let before = unprotected.wait_for_second();
     wait(LIMIT, || unprotected.writes()[0] > before, || "the cut-off host has stopped writing".into());
     drop(unprotected);
