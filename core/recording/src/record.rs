@@ -209,27 +209,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u32 {
 
 /// Appends a value in postcard's encoding.
 pub(crate) fn append(value: &impl Serialize, out: &mut Vec<u8>) {
-    postcard::serialize_with_flavor(value, Appender(out)).expect("these types have an encoding");
-}
-
-struct Appender<'a>(&'a mut Vec<u8>);
-
-impl postcard::ser_flavors::Flavor for Appender<'_> {
-    type Output = ();
-
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.0.push(byte);
-        Ok(())
-    }
-
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
-
-    fn finalize(self) -> postcard::Result<()> {
-        Ok(())
-    }
+    postcard::to_extend(value, out).expect("these types have an encoding");
 }
 
 /// At once, and not byte by byte.

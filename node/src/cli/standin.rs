@@ -258,7 +258,6 @@ pub fn command() -> clap::Command {
 }
 
 /// Runs the command with the arguments of this process.
-#[must_use]
 pub fn main() -> ExitCode {
     let arguments =
         match command().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {

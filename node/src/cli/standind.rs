@@ -168,7 +168,6 @@ pub fn command() -> clap::Command {
 }
 
 /// Runs the daemon with the arguments of this process.
-#[must_use]
 pub fn main() -> ExitCode {
     if guard::is_asked_for() {
         guard::run();

@@ -125,6 +125,10 @@ fn certificates(option: &'static str, path: &Path) -> Result<Vec<CertificateDer<
 /// # Errors
 /// The first that is wrong.
 pub fn load(files: &Files) -> Result<Credentials, CredentialsError> {
+    #[expect(
+        deprecated,
+        reason = "ring has no post-quantum key exchange, but AWS-LC is a large C library to ship"
+    )]
     let provider = Arc::new(ring::default_provider());
     let chain = certificates(CERTIFICATE, &files.certificate)?;
     let key = PrivateKeyDer::from_pem_slice(&read(KEY, &files.key)?)

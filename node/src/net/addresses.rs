@@ -10,8 +10,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use netlink_packet_route::address::{AddressAttribute, AddressFlags, AddressHeaderFlags, AddressMessage};
-use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
+use nix::libc::NETLINK_ROUTE;
 use nix::net::if_::if_indextoname;
 use standin_core::address_options::{AddressOptions, LIFETIME};
 use standin_core::host::{AddressError, Placed};
@@ -229,7 +229,7 @@ fn is_permanent_with(there: &AddressMessage, options: AddressOptions) -> bool {
     let differs = |attribute: &AddressAttribute| matches!(attribute, AddressAttribute::CacheInfo(it) if (it.ifa_valid, it.ifa_preferred) != wanted);
     // The kernel changes this flag only for IPv6.
     let lacks_route =
-        local(there).is_some_and(|it| it.is_ipv6()) && flags(there).contains(AddressFlags::Noprefixroute);
+        local(there).is_some_and(|it| it.is_ipv6()) && flags(there).contains(AddressFlags::NoPrefixRoute);
     !lacks_route && !there.attributes.iter().any(differs)
 }
 
@@ -417,7 +417,7 @@ pub(super) fn has_any(all: &BTreeSet<IpAddr>) -> io::Result<bool> {
 pub(crate) fn has_tentative(matters: impl Fn(IpAddr) -> bool) -> bool {
     let is_tentative = |there: &AddressMessage| {
         !is_usable(there)
-            && !flags(there).contains(AddressFlags::Dadfailed)
+            && !flags(there).contains(AddressFlags::DadFailed)
             && local(there).is_some_and(&matters)
     };
     let all = Netlink::open(NETLINK_ROUTE).ok().and_then(|mut netlink| netlink.addresses().ok());

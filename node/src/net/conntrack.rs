@@ -7,9 +7,8 @@ use std::fs;
 use std::net::{IpAddr, SocketAddr};
 
 use netlink_packet_core::{NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL};
-use netlink_sys::protocols::NETLINK_NETFILTER;
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, NETLINK_NETFILTER};
 use standin_core::cluster::Connection;
 
 use super::link_layers::find;

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use netlink_packet_core::NLM_F_DUMP;
 use netlink_packet_route::address::AddressFlags;
-use netlink_sys::protocols::NETLINK_ROUTE;
-use nix::libc;
+use nix::libc::{self, NETLINK_ROUTE};
 use standin_core::cluster::{GatewayProbe, LinkRoutes};
 use tokio::sync::oneshot;
 

@@ -13,9 +13,8 @@ use std::sync::Arc;
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::address::{AddressFlags, AddressMessage};
 use netlink_sys::Socket;
-use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, NETLINK_ROUTE};
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 
@@ -112,7 +111,7 @@ impl Kernel {
         if setsockopt(&socket, sockopt::RcvBufForce, &BACKLOG_BYTES).is_err() {
             setsockopt(&socket, sockopt::RcvBuf, &BACKLOG_BYTES)?;
         }
-        socket.set_non_blocking(true)?;
+        socket.set_nonblocking(true)?;
         let socket = Arc::new(socket);
         let (reports, datagram) = (Some(Arc::clone(&socket)), vec![0; ANSWER_BYTES]);
         let mut kernel = Self { reports, datagram, ..Self::open()? };

@@ -1,6 +1,5 @@
 //! How an interface relates to others, from the attributes of its netlink messages.
 
-use netlink_packet_core::NlasIterator;
 use nix::libc;
 
 /// `linux/if_link.h` and `linux/if_bridge.h`.
@@ -79,8 +78,5 @@ fn is_blocked(port: &[u8]) -> Option<bool> {
 
 /// The value of the first attribute of a kind.
 pub(super) fn find(attributes: &[u8], kind: u16) -> Option<&[u8]> {
-    let found =
-        NlasIterator::new(attributes).map_while(Result::ok).find(|attribute| attribute.kind() == kind)?;
-    let length = usize::from(found.length());
-    found.into_inner().get(4..length)
+    super::netlink::attributes(attributes).find_map(|(found, value)| (found == kind).then_some(value))
 }

@@ -6,9 +6,8 @@ use std::net::IpAddr;
 use netlink_packet_core::{NLM_F_DUMP, Parseable as _};
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteProtocol, RouteType};
-use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, NETLINK_ROUTE};
 
 use super::netlink::{Message, Netlink, bytes};
 use super::share_network;
@@ -35,7 +34,7 @@ fn of_guest_agent() -> io::Result<Vec<(IpAddr, u8)>> {
         asked.header.address_family = family;
         asked.header.table = libc::RT_TABLE_LOCAL;
         asked.header.protocol = RouteProtocol::Other(GUEST_AGENT);
-        match netlink.list_those(libc::RTM_GETROUTE, NLM_F_DUMP, &bytes(&asked), destination) {
+        match netlink.list_those(libc::RTM_GETROUTE, NLM_F_DUMP, &bytes(&asked)?, destination) {
             // The kernel lacks that family, or has not needed its local table yet.
             Err(Errno::EAFNOSUPPORT | Errno::EOPNOTSUPP | Errno::ENOENT) => {}
             listed => all.extend(listed?),

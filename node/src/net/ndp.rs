@@ -52,7 +52,7 @@ pub(super) fn solicitation(mac: [u8; 6], from: Ipv6Addr, address: Ipv6Addr) -> V
 pub(super) fn advertised(packet: &[u8]) -> Option<Ipv6Addr> {
     let (header, message) = packet.split_first_chunk::<40>()?;
     let is_advertisement = header[6..8] == [ICMPV6, HOP_LIMIT] && message.starts_with(&[ADVERTISEMENT, 0]);
-    Some(Ipv6Addr::from(*message.get(8..)?.first_chunk::<16>()?)).filter(|_| is_advertisement)
+    is_advertisement.then_some(Ipv6Addr::from(*message.get(8..)?.first_chunk::<16>()?))
 }
 
 /// A message about `target` to a multicast address, with `mac` in an option.

@@ -9,21 +9,20 @@ use std::os::fd::AsRawFd;
 
 use netlink_packet_core::{
     Emitable, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_DUMP_INTR, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST,
-    NLMSG_DONE, NLMSG_ERROR, NlasIterator, Parseable,
+    NlaBuffer, Parseable,
 };
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::address::{
-    AddressAttribute, AddressFlags, AddressMessage, AddressScope, CacheInfo,
+    AddressAttribute, AddressCacheInfo, AddressFlags, AddressMessage, AddressScope,
 };
-use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, NETLINK_ROUTE};
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
 use nix::sys::time::{TimeVal, time_t};
 use standin_core::address_options::AddressOptions;
 use standin_core::host::Placed;
 
-use super::link_layers::Layers;
+use super::link_layers::{Layers, find};
 
 /// Longest answer the kernel gives in one piece.
 pub(super) const ANSWER_BYTES: usize = 64 * 1024;
@@ -38,6 +37,9 @@ const TOGETHER: usize = 100;
 /// How often a dump is asked again when changes ran through it.
 const DUMPS_MAX: usize = 5;
 
+const NLMSG_ERROR: u16 = libc::NLMSG_ERROR as u16;
+const NLMSG_DONE: u16 = libc::NLMSG_DONE as u16;
+
 const HEADER: usize = 16;
 pub(super) const LINK_HEADER: usize = 16;
 
@@ -51,8 +53,8 @@ pub(crate) struct Netlink {
 
 impl Netlink {
     /// For links and addresses (`NETLINK_ROUTE`) or sockets (`NETLINK_SOCK_DIAG`).
-    pub(crate) fn open(protocol: isize) -> io::Result<Self> {
-        let mut socket = netlink_sys::Socket::new(protocol)?;
+    pub(crate) fn open(protocol: i32) -> io::Result<Self> {
+        let socket = netlink_sys::Socket::new(protocol)?;
         socket.bind_auto()?;
         socket.connect(&netlink_sys::SocketAddr::new(0, 0))?;
         setsockopt(&socket, sockopt::ReceiveTimeout, &TimeVal::new(PATIENCE, 0))?;
@@ -92,9 +94,9 @@ impl Netlink {
         take: impl Fn(&Message<'_>) -> Option<T>,
     ) -> Result<Vec<T>, Errno> {
         // Refused by older kernels, which list all.
-        let _ = self.socket.set_netlink_get_strict_chk(true);
+        let _ = self.socket.set_netlink_strict_chk(true);
         let found = self.list(kind, flags, body, take);
-        let _ = self.socket.set_netlink_get_strict_chk(false);
+        let _ = self.socket.set_netlink_strict_chk(false);
         found
     }
 
@@ -142,7 +144,12 @@ impl Netlink {
         let mut requests = Vec::new();
         for (number, Change { kind, flags, message }) in (1..).zip(some) {
             let flags = if number == some.len() { flags | NLM_F_ACK } else { *flags };
-            self.append(&mut requests, *kind, flags, &bytes(message));
+            match bytes(message) {
+                Ok(body) => self.append(&mut requests, *kind, flags, &body),
+                Err(errno) if some.len() == 1 => return vec![Err(errno)],
+                // One change that cannot be encoded must not fail the others.
+                Err(_) => return some.chunks(1).flat_map(|one| self.change_together(one)).collect(),
+            }
         }
         let mut results = vec![Ok(()); some.len()];
         let mut ended = false;
@@ -247,17 +254,17 @@ impl Change {
 
 /// A socket that hears what the kernel reports to these groups.
 pub(super) fn subscribe(groups: &[u32]) -> io::Result<netlink_sys::Socket> {
-    let mut socket = netlink_sys::Socket::new(NETLINK_ROUTE)?;
+    let socket = netlink_sys::Socket::new(NETLINK_ROUTE)?;
     socket.bind_auto()?;
     groups.iter().try_for_each(|group| socket.add_membership(*group))?;
     Ok(socket)
 }
 
-/// The body of a request.
-pub(super) fn bytes(message: &impl Emitable) -> Vec<u8> {
-    let mut bytes = vec![0; message.buffer_len()];
-    message.emit(&mut bytes);
-    bytes
+/// The body of a request; `EINVAL` if a value does not fit its attribute.
+pub(super) fn bytes(message: &impl Emitable) -> Result<Vec<u8>, Errno> {
+    let mut bytes = Vec::new();
+    message.emit(&mut bytes).or(Err(Errno::EINVAL))?;
+    Ok(bytes)
 }
 
 /// Adds an attribute to the body of a request.
@@ -271,8 +278,16 @@ pub(super) fn attribute(body: &mut Vec<u8>, kind: u16, value: &[u8]) {
 
 /// The value of the first attribute of a kind.
 pub(super) fn find_attribute(attributes: &[u8], kind: u16) -> Option<Vec<u8>> {
-    let mut all = NlasIterator::new(attributes).map_while(Result::ok);
-    all.find(|attribute| attribute.kind() == kind).map(|attribute| attribute.value().to_vec())
+    find(attributes, kind).map(<[u8]>::to_vec)
+}
+
+/// The kinds, without their flags, and the values of attributes, up to the first that is malformed.
+pub(super) fn attributes(mut rest: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
+    std::iter::from_fn(move || {
+        let attribute = NlaBuffer::new(rest).ok()?;
+        rest = rest.get(usize::from(attribute.length()).next_multiple_of(4)..).unwrap_or_default();
+        Some((attribute.kind_bare(), attribute.value()))
+    })
 }
 
 /// What an error of a socket says, as a number.
@@ -350,9 +365,8 @@ impl Link {
             layers: Layers::default(),
         };
         let ethernet = u16::from_ne_bytes([header[2], header[3]]) == libc::ARPHRD_ETHER;
-        for attribute in NlasIterator::new(&message.body[LINK_HEADER..]).map_while(Result::ok) {
-            let value = attribute.value();
-            match attribute.kind() {
+        for (kind, value) in attributes(&message.body[LINK_HEADER..]) {
+            match kind {
                 libc::IFLA_IFNAME => {
                     let name = value.split(|byte| *byte == 0).next().unwrap_or_default();
                     link.name = String::from_utf8_lossy(name).into_owned();
@@ -401,7 +415,7 @@ pub(super) fn flags(message: &AddressMessage) -> AddressFlags {
 pub(super) fn is_usable(message: &AddressMessage) -> bool {
     let flags = flags(message);
     let checked = !flags.contains(AddressFlags::Tentative) || flags.contains(AddressFlags::Optimistic);
-    checked && !flags.contains(AddressFlags::Dadfailed)
+    checked && !flags.contains(AddressFlags::DadFailed)
 }
 
 /// The message for an address to be put on.
@@ -430,10 +444,10 @@ pub(super) fn set_options(message: &mut AddressMessage, options: AddressOptions)
     let mut flags = flags(message);
     flags.remove(AddressFlags::Secondary);
     if message.header.family == AddressFamily::Inet6 {
-        flags.set(AddressFlags::Nodad, !options.duplicate_detection);
-        flags.set(AddressFlags::Noprefixroute, !options.prefix_route);
+        flags.set(AddressFlags::NoDad, !options.duplicate_detection);
+        flags.set(AddressFlags::NoPrefixRoute, !options.prefix_route);
     }
-    let mut lifetime = CacheInfo::default();
+    let mut lifetime = AddressCacheInfo::default();
     lifetime.ifa_valid = options.lifetime.unwrap_or(u32::MAX);
     lifetime.ifa_preferred = if options.deprecated { 0 } else { lifetime.ifa_valid };
     let is_old = |attribute: &AddressAttribute| {
@@ -480,6 +494,29 @@ mod tests {
         for end in 0..datagram.len() {
             assert!(kinds(&datagram[..end]).len() < 3);
         }
+    }
+
+    #[test]
+    fn attributes_are_read_without_their_flags_up_to_a_malformed_one() {
+        let mut body = Vec::new();
+        attribute(&mut body, 1, b"odd");
+        attribute(&mut body, 2 | netlink_packet_core::NLA_F_NESTED, b"");
+        body.extend([0xff; 4]);
+        assert_eq!(attributes(&body).collect::<Vec<_>>(), [(1, &b"odd"[..]), (2, b"")]);
+    }
+
+    #[test]
+    fn a_change_that_cannot_be_encoded_fails_alone() {
+        // No interface has this index, so the kernel changes nothing.
+        let mut absent = AddressMessage::default();
+        (absent.header.family, absent.header.index) = (AddressFamily::Inet, 0x7fff_ffff);
+        let mut too_long = absent.clone();
+        too_long.attributes.push(AddressAttribute::Label("x".repeat(70_000)));
+        let changes = [absent.clone(), too_long, absent].map(Change::drop);
+        let results = Netlink::open(NETLINK_ROUTE).unwrap().change_all(&changes);
+        let refused = |result: &Result<(), Errno>| matches!(result, Err(Errno::ENODEV | Errno::EPERM));
+        assert!(refused(&results[0]) && refused(&results[2]), "{results:?}");
+        assert_eq!(results[1], Err(Errno::EINVAL));
     }
 
     #[test]

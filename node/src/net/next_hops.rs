@@ -8,9 +8,10 @@ use std::time::Instant;
 
 use netlink_packet_core::{NLM_F_DUMP, Parseable as _};
 use netlink_packet_route::AddressFamily;
-use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteType, RouteVia};
-use netlink_sys::protocols::NETLINK_ROUTE;
-use nix::libc;
+use netlink_packet_route::route::{
+    RouteAddress, RouteAttribute, RouteMessage, RouteNextHop, RouteNextHopAttribute, RouteType, RouteVia,
+};
+use nix::libc::{self, NETLINK_ROUTE};
 use standin_core::cluster::LinkRoutes;
 
 use super::link_layers::find;
@@ -57,7 +58,7 @@ impl NextHops {
             let object = number(message.body.get(ROUTE_HEADER..)?, RTA_NH_ID);
             (route.header.kind == RouteType::Unicast).then_some((route, object))
         };
-        let request = bytes(&RouteMessage::default());
+        let request = bytes(&RouteMessage::default())?;
         let mut netlink = Netlink::open(NETLINK_ROUTE)?;
         let routes = netlink.list(libc::RTM_GETROUTE, NLM_F_DUMP, &request, read)?;
         let uses_objects = routes.iter().any(|(_, object)| object.is_some());
@@ -148,7 +149,7 @@ pub(super) fn next_hops(mut index: u32, attributes: &[RouteAttribute]) -> Vec<(u
     let mut gateway = None;
     for attribute in attributes {
         if let RouteAttribute::MultiPath(hops) = attribute {
-            return hops.iter().flat_map(|hop| next_hops(hop.interface_index, &hop.attributes)).collect();
+            return hops.iter().filter_map(|hop| Some((hop.interface_index, gateway_of(hop)?))).collect();
         } else if let RouteAttribute::Oif(interface) = attribute {
             index = *interface;
         } else if let RouteAttribute::Gateway(RouteAddress::Inet(address)) = attribute {
@@ -160,4 +161,19 @@ pub(super) fn next_hops(mut index: u32, attributes: &[RouteAttribute]) -> Vec<(u
         }
     }
     gateway.map(|gateway| (index, gateway)).into_iter().collect()
+}
+
+/// The gateway of one path of a multipath route.
+fn gateway_of(hop: &RouteNextHop) -> Option<IpAddr> {
+    hop.attributes.iter().find_map(|attribute| {
+        if let RouteNextHopAttribute::Gateway(RouteAddress::Inet(address)) = attribute {
+            Some(IpAddr::V4(*address))
+        } else if let RouteNextHopAttribute::Gateway(RouteAddress::Inet6(address))
+        | RouteNextHopAttribute::Via(RouteVia::Inet6(address)) = attribute
+        {
+            Some(IpAddr::V6(*address))
+        } else {
+            None
+        }
+    })
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::thread;
 
-use netlink_sys::protocols::NETLINK_ROUTE;
+use nix::libc::NETLINK_ROUTE;
 use standin_core::host::{AddressError, Placed};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Mutex, oneshot};

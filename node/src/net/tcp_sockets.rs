@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use netlink_packet_core::NLM_F_DUMP;
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, NETLINK_SOCK_DIAG};
 use standin_core::address_options::is_link_local;
 use standin_core::cluster::Connection;
 use standin_core::host::Placed;

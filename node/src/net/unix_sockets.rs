@@ -1,8 +1,7 @@
 //! What the kernel tells about other processes' Unix sockets in this network namespace; nothing without `unix_diag`.
 
 use netlink_packet_core::NLM_F_DUMP;
-use netlink_sys::protocols::NETLINK_SOCK_DIAG;
-use nix::libc;
+use nix::libc::{self, NETLINK_SOCK_DIAG};
 
 use super::netlink::{Message, Netlink, find_attribute};
 

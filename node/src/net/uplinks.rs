@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use netlink_sys::protocols::NETLINK_ROUTE;
+use nix::libc::NETLINK_ROUTE;
 
 use super::link_layers::Kind;
 use super::netlink::{Link, Netlink};

@@ -32,10 +32,11 @@ fn metrics(page: &str) -> Entries {
             entries.insert(typed.replace(' ', ": "));
         } else if let Some((name, rest)) = line.split_once(['{', ' ']).filter(|_| !line.starts_with('#')) {
             let parts: Vec<&str> = rest.split('"').collect();
-            let labels = parts.chunks_exact(2).map(|pair| match pair[0].trim_matches([',', '=']) {
-                label if WORD_LABELS.contains(&label) => format!("{label}={}", pair[1]),
-                label => label.to_owned(),
-            });
+            let labels =
+                parts.as_chunks().0.iter().map(|[name, value]| match name.trim_matches([',', '=']) {
+                    label if WORD_LABELS.contains(&label) => format!("{label}={value}"),
+                    label => label.to_owned(),
+                });
             entries.insert(format!("{name}{{{}}}", Vec::from_iter(labels.collect::<Entries>()).join(",")));
         }
     }

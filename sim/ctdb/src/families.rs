@@ -206,7 +206,7 @@ pub(super) const FAMILIES: &[Family<Action>] = &[
     // A host that can have no further address, where addresses go by leases.
     Family::new("refusal", (s(5), s(180)), |rng, setup| {
         let fault = StepAction::Fault(Fault::AddressesRefuse(one(rng, setup)));
-        Some(fault).filter(|_| setup.settings.iter().any(|(name, value)| name == QUORUM && value != "0"))
+        setup.settings.iter().any(|(name, value)| name == QUORUM && value != "0").then_some(fault)
     }),
 ];
 

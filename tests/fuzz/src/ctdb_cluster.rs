@@ -66,8 +66,8 @@ fn begin(locked: bool, strict: bool, data: bool) -> Settled {
         cluster.add(Ctdb::new(config, host as u64 + 7), &[("nodes", NODES), ("public_addresses", PUBLIC)]);
     }
     cluster.run(45 * SECOND);
-    for host in 0..3 {
-        let machine = cluster.machines[host].as_ref().expect("it runs");
+    for machine in &cluster.machines[..3] {
+        let machine = machine.as_ref().expect("it runs");
         assert_eq!(machine.runstate(), RunState::Running);
         assert!(machine.public_addresses().all(|held| held.holder.is_some()), "all is served");
     }

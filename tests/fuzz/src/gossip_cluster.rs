@@ -59,8 +59,8 @@ fn begin(bare: bool) -> Settled {
         cluster.add(Gossip::new(config, host as u64 + 1), &[("nodes.conf", &file)]);
     }
     cluster.run(10 * SECOND);
-    for host in 0..NODES {
-        let machine = cluster.machines[host].as_ref().expect("it runs");
+    for (host, machine) in cluster.machines[..NODES].iter().enumerate() {
+        let machine = machine.as_ref().expect("it runs");
         assert_eq!((machine.size(), machine.table().len()), (3, NODES));
         assert_eq!(machine.master().is_some(), host == 3);
     }

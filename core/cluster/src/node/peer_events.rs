@@ -28,7 +28,7 @@ impl Node {
     #[inline(never)]
     fn node_list_changed(&mut self, cx: &mut Context<'_>) {
         let (own, membership) = (self.settings.endpoint.ip(), self.quorum.membership());
-        let list = Some(membership.list()).filter(|_| !membership.is_removed());
+        let list = (!membership.is_removed()).then(|| membership.list());
         let (added, removed) = self.peers.follow(cx.now, own, list);
         match list {
             None => cx.notice(Notice::LeftCluster),

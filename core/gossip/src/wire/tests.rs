@@ -278,7 +278,7 @@ fn malformed_hostnames_are_ignored() {
     assert_eq!(told(&empty), (None, 0));
     let other = with(gossip(0, "a"), HEADER + 4, [0, 3]);
     assert_eq!(told(&other), (None, 1));
-    let unending = with(gossip(0, "abcdefg"), HEADER + 15, [b'h']);
+    let unending = with(gossip(0, "abcdefg"), HEADER + 15, *b"h");
     assert_eq!(told(&unending), (Some(b"abcdefgh".into()), 0));
 }
 
@@ -296,7 +296,7 @@ fn shard_id_is_told_to_those_that_take_it() {
         (packet(Kind::Ping, |_| {}), false, None),
         (hostname, false, None),
         (shown, true, None),
-        (with(both.clone(), HEADER + 16 + 8, [b'!']), true, None),
+        (with(both.clone(), HEADER + 16 + 8, *b"!"), true, None),
         (both, true, Some(id(b'5'))),
     ] {
         let packet = Packet::read(&frame).unwrap();
@@ -318,7 +318,7 @@ fn forgotten_nodes_are_told_with_their_seconds() {
     };
     assert_eq!(told(&frame), [(id(b'f'), 59), (id(b'0'), u64::MAX)]);
     // What is no name is left out, and the others are read all the same.
-    assert_eq!(told(&with(frame, HEADER + 8, [b'F'])), [(id(b'0'), u64::MAX)]);
+    assert_eq!(told(&with(frame, HEADER + 8, *b"F")), [(id(b'0'), u64::MAX)]);
 }
 
 #[test]
@@ -347,7 +347,7 @@ fn client_addresses_of_valkey_are_read() {
         tls_port: 7003,
     };
     assert_eq!((extensions.client_address(), packet.takes_extensions()), (told, true));
-    let other = with(frame, HEADER + 8, [b'?']);
+    let other = with(frame, HEADER + 8, *b"?");
     let Body::Gossip { extensions, .. } = Packet::read(&other).unwrap().body else { panic!() };
     assert_eq!(extensions.client_address(), ClientAddress { ipv4: None, ..told });
 }
@@ -363,8 +363,8 @@ fn an_unknown_kind_keeps_its_header() {
 
 #[test]
 fn malformed_ids_and_addresses_read_as_none() {
-    let frame = with(packet(Kind::Fail, |out| push_fail(out, id(b'd'))), HEADER, [b'Z']);
-    let frame = with(with(frame, place::SENDER, [0]), place::REPLICA_OF + 39, [b'a']);
+    let frame = with(packet(Kind::Fail, |out| push_fail(out, id(b'd'))), HEADER, *b"Z");
+    let frame = with(with(frame, place::SENDER, [0]), place::REPLICA_OF + 39, *b"a");
     let packet = Packet::read(&frame).unwrap();
     assert!(matches!(packet.body, Body::Fail(None)));
     assert_eq!((packet.sender, packet.sender_raw[1]), (None, b'a'));

@@ -196,11 +196,11 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
         steps.push((at, format!("power-off n{node}")));
         steps.push((at + Duration::from_secs(60), format!("power-on n{node}")));
     }
-    for pair in args.cut.chunks_exact(2) {
-        steps.push((at, format!("cut private n{} <-> n{}", node(&pair[0])?, node(&pair[1])?)));
+    for [one, other] in args.cut.as_chunks().0 {
+        steps.push((at, format!("cut private n{} <-> n{}", node(one)?, node(other)?)));
     }
-    for pair in args.stop_service.chunks_exact(2) {
-        let (check, node) = (&pair[0], node(&pair[1])?);
+    for [check, host] in args.stop_service.as_chunks().0 {
+        let node = node(host)?;
         if cluster.units.contains(check) {
             steps.push((at, format!("service-stop n{node} {check}")));
             continue;

@@ -154,7 +154,8 @@ async fn https_checks_verify_the_issuer_the_name_and_the_dates() {
     };
     let start = |certificate: &rcgen::Certificate, key: &KeyPair| {
         let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
-        let config = ServerConfig::builder().with_no_client_auth();
+        let config = ServerConfig::builder_with_provider(tls::default_provider().into());
+        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let config = Arc::new(config.with_single_cert(vec![certificate.der().clone()], key).unwrap());
         serve(move |stream| {
             let mut stream = StreamOwned::new(ServerConnection::new(Arc::clone(&config)).unwrap(), stream);

@@ -10,8 +10,7 @@ use standin_core::cluster::HttpProbe;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
-use tokio_rustls::rustls::crypto::ring::default_provider;
-use tokio_rustls::rustls::crypto::{ActiveKeyExchange, CryptoProvider, SupportedKxGroup};
+use tokio_rustls::rustls::crypto::{ActiveKeyExchange, CryptoProvider, SupportedKxGroup, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::ParsedCertificate;
@@ -59,6 +58,14 @@ pub(super) fn p521_connector() -> Result<TlsConnector, String> {
     let mut provider = default_provider();
     provider.kx_groups.push(&ListedP521);
     connector_with(provider, Verifier(None))
+}
+
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but AWS-LC is a large C library to ship"
+)]
+pub(super) fn default_provider() -> CryptoProvider {
+    ring::default_provider()
 }
 
 #[derive(Debug)]

@@ -5,8 +5,8 @@ use std::io;
 use std::net::IpAddr;
 
 use netlink_packet_route::address::AddressFlags;
-use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
+use nix::libc::NETLINK_ROUTE;
 use standin_core::address_options::is_link_local;
 
 use super::routes::{self, Source, full_length, has_neighbours};

@@ -79,7 +79,7 @@ impl Source {
             Some((index, next_hops(index, &route.attributes).first().map(|(_, gateway)| *gateway)))
         };
         // Only the acknowledgement ends an answer that is no dump.
-        match netlink.list(libc::RTM_GETROUTE, NLM_F_ACK, &bytes(&request), read) {
+        match netlink.list(libc::RTM_GETROUTE, NLM_F_ACK, &bytes(&request)?, read) {
             Ok(mut routes) => Ok(routes.pop()),
             // No route, or one of the types `unreachable`, `prohibit` and `blackhole`.
             Err(Errno::ENETUNREACH | Errno::EHOSTUNREACH | Errno::EACCES | Errno::EINVAL) => Ok(None),

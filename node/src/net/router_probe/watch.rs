@@ -5,7 +5,7 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use netlink_sys::protocols::NETLINK_ROUTE;
+use nix::libc::NETLINK_ROUTE;
 use standin_core::cluster::{RouteFinding, RouteQuery};
 
 use super::pings::{Fate, Ping, Pinger};

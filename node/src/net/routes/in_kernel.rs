@@ -6,13 +6,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use netlink_packet_core::{NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_ECHO, NLM_F_EXCL, Parseable as _};
 use netlink_packet_route::AddressFamily;
-use netlink_packet_route::route::{
-    RouteAddress, RouteAttribute, RouteFlags, RouteHeader, RouteMessage, RouteNextHop,
-};
+use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteFlags, RouteMessage, RouteNextHop};
 use netlink_packet_route::rule::{RuleAttribute, RuleFlags, RuleHeader, RuleMessage};
-use netlink_sys::protocols::NETLINK_ROUTE;
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, NETLINK_ROUTE};
 use nix::net::if_::if_nametoindex;
 
 use super::super::kernel_state::Kernel;
@@ -83,7 +80,9 @@ struct RuleKey(RuleHeader, Vec<RuleAttribute>);
 
 impl RuleKey {
     fn of(RuleMessage { header, attributes, .. }: &RuleMessage) -> Self {
-        Self(RuleHeader { flags: header.flags & RuleFlags::Invert, ..header.clone() }, attributes.clone())
+        let mut header = header.clone();
+        header.flags &= RuleFlags::Invert;
+        Self(header, attributes.clone())
     }
 }
 
@@ -181,7 +180,7 @@ impl OwnRoutes {
         }
         let message = resolved(&route.0, &route.1)?;
         let is_same = |(other, on): &(Route, String)| resolved(other, on).is_ok_and(|other| other == message);
-        match self.netlink.ask(libc::RTM_NEWROUTE, CREATE, &bytes(&message)) {
+        match self.netlink.ask(libc::RTM_NEWROUTE, CREATE, &bytes(&message)?) {
             Ok(()) => self.routes.push(route.clone()),
             Err(Errno::EEXIST) if self.routes.iter().any(is_same) => {}
             Err(Errno::EEXIST)
@@ -220,7 +219,7 @@ impl OwnRoutes {
         match self.netlink.list(
             libc::RTM_NEWRULE,
             CREATE | NLM_F_ECHO | NLM_F_ACK,
-            &bytes(&rule.message),
+            &bytes(&rule.message)?,
             read,
         ) {
             Ok(echo) => self.rules.extend(echo),
@@ -268,7 +267,7 @@ fn with_same_key(netlink: &mut Netlink, route: &RouteMessage) -> Result<Vec<Rout
         message.body.get(1).filter(|bits| **bits == key.to.1)?;
         RouteMessage::parse(message.body).ok().filter(|there| RouteKey::of(there) == key)
     };
-    netlink.list_those(libc::RTM_GETROUTE, NLM_F_DUMP, &bytes(&asked), read)
+    netlink.list_those(libc::RTM_GETROUTE, NLM_F_DUMP, &bytes(&asked)?, read)
 }
 
 /// Whether a route with the same key has everything that the wanted one specifies.
@@ -317,7 +316,7 @@ fn own_routes(netlink: &mut Netlink) -> Result<Vec<RouteMessage>, Errno> {
         all.extend(unless_disabled(netlink.list_those(
             libc::RTM_GETROUTE,
             NLM_F_DUMP,
-            &bytes(&asked),
+            &bytes(&asked)?,
             read,
         ))?);
     }
@@ -334,7 +333,12 @@ fn own_rules(netlink: &mut Netlink) -> Result<Vec<RuleMessage>, Errno> {
             let is_own = rule.attributes.contains(&RuleAttribute::Protocol(OWN));
             (is_own && rule.header.family == family).then_some(rule)
         };
-        all.extend(unless_disabled(netlink.list_those(libc::RTM_GETRULE, NLM_F_DUMP, &bytes(&asked), read))?);
+        all.extend(unless_disabled(netlink.list_those(
+            libc::RTM_GETRULE,
+            NLM_F_DUMP,
+            &bytes(&asked)?,
+            read,
+        ))?);
     }
     Ok(all)
 }
@@ -350,14 +354,14 @@ fn unless_disabled<T>(listed: Result<Vec<T>, Errno>) -> Result<Vec<T>, Errno> {
 /// A route that something else has removed meanwhile is gone as well.
 fn remove_route(netlink: &mut Netlink, there: &RouteMessage) -> Result<(), Errno> {
     let mut message = there.clone();
-    message.header = RouteHeader { flags: Default::default(), ..message.header };
+    message.header.flags = Default::default();
     message.attributes.retain(|attribute| {
         matches!(
             attribute,
             RouteAttribute::Destination(_) | RouteAttribute::Table(_) | RouteAttribute::Priority(_)
         )
     });
-    match netlink.ask(libc::RTM_DELROUTE, 0, &bytes(&message)) {
+    match netlink.ask(libc::RTM_DELROUTE, 0, &bytes(&message)?) {
         Err(Errno::ESRCH) => Ok(()),
         result => result,
     }
@@ -367,7 +371,7 @@ fn remove_rule(netlink: &mut Netlink, there: &RuleMessage) -> Result<(), Errno> 
     let mut message = there.clone();
     message.header.flags &= RuleFlags::Invert;
     message.attributes.retain(|attribute| !matches!(attribute, RuleAttribute::Other(_)));
-    match netlink.ask(libc::RTM_DELRULE, 0, &bytes(&message)) {
+    match netlink.ask(libc::RTM_DELRULE, 0, &bytes(&message)?) {
         Err(Errno::ENOENT) => Ok(()),
         result => result,
     }

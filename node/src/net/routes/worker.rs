@@ -152,7 +152,7 @@ fn monitor() -> io::Result<Socket> {
         libc::RTNLGRP_IPV4_RULE,
         libc::RTNLGRP_IPV6_RULE,
     ])?;
-    socket.set_non_blocking(true)?;
+    socket.set_nonblocking(true)?;
     Ok(socket)
 }
 

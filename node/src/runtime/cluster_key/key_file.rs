@@ -96,7 +96,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<[u8; 32]>, String> {
 fn from_hex(text: &str) -> Option<[u8; 32]> {
     let digits: Vec<u8> =
         text.chars().map(|letter| letter.to_digit(16).map(|digit| digit as u8)).collect::<Option<_>>()?;
-    let bytes: Vec<u8> = digits.chunks_exact(2).map(|two| two[0] << 4 | two[1]).collect();
+    let bytes: Vec<u8> = digits.as_chunks().0.iter().map(|[high, low]| high << 4 | low).collect();
     // A zeroed disk block is no secret.
     <[u8; 32]>::try_from(bytes).ok().filter(|secret| digits.len() == 64 && *secret != [0; 32])
 }

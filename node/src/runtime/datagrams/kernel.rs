@@ -128,7 +128,7 @@ fn receive_batch(
     // SAFETY: all zeros are valid for these C structures.
     let (mut headers, mut slots): ([libc::mmsghdr; BATCH], [(libc::iovec, libc::sockaddr_in6); BATCH]) =
         unsafe { std::mem::zeroed() };
-    let spaces = buffer.spare_capacity_mut().chunks_exact_mut(LONGEST);
+    let (spaces, _) = buffer.spare_capacity_mut().as_chunks_mut::<LONGEST>();
     for ((header, (data, sender)), space) in headers.iter_mut().zip(&mut slots).zip(spaces) {
         let header = &mut header.msg_hdr;
         (data.iov_base, data.iov_len) = (space.as_mut_ptr().cast(), LONGEST);

@@ -153,7 +153,7 @@ async fn accept(mut plain: Plain, keys: &Keys, (own, peer): (SocketAddr, SocketA
     }
     let mut offers = vec![0; count * (4 + MESSAGE)];
     plain.read_exact(&mut offers).await?;
-    let known = offers.chunks_exact(4 + MESSAGE).enumerate().find_map(|(at, offer)| {
+    let known = offers.as_chunks::<{ 4 + MESSAGE }>().0.iter().enumerate().find_map(|(at, offer)| {
         let (label, message) = offer.split_first_chunk::<4>()?;
         keys.find(*label).map(|(_, key)| (at, key, message))
     });

@@ -29,7 +29,6 @@ pub(super) enum Verbs {
 /// A whole program for protocols of your own: `sim` runs seeds and campaigns of them,
 /// `scenario` plays files. `name` is what is typed to start it (`cargo run --`, say): reports name
 /// the command that runs a seed again. The first protocol is meant where none is named.
-#[must_use]
 pub fn main(name: &str, protocols: &[Protocol]) -> ExitCode {
     Program { name, protocols }.run(|program, verbs: Verbs| match verbs {
         Verbs::Sim(args) => program.sim(&args),
@@ -52,7 +51,6 @@ impl<'p> Program<'p> {
     ///
     /// # Panics
     /// If there is no command `sim` among them.
-    #[must_use]
     pub fn run<C: Parser>(self, does: impl FnOnce(Self, C) -> Result<u8, Refusal>) -> ExitCode {
         report_panics_once();
         let ended = match self.parse(std::env::args_os()) {

@@ -427,7 +427,7 @@ fn heard_through(jitter_ms: u64) -> Vec<u32> {
         Some(bytes)
     });
     let bytes = said.collect::<Vec<_>>().concat();
-    bytes.chunks_exact(4).map(|number| u32::from_be_bytes(number.try_into().unwrap())).collect()
+    bytes.as_chunks().0.iter().copied().map(u32::from_be_bytes).collect()
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use serde_json::Value;
 
 /// The version of rustdoc's JSON that the pinned toolchain writes.
-const FORMAT: u64 = 57;
+const FORMAT: u64 = 61;
 
 /// An item: the index of its crate, and its number there.
 pub(super) type Id = (usize, u64);

@@ -99,9 +99,9 @@ fn releases(folder: &Path) -> Result<Vec<Release>, Failure> {
     for entry in fs::read_dir(folder).map_err(at(folder))? {
         let file = entry.map_err(at(folder))?.path();
         if let Some(name) = file.file_name().and_then(|name| name.to_str()?.strip_suffix(".api")) {
-            releases.push(
-                Release::parse(name, &read(&file)?).map_err(|why| format!("{}: {why}", file.display()))?,
-            );
+            // Since Rust 1.100, `Infallible` is an alias of `!`, which rustdoc calls `never`.
+            let text = read(&file)?.replace("Infallible", "never");
+            releases.push(Release::parse(name, &text).map_err(|why| format!("{}: {why}", file.display()))?);
         }
     }
     releases.sort_by(|one, other| one.name.cmp(&other.name));

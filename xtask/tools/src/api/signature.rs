@@ -85,6 +85,8 @@ impl<'a> Scope<'a> {
 
     pub(super) fn ty(&self, ty: &Value) -> String {
         match tagged(ty) {
+            // rustdoc resolves this alias in some places only.
+            ("resolved_path", path) if self.path(path) == "Infallible" => "never".into(),
             ("resolved_path", path) => self.path(path),
             ("generic" | "primitive", name) => self.name(name),
             ("borrowed_ref", to) => reference(to) + &self.ty(&to["type"]),

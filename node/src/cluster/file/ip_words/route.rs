@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{
-    RouteAttribute, RouteFlags, RouteMessage, RouteMetric, RouteNextHop, RouteNextHopFlags, RoutePreference,
-    RouteScope, RouteType,
+    RouteAttribute, RouteFlags, RouteMessage, RouteMetric, RouteMetricLock, RouteNextHop,
+    RouteNextHopAttribute, RouteNextHopFlags, RoutePreference, RouteScope, RouteType,
 };
 
 use super::{Prefix, Words, number};
@@ -30,9 +30,9 @@ const METRICS: [(&str, Metric, u32); 9] = [
     ("window", RouteMetric::Window, 3),
     ("ssthresh", RouteMetric::SsThresh, 6),
     ("cwnd", RouteMetric::Cwnd, 7),
-    ("advmss", RouteMetric::Advmss, 8),
+    ("advmss", RouteMetric::AdvMss, 8),
     ("reordering", RouteMetric::Reordering, 9),
-    ("hoplimit", RouteMetric::Hoplimit, 10),
+    ("hoplimit", RouteMetric::HopLimit, 10),
     ("initcwnd", RouteMetric::InitCwnd, 11),
     ("initrwnd", RouteMetric::InitRwnd, 14),
 ];
@@ -98,7 +98,7 @@ impl Read {
                 *self.next_hops.last_mut().map_or(&mut self.interface, |(.., of)| of) = named;
             }
             "onlink" => match self.next_hops.last_mut() {
-                Some((_, hop, _)) => hop.flags |= RouteNextHopFlags::Onlink,
+                Some((_, hop, _)) => hop.flags |= RouteNextHopFlags::OnLink,
                 None => self.onlink = true,
             },
             "nexthop" => self.next_hops.push((None, RouteNextHop::default(), Interface::Unsaid)),
@@ -214,7 +214,7 @@ impl Read {
             RouteScope::Universe
         });
         if self.onlink {
-            header.flags |= RouteFlags::Onlink;
+            header.flags |= RouteFlags::OnLink;
         }
         let attributes = &mut message.attributes;
         attributes.push(RouteAttribute::Table(self.table.unwrap_or(254)));
@@ -225,14 +225,14 @@ impl Read {
         attributes.extend(self.preference.map(RouteAttribute::Preference));
         let mut metrics = self.metrics;
         if self.locked != 0 {
-            metrics.push(RouteMetric::Lock(self.locked));
+            metrics.push(RouteMetric::Lock(RouteMetricLock::from_bits_retain(self.locked)));
         }
         if !metrics.is_empty() {
             attributes.push(RouteAttribute::Metrics(metrics));
         }
         let next_hop = |(via, mut hop, interface): (Option<IpAddr>, RouteNextHop, Interface)| {
-            hop.attributes.extend(via.map(|via| RouteAttribute::Gateway(via.into())));
-            let onlink = hop.flags.contains(RouteNextHopFlags::Onlink);
+            hop.attributes.extend(via.map(|via| RouteNextHopAttribute::Gateway(via.into())));
+            let onlink = hop.flags.contains(RouteNextHopFlags::OnLink);
             (hop, with_default(interface, via.filter(|_| !onlink)))
         };
         let interface = if leads_on && self.next_hops.is_empty() {

@@ -64,8 +64,8 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
                 };
                 attributes.extend([RuleAttribute::FwMark(mark), RuleAttribute::FwMask(mask)]);
             }
-            "iif" | "dev" => attributes.push(RuleAttribute::Iifname(words.interface()?)),
-            "oif" => attributes.push(RuleAttribute::Oifname(words.interface()?)),
+            "iif" | "dev" => attributes.push(RuleAttribute::IifName(words.interface()?)),
+            "oif" => attributes.push(RuleAttribute::OifName(words.interface()?)),
             "tos" | "dsfield" => header.tos = words.tos()?,
             "ipproto" => {
                 let protocol = words.value()?;
@@ -82,12 +82,12 @@ pub(in super::super) fn rule(value: &Value<'_>, for_ipv4: bool) -> Result<Rule, 
             "dport" => attributes.push(RuleAttribute::DestinationPortRange(ports(&mut words)?)),
             "uidrange" => {
                 let (start, end) = range(&mut words)?;
-                attributes.push(RuleAttribute::UidRange(RuleUidRange { start, end }));
+                attributes.push(RuleAttribute::UidRange(RuleUidRange::new(start, end)));
             }
             "suppress_prefixlength" | "sup_pl" => {
                 attributes.push(RuleAttribute::SuppressPrefixLen(words.number()?));
             }
-            "blackhole" => header.action = RuleAction::Blackhole,
+            "blackhole" => header.action = RuleAction::BlackHole,
             "unreachable" => header.action = RuleAction::Unreachable,
             "prohibit" => header.action = RuleAction::Prohibit,
             _ => return Err(words.unknown(word, WORDS)),
@@ -118,7 +118,7 @@ fn network_or_all(words: &mut Words<'_>) -> Result<Option<Prefix>, InvalidValue>
 
 fn ports(words: &mut Words<'_>) -> Result<RulePortRange, InvalidValue> {
     let (start, end) = range(words)?;
-    Ok(RulePortRange { start, end })
+    Ok(RulePortRange::new(start, end))
 }
 
 /// `80` or `8000-8080`.

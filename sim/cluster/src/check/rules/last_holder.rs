@@ -70,7 +70,7 @@ impl Rule for LastHolder {
                 });
                 self.holders = holders.collect();
             }
-            (self.calm, self.outage) = (Some(calm).filter(|_| are_all_there), None);
+            (self.calm, self.outage) = (are_all_there.then_some(calm), None);
             return Ok(());
         }
         let is_out = self.leased.iter().all(|host| seen.obstacle(host, now).is_some());

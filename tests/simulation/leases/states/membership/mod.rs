@@ -30,7 +30,7 @@ const fn edit(file: Set) -> Action {
 }
 
 fn change(name: &'static str, from: Set, to: Set) -> Change {
-    let boot = Some(Action::Boot(to & !from)).filter(|_| to & !from != 0);
+    let boot = (to & !from != 0).then_some(Action::Boot(to & !from));
     Change { name, from, to, steps: [edit(to)].into_iter().chain(boot).collect(), ..Change::default() }
 }
 
