@@ -36,7 +36,7 @@
 //! | [`peer`] | messages, timers, files, invariants and faults |
 //! | [`history`] | linearizability: a register, or a model of your own |
 //! | [`test`](mod@test) | seeds and scenarios in `cargo test` |
-//! | [`cli`](cli/index.html) | a command line, with campaigns on all cores (feature `cli`) |
+//! | [`cli`] | a command line, with campaigns on all cores (feature `cli`) |
 //!
 //! A protocol that needs raw TCP streams, IP addresses or scripts implements [`Machine`](standin_core::machine::Machine) instead of
 //! `Peer`, with a [`kit`] that builds its [`world`] and with checkers from [`check`]. The example `lease` does that. [`plan`],
