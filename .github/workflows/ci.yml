@@ -31,7 +31,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # The upgrade tests build earlier releases from the history.
+          # The upgrade tests build 0.8.0 from the history.
           fetch-depth: 0
           persist-credentials: false
       - name: Let root use the runner's checkout

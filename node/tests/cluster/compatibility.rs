@@ -10,7 +10,7 @@ use crate::common::bed::{log, shows, standind, wait};
 use crate::{FILE, LIMIT, NODES, STANDIN, hosts, prefer, shell, standin, transcript, write};
 
 #[test]
-fn the_stock_tool_prints_what_it_printed_with_the_previous_release() {
+fn the_stock_tool_prints_the_recorded_session() {
     transcript::replay("toml-tool", &standind());
 }
 
@@ -160,6 +160,70 @@ fn a_pair_of_21261796_starts_with_its_key_identity_and_moves() {
         let why = standin(&bed, node, "why 10.89.1.10 --json");
         assert!(why.contains("2027-01-04T15:44:49.709") && why.contains("was shutting down"), "{why}");
     }
+}
+
+const SAMPLE_0_8_0: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/frozen/files/aa9f721d");
+
+fn sample_of_0_8_0(name: &str) -> String {
+    fs::read_to_string(format!("{SAMPLE_0_8_0}/{name}")).unwrap()
+}
+
+/// Starts three hosts with the files that 0.8.0 has left, and waits until the address is served.
+fn restored_cluster_of_0_8_0(name: &str) -> Option<Testbed> {
+    let bed = hosts(name, NODES)?;
+    write(&bed, &sample_of_0_8_0("1/etc/standin.toml").replace("/etc/standin/", "/run/sample/"));
+    for node in 0..NODES {
+        let host = node + 1;
+        shell(&bed, node, &format!("ip address add 10.89.0.{host}/24 dev eth0"));
+        shell(&bed, node, &format!("cp -r '{SAMPLE_0_8_0}/{host}/etc' /run/sample"));
+        shell(&bed, node, &format!("cp -r '{SAMPLE_0_8_0}/{host}/state/.' /var/lib/standin"));
+        // Git does not keep these modes.
+        shell(&bed, node, "chmod 600 /run/sample/key /var/lib/standin/moves-private.json");
+    }
+
+    bed.start_all().unwrap();
+    for node in 0..NODES {
+        shows(|| standin(&bed, node, "why 10.89.1.10"), "10.89.1.10 is served by node");
+    }
+    Some(bed)
+}
+
+#[test]
+fn a_cluster_of_aa9f721d_starts_with_its_identity_moves_and_drain() {
+    let Some(bed) = restored_cluster_of_0_8_0("state-0-8") else { return };
+    for node in 0..NODES {
+        let sample = |name: &str| sample_of_0_8_0(&format!("{}/state/{name}", node + 1));
+        let stored = |name: &str| shell(&bed, node, &format!("cat /var/lib/standin/{name}"));
+        assert_eq!(stored("nodes"), sample("nodes"));
+        for name in ["moves.json", "moves-private.json"] {
+            assert!(stored(name).starts_with(&sample(name)), "{}", stored(name));
+        }
+        shows(|| standin(&bed, node, "status"), "drained");
+    }
+
+    // The rows include a check's private output.
+    let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+    let why = standin(&bed, 0, "why 10.89.1.10");
+    for row in sample_of_0_8_0("why.txt").lines().filter(|line| line.starts_with("2027-")) {
+        assert!(words(&why).contains(&words(row)), "no {row:?} in\n{why}");
+    }
+
+    shell(&bed, 2, &format!("{STANDIN} undrain"));
+    crate::wait_until_healthy(&bed, &crate::ALL);
+    shell(&bed, 2, "test ! -e /var/lib/standin/drained");
+}
+
+#[test]
+fn a_drill_that_aa9f721d_left_unfinished_is_reported_while_its_address_is_pinned() {
+    let Some(bed) = restored_cluster_of_0_8_0("drill-0-8") else { return };
+    // No pin has survived the stop of all daemons, so there is nothing to undo.
+    let is_removed = || bed.shell(0, "test ! -e /var/lib/standin/drill.json").unwrap().ok();
+    wait(LIMIT, is_removed, || standin(&bed, 0, "status"));
+
+    let pin = || bed.run_standin(0, "move 10.89.1.10 10.89.0.1").unwrap();
+    wait(LIMIT, || pin().ok(), || format!("{:?}", pin()));
+    shell(&bed, 0, &format!("cp '{SAMPLE_0_8_0}/1/state/drill.json' /var/lib/standin"));
+    shows(|| standin(&bed, 0, "status"), "move 10.89.1.10 10.89.0.3");
 }
 
 #[test]

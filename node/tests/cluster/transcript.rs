@@ -1,14 +1,14 @@
-//! Replays `ctdb_tool.txt`, a session with the stock `ctdb` tool that was recorded on the previous release.
+//! Replays `ctdb_tool.txt`, a session with the stock `ctdb` tool that every release must reproduce.
 //!
-//! `N$ COMMAND` runs a shell command on node N. `N? COMMAND` repeats it until its output is the expected one, because nodes
-//! learn of a change one after the other. The lines that follow are that output, and the exit status unless it is 0.
-//! `N! COMMAND` is one that hung or failed on the previous release, whose output is therefore not compared there.
+//! `N$ COMMAND` and `N! COMMAND` run a shell command on node N. `N? COMMAND` repeats it until its output is the expected one,
+//! because nodes learn of a change one after the other.
+//! The lines that follow are that output, and the exit status unless it is 0.
 
 use std::time::Duration;
 
 use standin_testbed::{Network, Options, Program, Testbed, comes_true, has_ctdb, test_has, usable};
 
-use crate::common::bed::{standind, unique};
+use crate::common::bed::unique;
 
 const RECORDED: &str = include_str!("ctdb_tool.txt");
 const LIMIT: Duration = Duration::from_secs(30);
@@ -30,9 +30,9 @@ fn cluster(name: &str, daemon: &Program) -> Testbed {
     bed
 }
 
-fn run(bed: &Testbed, node: usize, command: &str, timeout: u32) -> String {
+fn run(bed: &Testbed, node: usize, command: &str) -> String {
     let setup = "export CTDB_SOCKET=/run/standin/ctdbd.socket; exec 2>&1";
-    let tool = format!("ctdb() {{ timeout {timeout} ctdb \"$@\"; }}");
+    let tool = "ctdb() { timeout 20 ctdb \"$@\"; }";
     let said = bed.shell(node, &format!("{setup}; {tool}; ({command}) || echo \"exit status $?\"")).unwrap();
     said.out
         .lines()
@@ -60,17 +60,13 @@ pub(crate) fn replay(name: &str, daemon: &Program) {
         let (node, prompt, script) = command(line).expect("a command");
         let output = std::iter::from_fn(|| lines.next_if(|line| command(line).is_none()));
         let expected: String = output.map(|line| format!("{line}\n")).collect();
-        if prompt == '!' && *daemon != standind() {
-            run(&bed, node, script, 3);
-            continue;
-        }
         if prompt == '?' {
             // One difference often causes more.
             let _ = comes_true(LIMIT / (1 + 5 * differences.len() as u32), || {
-                run(&bed, node, script, 20) == expected
+                run(&bed, node, script) == expected
             });
         }
-        let printed = run(&bed, node, script, 20);
+        let printed = run(&bed, node, script);
         if printed != expected {
             differences.push(format!("{line}\n{printed}--- recorded:\n{expected}"));
         }

@@ -120,6 +120,19 @@ fn a_recording_of_0_5_0_keeps_its_account() {
     assert!(text.contains("at 2.312, moved from 10.89.0.3 to 10.89.0.2"), "{text}");
 }
 
+/// A check fails on the first host, and then the second host's daemon stalls.
+#[test]
+fn a_recording_of_0_8_0_keeps_its_account() {
+    let compressed = root().join("tests/frozen/incidents/aa9f721d/incident.xz");
+    let xz = Command::new("xz").arg("-dc").arg(compressed).output().expect("xz is installed");
+    assert!(xz.status.success(), "{}", String::from_utf8_lossy(&xz.stderr));
+
+    let (_, text) = replay(&xz.stdout, &["--other-build"]);
+    for part in ["moved from 10.89.0.1 to 10.89.0.2", "moved from 10.89.0.2 to 10.89.0.3"] {
+        assert!(text.contains(part), "no {part:?} in\n{text}");
+    }
+}
+
 #[test]
 fn its_account_is_derived_if_its_snapshots_do_not_load() {
     // Of every snapshot, of a running node only, of the configuration, and the whole state.

@@ -48,7 +48,7 @@ enum Command {
     Tidy(tidy::Args),
     /// Check that the public Rust items of every release are still there, with their signatures.
     Api(api::Args),
-    /// Build the programs of earlier releases from git, for the upgrade tests of `ci --full`.
+    /// Build the programs of 0.8.0 from git, for the upgrade tests of `ci --full`.
     Releases,
     /// Run the everyday tests, without root or system packages. Arguments go to cargo; a word filters tests by name.
     Test(PassedOn),

@@ -1,4 +1,4 @@
-//! The layouts that a stricter rule of reachability would break, while they are upgraded from 0.5.0 or later in either order.
+//! The layouts that a stricter rule of reachability would break, while they are upgraded from 0.8.0 in either order.
 
 use standin_testbed::{Network, test_has, usable};
 
@@ -21,10 +21,8 @@ const FILTERED_BEACONS: Layout = Layout {
     ..PAIR
 };
 
-const RELEASES: [&str; 3] = ["6d48baaa", "b17b3e73", "21261796"];
-
-fn start_old(layout: &'static Layout, name: &str, commit: &str) -> Site {
-    let mut site = Site::start_with(layout, name, &release(commit));
+fn start_old(layout: &'static Layout, name: &str) -> Site {
+    let mut site = Site::start_with(layout, name, &release());
     site.bed.discard_recordings();
     settle(&mut site);
     site
@@ -46,9 +44,8 @@ fn upgrade_in_both_orders(layout: &'static Layout, name: &str) {
     if !test_has(usable()) {
         return;
     }
-    let orders = [[HOLDER, STANDBY, WITNESS], [WITNESS, STANDBY, HOLDER]];
-    for (commit, order) in RELEASES.into_iter().flat_map(|commit| orders.map(|order| (commit, order))) {
-        let mut site = start_old(layout, name, commit);
+    for order in [[HOLDER, STANDBY, WITNESS], [WITNESS, STANDBY, HOLDER]] {
+        let mut site = start_old(layout, name);
         for node in order.into_iter().filter(|node| *node < layout.nodes.len()) {
             upgrade(&mut site, node);
             site.use_connections_for(OBSERVATION);
@@ -56,7 +53,7 @@ fn upgrade_in_both_orders(layout: &'static Layout, name: &str) {
             assert_unless_stalled(
                 &site.bed,
                 !is_broken,
-                &format!("a connection broke after node {node} of {order:?}, from {commit}"),
+                &format!("a connection broke after node {node} of {order:?}"),
             );
             wait_until_healthy(&site.bed, &Vec::from_iter(site.nodes()));
         }
@@ -64,43 +61,43 @@ fn upgrade_in_both_orders(layout: &'static Layout, name: &str) {
 }
 
 #[test]
-#[ignore = "slow: needs builds of earlier releases"]
+#[ignore = "slow: needs a build of 0.8.0"]
 fn slow_unequal_routes() {
     upgrade_in_both_orders(&UNEQUAL_ROUTES, "up-unequal");
 }
 
 #[test]
-#[ignore = "slow: needs builds of earlier releases"]
+#[ignore = "slow: needs a build of 0.8.0"]
 fn slow_route_from_hooks() {
     upgrade_in_both_orders(&ROUTE_FROM_HOOKS_WITH_FAILBACK, "up-hooks");
 }
 
 #[test]
-#[ignore = "slow: needs builds of earlier releases"]
+#[ignore = "slow: needs a build of 0.8.0"]
 fn slow_ignored_by_the_gateway() {
     upgrade_in_both_orders(&IGNORED_BY_THE_GATEWAY, "up-ignored");
 }
 
 #[test]
-#[ignore = "slow: needs builds of earlier releases"]
+#[ignore = "slow: needs a build of 0.8.0"]
 fn slow_distant_witness() {
     upgrade_in_both_orders(&DISTANT_WITNESS, "up-witness");
 }
 
 #[test]
-#[ignore = "slow: needs builds of earlier releases"]
+#[ignore = "slow: needs a build of 0.8.0"]
 fn slow_filtered_beacons() {
     upgrade_in_both_orders(&FILTERED_BEACONS, "up-filtered");
 }
 
 #[test]
-#[ignore = "slow: needs builds of earlier releases"]
+#[ignore = "slow: needs a build of 0.8.0"]
 fn slow_a_mixed_pair_leaves_a_dead_port_and_a_host_without_its_address() {
     if !test_has(usable()) {
         return;
     }
-    for (commit, upgraded) in RELEASES.into_iter().flat_map(|it| [(it, HOLDER), (it, STANDBY)]) {
-        let mut site = start_old(&PAIR, "up-mixed", commit);
+    for upgraded in [HOLDER, STANDBY] {
+        let mut site = start_old(&PAIR, "up-mixed");
         upgrade(&mut site, upgraded);
         site.kill_port(HOLDER);
         site.connect_to(STANDBY);

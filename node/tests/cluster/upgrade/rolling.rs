@@ -1,11 +1,10 @@
-//! A rolling upgrade from each earlier release and back, under a client that asks every 20 ms.
+//! A rolling upgrade from 0.8.0 and back, under a client that asks every 20 ms.
 
-use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use standin_testbed::{Cluster, Network, Options, Program, Testbed, has_ctdb, test_has, usable};
 
-use super::{OLDEST, release, standin, standin_of};
+use super::{assert_no_obsolete_peer, release, standin, standin_of};
 use crate::LIMIT;
 use crate::common::bed::{log, out_less_than, served_by_any, standind, unique, wait};
 
@@ -78,9 +77,7 @@ fn roll(cluster: &mut Cluster, daemon: &Program, udp: Udp) {
         cluster.bed.set_program(node, daemon.clone()).unwrap();
         cluster.bed.start(node).unwrap();
         settle(cluster, udp);
-        // The first line changes once all nodes are upgraded: the cluster gets its identity.
-        let kept = stored(cluster, node, "nodes");
-        assert!(kept.lines().skip(1).eq(list.lines().skip(1)), "{list}has become\n{kept}");
+        assert_eq!(stored(cluster, node, "nodes"), list);
         assert_history_continues(cluster, node, &moves);
     }
 }
@@ -104,12 +101,12 @@ fn assert_history_continues(cluster: &Cluster, node: usize, before: &str) {
     }
 }
 
-/// Restarts the previous release, upgrades it, and goes back.
-fn upgrade_and_downgrade(cluster: &mut Cluster, commit: &str, udp: Udp) {
+/// Restarts 0.8.0, upgrades it, and goes back.
+fn upgrade_and_downgrade(cluster: &mut Cluster, udp: Udp) {
     let begin = Instant::now();
-    roll(cluster, &release(commit), udp);
+    roll(cluster, &release(), udp);
     let restart = out_less_than(&cluster.client, begin, LIMIT);
-    for (what, daemon) in [("upgrade", standind()), ("downgrade", release(commit))] {
+    for (what, daemon) in [("upgrade", standind()), ("downgrade", release())] {
         let begin = Instant::now();
         roll(cluster, &daemon, udp);
         println!(
@@ -119,56 +116,76 @@ fn upgrade_and_downgrade(cluster: &mut Cluster, commit: &str, udp: Udp) {
         cluster.assert_no_split_brain();
         out_less_than(&cluster.client, begin, restart + NOISE);
     }
+    assert_no_obsolete_peer(&cluster.bed);
 }
 
-fn upgrade(commit: &str, name: &str, nodes: usize, prepare: impl FnOnce(&Testbed) -> &'static str) {
-    if let Some(mut cluster) = start(&bed_name(name, commit), vec![release(commit); nodes], prepare) {
-        upgrade_and_downgrade(&mut cluster, commit, Udp::Passes);
+fn upgrade(name: &str, nodes: usize, prepare: impl FnOnce(&Testbed) -> &'static str) {
+    if let Some(mut cluster) = start(name, vec![release(); nodes], prepare) {
+        upgrade_and_downgrade(&mut cluster, Udp::Passes);
     }
 }
 
-/// Under plain `cargo test`, the tests of all releases share a process.
-fn bed_name(test: &str, commit: &str) -> String {
-    format!("{}-{test}", &commit[..2])
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_three_nodes_without_a_key() {
+    upgrade("up-three", 3, |_| "");
 }
 
-fn upgrade_without_udp(commit: &str) {
-    let Some(mut cluster) = start(&bed_name("tcp", commit), vec![release(commit); 3], |_| "") else {
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_three_nodes_with_a_key() {
+    upgrade("up-three-key", 3, |bed| bed.make_key().unwrap());
+}
+
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_a_pair_without_a_key() {
+    upgrade("up-pair", 2, |_| "");
+}
+
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_a_pair_with_a_key() {
+    upgrade("up-pair-key", 2, |bed| bed.make_key().unwrap());
+}
+
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_three_nodes_where_udp_is_blocked() {
+    let Some(mut cluster) = start("up-tcp", vec![release(); 3], |_| "") else {
         return;
     };
     cluster.bed.drop_udp(true).unwrap();
     let warns = || standin(&cluster.bed, 0, "status").out.contains("open UDP port");
     wait(LIMIT, warns, || log(&cluster.bed, 0));
     settle(&cluster, Udp::Blocked);
-    upgrade_and_downgrade(&mut cluster, commit, Udp::Blocked);
+    upgrade_and_downgrade(&mut cluster, Udp::Blocked);
 }
 
-/// Node 0 still runs the previous release.
-fn run_mixed_cluster(commit: &str) {
-    let daemons = vec![release(commit), standind(), standind()];
-    let cluster = test_has(has_ctdb()).then(|| start(&bed_name("mixed", commit), daemons, |_| "")).flatten();
+/// Node 0 still runs 0.8.0.
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_a_mixed_cluster_takes_commands_and_fails_over() {
+    let daemons = vec![release(), standind(), standind()];
+    let cluster = test_has(has_ctdb()).then(|| start("up-commands", daemons, |_| "")).flatten();
     let Some(mut cluster) = cluster else { return };
     let (bed, client, begin) = (&cluster.bed, &cluster.client, Instant::now());
     let logged = log(bed, 0).len();
 
     for (from, to) in [(0, 1), (1, 0)] {
-        let never_returns = from == 0 && commit == OLDEST;
-        let timeout = if never_returns { 3 } else { 30 };
-        let tool = |command: &str| {
-            let script =
-                format!("CTDB_SOCKET=/run/standin/ctdbd.socket timeout {timeout} ctdb {command} -n {to}");
-            let said = bed.shell(from, &script).unwrap();
-            assert!(said.ok() || never_returns, "ctdb {command} on node {from}: {said:?}");
+        let tool = |command| {
+            let output = bed.tool(from, &[command, "-n", &to.to_string()]).unwrap();
+            assert!(output.ok(), "ctdb {command} on node {from}: {output:?}");
         };
         tool("disable");
         served_by_any(client, &[from, 2], LIMIT);
         tool("enable");
         settle(&cluster, Udp::Passes);
     }
-    // The previous `standin` on its own daemon, and on this one as after a downgrade of the package.
+    // The `standin` of 0.8.0 on its own daemon, and on this one as after a downgrade of the package.
     for node in [0, 1] {
         let previous = |arguments: &str| {
-            let said = standin_of(&release(commit), bed, node, arguments);
+            let said = standin_of(&release(), bed, node, arguments);
             assert!(said.ok(), "standin {arguments} on node {node}: {said:?}");
         };
         previous("drain 2 --for 10m");
@@ -180,8 +197,6 @@ fn run_mixed_cluster(commit: &str) {
         }
         previous("status");
     }
-    // 908dc854 closes a link after 25 to 30 seconds without a packet.
-    sleep(Duration::from_secs(35));
     let since = log(bed, 0).split_off(logged);
     assert!(!since.contains("node-dead"), "{since}");
     out_less_than(client, begin, Duration::from_secs(1));
@@ -194,54 +209,5 @@ fn run_mixed_cluster(commit: &str) {
         settle(&cluster, Udp::Passes);
     }
     cluster.assert_no_split_brain();
+    assert_no_obsolete_peer(&cluster.bed);
 }
-
-/// A module with all tests for one release.
-macro_rules! tests_from {
-    ($module:ident, $commit:literal) => {
-        mod $module {
-            #[test]
-            #[ignore = "slow: needs builds of earlier releases"]
-            fn slow_three_nodes_without_a_key() {
-                super::upgrade($commit, "three", 3, |_| "");
-            }
-
-            #[test]
-            #[ignore = "slow: needs builds of earlier releases"]
-            fn slow_three_nodes_with_a_key() {
-                super::upgrade($commit, "three-key", 3, |bed| bed.make_key().unwrap());
-            }
-
-            #[test]
-            #[ignore = "slow: needs builds of earlier releases"]
-            fn slow_a_pair_without_a_key() {
-                super::upgrade($commit, "pair", 2, |_| "");
-            }
-
-            #[test]
-            #[ignore = "slow: needs builds of earlier releases"]
-            fn slow_a_pair_with_a_key() {
-                super::upgrade($commit, "pair-key", 2, |bed| bed.make_key().unwrap());
-            }
-
-            #[test]
-            #[ignore = "slow: needs builds of earlier releases"]
-            fn slow_three_nodes_where_udp_is_blocked() {
-                super::upgrade_without_udp($commit);
-            }
-
-            #[test]
-            #[ignore = "slow: needs builds of earlier releases"]
-            fn slow_a_mixed_cluster_stays_connected_takes_commands_and_fails_over() {
-                super::run_mixed_cluster($commit);
-            }
-        }
-    };
-}
-
-tests_from!(from_908dc854, "908dc854");
-tests_from!(from_231268b9, "231268b9");
-tests_from!(from_55affbe2, "55affbe2");
-tests_from!(from_6d48baaa, "6d48baaa");
-tests_from!(from_b17b3e73, "b17b3e73");
-tests_from!(from_21261796, "21261796");
