@@ -1,6 +1,3 @@
-//! Programs and files from earlier releases still work.
+//! Files from earlier releases still open.
 
-mod adapters;
 mod files;
-mod library;
-mod run;

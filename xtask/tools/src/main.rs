@@ -46,7 +46,7 @@ enum Command {
     Outcomes(outcomes::Args),
     /// Check what the compiler does not: layers, packages, names, lengths, snapshots.
     Tidy(tidy::Args),
-    /// Check that the public Rust items of every release are still there, with their signatures.
+    /// Check that the stable Rust items are still there, and that the released examples compile.
     Api(api::Args),
     /// Build the programs of 0.8.0 from git, for the upgrade tests of `ci --full`.
     Releases,

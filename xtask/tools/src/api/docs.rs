@@ -1,4 +1,4 @@
-//! rustdoc's JSON of several crates as one graph of items, and every public path into it.
+//! rustdoc's JSON of several crates as one graph of items, and the stable paths into it.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -78,36 +78,42 @@ impl Docs {
         &self.crates[index]["paths"][id.to_string()]
     }
 
-    /// The implementations that are written or derived in these crates, and those of auto traits.
+    /// The documented implementations that are written or derived in these crates, and those of auto traits.
     pub(super) fn impls(&self) -> impl Iterator<Item = (usize, &Value)> {
         self.crates.iter().enumerate().flat_map(|(index, json)| {
             let items = json["index"].as_object().into_iter().flat_map(|items| items.values());
-            let impls = items.filter_map(|item| item["inner"].get("impl"));
+            let impls = items.filter(|item| is_documented(item)).filter_map(|item| item["inner"].get("impl"));
             impls
                 .filter(|it| it["blanket_impl"].is_null() && it["is_negative"] == false)
                 .map(move |it| (index, it))
         })
     }
 
-    /// Every public path. `standin_core` is `core` in them.
-    pub(super) fn exports(&self) -> Vec<Export> {
+    /// Every documented path that is in, or leads to, one of the `stable` paths. `standin_core` is `core` in them.
+    pub(super) fn exports(&self, stable: &[&str]) -> Vec<Export> {
         let mut found = Vec::new();
         for (index, json) in self.crates.iter().enumerate() {
             let root = self.resolve(index, &json["root"]);
-            let name = text(&self.item(root)["name"]);
-            if !super::INTERNAL.contains(&name.replace('_', "-").as_str()) {
-                self.walk(&mut vec![root], name.trim_start_matches("standin_"), 0, &mut found);
-            }
+            let name = text(&self.item(root)["name"]).trim_prefix("standin_");
+            self.walk(&mut vec![root], name, 0, &mut found);
         }
+
+        found.retain(|export| {
+            let path = export.path();
+            stable.iter().any(|stable| is_within(&path, stable) || is_within(stable, &path))
+        });
         found
     }
 
-    /// Walks the last of the `open` modules, which are nested.
+    /// Walks the last of the `open` modules, which are nested. A re-exported crate is walked under its own name.
     fn walk(&self, open: &mut Vec<Id>, module: &str, renamings: usize, found: &mut Vec<Export>) {
         for ((name, _), id) in self.names(open[open.len() - 1], &mut Vec::new()) {
             let renamings = renamings + usize::from(self.item(id)["name"] != name);
             let export = Export { module: module.into(), name: name.into(), id, renamings };
-            if self.inner(id).0 == "module" && !open.contains(&id) {
+            if let ("module", inner) = self.inner(id)
+                && inner["is_crate"] == false
+                && !open.contains(&id)
+            {
                 open.push(id);
                 self.walk(open, &export.path(), renamings, found);
                 open.pop();
@@ -116,7 +122,7 @@ impl Docs {
         }
     }
 
-    /// The public names of a module, or the variants of an enum, each with whether it names a value.
+    /// The documented names of a module, or the variants of an enum, each with whether it names a value.
     fn names(&self, of: Id, seen: &mut Vec<Id>) -> BTreeMap<(&str, bool), Id> {
         let mut names = BTreeMap::new();
         if seen.contains(&of) {
@@ -142,8 +148,14 @@ impl Docs {
                 _ => drop(names.insert((text(&self.item(id)["name"]), is_value(id)), id)),
             }
         }
+        names.retain(|_, id| is_documented(self.item(*id)));
         names
     }
+}
+
+/// Whether `path` is `module`, or something in it.
+fn is_within(path: &str, module: &str) -> bool {
+    path.strip_prefix(module).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
 fn definition(summary: &Value) -> (String, String) {
@@ -164,8 +176,16 @@ pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// An item with `#[doc(hidden, alias = "internal")]` is `pub` only so that our other crates can use it.
+/// Whether programs may use the item: it is `pub` and documented.
 pub(super) fn is_public(item: &Value) -> bool {
-    let is_mark = |attribute: &Value| text(&attribute["other"]).contains(r#"alias = "internal""#);
-    item["visibility"] == "public" && !list(&item["attrs"]).iter().any(is_mark)
+    item["visibility"] == "public" && is_documented(item)
+}
+
+/// Whether the item is neither hidden nor deprecated.
+pub(super) fn is_documented(item: &Value) -> bool {
+    let is_hidden = list(&item["attrs"]).iter().any(|attribute| {
+        let arguments = text(&attribute["other"]).strip_prefix("#[doc(").unwrap_or_default();
+        arguments.split([',', ')']).any(|argument| argument.trim() == "hidden")
+    });
+    !is_hidden && item["deprecation"].is_null()
 }

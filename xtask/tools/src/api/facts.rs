@@ -1,10 +1,10 @@
-//! What programs may rely on: for each public module, type and trait, one line of text for each fact.
+//! What programs may rely on: for each stable module, type and trait, one line of text for each fact.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde_json::Value;
 
-use super::docs::{Docs, Export, Id, is_public, list, tagged, text};
+use super::docs::{Docs, Export, Id, is_documented, is_public, list, tagged, text};
 use super::signature::{Scope, after, other_name};
 
 /// Traits that the compiler implements and stable Rust cannot name.
@@ -13,7 +13,7 @@ const UNSTABLE: &[&str] = &["Freeze", "StructuralPartialEq", "TrivialClone", "Un
 /// Facts by the path of the module, type or trait that they are about, which is `Self` in them.
 pub(super) type Facts = BTreeMap<String, BTreeSet<String>>;
 
-/// The public items of one version of the crates.
+/// The stable items of one version of the crates.
 #[derive(Default)]
 pub(super) struct Api {
     /// Every public path of a type or trait, and the one of them that stands for it in the facts.
@@ -25,8 +25,8 @@ pub(super) struct Api {
 }
 
 impl Api {
-    pub(super) fn of(docs: &Docs) -> Self {
-        let mut exports = docs.exports();
+    pub(super) fn of(docs: &Docs, stable: &[&str]) -> Self {
+        let mut exports = docs.exports(stable);
         exports.sort_by_cached_key(|it| {
             (docs.inner(it.id).0 == "type_alias", it.renamings, it.module.matches("::").count(), it.path())
         });
@@ -188,13 +188,16 @@ impl<'a> Reader<'a> {
         }
         scope.set_self(format!("{path}{parameters}"));
         for variant in self.items(id.0, &inner["variants"]) {
+            if !is_documented(variant) {
+                continue;
+            }
             let (name, (shape, fields)) =
                 (text(&variant["name"]), self.fields(id.0, &variant["inner"]["variant"]));
             if is_exhaustive(variant) {
                 self.api.state(path, &format!("variant {name}{}", field_list(&scope, shape, &fields)));
             } else {
                 self.api.state(path, &format!("variant {name} {{ .. }}"));
-                for field in fields {
+                for field in fields.iter().filter(|field| is_documented(field)) {
                     self.api.state(path, &format!("field {name}.{}", named_field(&scope, field)));
                 }
             }
@@ -203,13 +206,16 @@ impl<'a> Reader<'a> {
         for field in fields.iter().filter(|field| is_public(field)) {
             self.api.state(path, &format!("field {}", named_field(&scope, field)));
         }
-        if shape == "plain" && is_exhaustive(item) && fields.iter().all(|field| is_public(field)) {
+        if shape == "plain"
+            && is_exhaustive(item)
+            && fields.iter().all(|field| field["visibility"] == "public")
+        {
             let names: Vec<&str> = fields.iter().map(|field| text(&field["name"])).collect();
             let literal = format!("literal {{ {} }}", names.join(", "));
             if self.api.stated[path].iter().any(|fact| fact.split(' ').take(2).eq(["impl", "Default"])) {
                 self.api.imply(path, &literal);
                 self.api.state(path, "literal { .. }");
-            } else {
+            } else if fields.iter().all(|field| is_documented(field)) {
                 self.api.state(path, &literal);
             }
         }
@@ -232,21 +238,23 @@ impl<'a> Reader<'a> {
         for item in self.items(index, &definition["items"]) {
             let (name, (kind, inner)) = (text(&item["name"]), tagged(&item["inner"]));
             let is_provided = match kind {
-                "function" => {
-                    self.function(path, name, scope, inner, "", false);
-                    inner["has_body"] == true
-                }
-                "assoc_const" => {
-                    self.api.state(path, &format!("const {name}: {}", scope.ty(&inner["type"])));
-                    !inner["value"].is_null()
-                }
-                _ => {
-                    self.api
-                        .state(path, &format!("type {name}{}", after(": ", &scope.bounds(&inner["bounds"]))));
-                    !inner["type"].is_null()
-                }
+                "function" => inner["has_body"] == true,
+                "assoc_const" => !inner["value"].is_null(),
+                _ => !inner["type"].is_null(),
             };
-            required.extend((!is_provided).then_some(name));
+            if !is_provided {
+                required.push(name);
+            }
+
+            match kind {
+                _ if !is_documented(item) => {}
+                "function" => self.function(path, name, scope, inner, "", false),
+                "assoc_const" => self.api.state(path, &format!("const {name}: {}", scope.ty(&inner["type"]))),
+                _ => {
+                    let bounds = after(": ", &scope.bounds(&inner["bounds"]));
+                    self.api.state(path, &format!("type {name}{bounds}"));
+                }
+            }
         }
         required.sort_unstable();
         self.api.state(path, &format!("implementable{}", after(" where ", &required.join(" and "))));
@@ -281,12 +289,7 @@ impl<'a> Reader<'a> {
                 _ if !is_public(item) => {}
                 ("function", function) => self.function(owner, name, &scope, function, &place, true),
                 (_, constant) => {
-                    let of_constant = scope.ty(&constant["type"]);
-                    // It can stand for a renamed variant, in patterns too.
-                    if of_constant == ty {
-                        self.api.imply(owner, &format!("variant {name}"));
-                    }
-                    self.api.state(owner, &format!("const {name}: {of_constant}{place}"));
+                    self.api.state(owner, &format!("const {name}: {}{place}", scope.ty(&constant["type"])));
                 }
             }
         }

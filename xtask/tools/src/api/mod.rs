@@ -1,122 +1,138 @@
-//! `api`: the public Rust items of every release are still there, with their signatures.
+//! `api`: programs that follow the guide to the simulator's library keep working.
 //!
-//! `docs` reads rustdoc's JSON, `facts` and `signature` make lines of text of it, `release` compares those with the
-//! checked-in lists, and `exceptions` holds the breaks that cannot be repaired to their rules. Types are compared by
-//! identity: a path in a list stands for whatever it reaches today, so items may move and be renamed behind re-exports.
+//! `examples` builds the released examples against this tree. `docs` reads rustdoc's JSON, `facts` and `signature` turn
+//! the stable modules into lines of text, and `record` compares those with the checked-in record. Types are compared by
+//! identity: a path in the record stands for whatever it reaches today, so items may move behind re-exports.
 
 use std::path::{Path, PathBuf};
 use std::{fs, thread};
 
 use self::docs::Docs;
+use self::examples::Examples;
 use self::facts::Api;
-use self::release::Release;
+use self::record::Record;
 use crate::failure::{Failure, at, no_cargo};
 
 mod docs;
-mod exceptions;
+mod examples;
 mod facts;
-mod release;
+mod record;
 mod signature;
 #[cfg(test)]
 mod tests;
 
-/// The crates whose public paths are stable.
-const PACKAGES: &[&str] = &["standin-core", "standin-sim", "standin-node"];
-/// The crates whose items count only where one of `PACKAGES` re-exports them.
-const INTERNAL: &[&str] = &[
-    "standin-base",
-    "standin-leases",
-    "standin-cluster",
-    "standin-ctdb-tools",
-    "standin-ctdb",
-    "standin-gossip",
-    "standin-sim-engine",
-    "standin-sim-cluster",
-    "standin-sim-ctdb",
-    "standin-sim-gossip",
+/// The stable modules and items. `core` stands for `standin_core`, and so on.
+const STABLE: &[&str] = &[
+    "core::address_options",
+    "core::bytes",
+    "core::host",
+    "core::machine",
+    "core::plants",
+    "core::rng",
+    "core::sorted",
+    "core::text",
+    "core::time",
+    "core::timers",
+    "node::VERSION",
+    "node::clock",
+    "node::driver",
+    "node::links",
+    "node::streams",
+    "sim::campaign",
+    "sim::check",
+    "sim::cli::Protocol",
+    "sim::cli::main",
+    "sim::history",
+    "sim::kit",
+    "sim::outcome",
+    "sim::peer",
+    "sim::plan",
+    "sim::replayed",
+    "sim::scenario",
+    "sim::standin_core",
+    "sim::test",
+    "sim::world",
 ];
-/// The folder with `RELEASE.api` for each release.
-const LISTS: &str = "tests/frozen/api";
-const EXCEPTIONS: &str = "exceptions.txt";
+/// The packages that export or define the stable items.
+const PACKAGES: [&str; 5] =
+    ["standin-base", "standin-core", "standin-node", "standin-sim", "standin-sim-engine"];
+/// The directory of the record, `RELEASE.api`.
+const RECORD_DIRECTORY: &str = "tests/frozen/api";
 /// A rustdoc that accepts `FLAGS`.
 const RUSTDOC: &str = "xtask/api/rustdoc";
-/// Without the private items, a type that only an alias makes public would lack its methods.
+/// Hidden and private items are not stable, but they decide whether a program can build a struct or implement a trait.
 const FLAGS: &str = "-Z unstable-options --output-format json --document-hidden-items --document-private-items \
                      --cap-lints allow";
 
 /// Options of `api`.
 #[derive(Debug, Default, clap::Args)]
 pub struct Args {
-    /// Record the public items that a new release adds.
+    /// If nothing is broken, replace the record with that of a new release.
     #[arg(long, value_name = "RELEASE")]
     record: Option<String>,
-    /// Read the crates of another checkout.
-    #[arg(long, value_name = "FOLDER")]
-    checkout: Option<PathBuf>,
+    /// Also run the tests of the examples, including those of `raft`.
+    #[arg(long)]
+    full: bool,
 }
 
-/// Checks or records; 1 if a release is broken.
+/// Runs the check; 1 if the record or an example is broken.
 pub fn run(root: &Path, args: &Args) -> i32 {
-    let run = || {
-        let releases = releases(&root.join(LISTS))?;
-        let api = document(root, args.checkout.as_deref().unwrap_or(root))?;
-        match &args.record {
-            Some(name) => record(root, &Release::new(name, &api, &releases)),
-            None => check(root, &api, &releases),
-        }
-    };
-    run().unwrap_or_else(Failure::print)
+    match check(root, args) {
+        Ok(passed) => i32::from(!passed),
+        Err(failure) => failure.print(),
+    }
 }
 
-fn check(root: &Path, api: &Api, releases: &[Release]) -> Result<i32, Failure> {
-    if releases.is_empty() {
-        return Err(format!("{LISTS} has no list of a release").into());
+fn check(root: &Path, args: &Args) -> Result<bool, Failure> {
+    let record = record_file(&root.join(RECORD_DIRECTORY))?;
+    let examples = Examples::extract(root)?;
+    let api = document(root, &examples)?;
+
+    let record_holds = compare(&record, &api)?;
+    let examples_work = examples.check()? && (!args.full || examples.test()?);
+    let passed = record_holds && examples_work;
+
+    if passed && let Some(release) = &args.record {
+        let new = record.with_file_name(format!("{release}.api"));
+        fs::rename(&record, &new).map_err(at(&record))?;
+        fs::write(&new, Record::of(&api).to_string()).map_err(at(&new))?;
+        println!("api: wrote {}", new.display());
     }
-    let breaks: Vec<_> = releases.iter().flat_map(|release| release.breaks(api)).collect();
-    let (exceptions, changelog) =
-        (read(&root.join(LISTS).join(EXCEPTIONS))?, read(&root.join(exceptions::UPGRADE_STEPS))?);
-    let findings = exceptions::findings(&breaks, &exceptions, &changelog);
-    for finding in &findings {
-        println!("api: {finding}");
-    }
-    let facts: usize = releases.iter().map(Release::len).sum();
-    println!("api: {facts} facts of {} releases, {} findings", releases.len(), findings.len());
-    Ok(i32::from(!findings.is_empty()))
+    Ok(passed)
 }
 
-fn record(root: &Path, release: &Release) -> Result<i32, Failure> {
-    let file = root.join(LISTS).join(format!("{}.api", release.name));
-    if file.exists() {
-        return Err(format!("{} exists, and the list of a release never changes", file.display()).into());
+/// Prints what `api` breaks of the record in `file`, and returns whether the record holds.
+fn compare(file: &Path, api: &Api) -> Result<bool, String> {
+    let record = Record::parse(&read(file)?).map_err(|why| format!("{}: {why}", file.display()))?;
+    let breaks = record.breaks(api);
+
+    for broken in &breaks {
+        println!("api: {broken}");
     }
-    fs::write(&file, release.text()).map_err(at(&file))?;
-    println!("api: {} new facts in {}", release.len(), file.display());
-    Ok(0)
+    println!("api: {} facts in {}, {} broken", record.len(), file.display(), breaks.len());
+    Ok(breaks.is_empty())
 }
 
-fn releases(folder: &Path) -> Result<Vec<Release>, Failure> {
-    let mut releases = Vec::new();
-    for entry in fs::read_dir(folder).map_err(at(folder))? {
-        let file = entry.map_err(at(folder))?.path();
-        if let Some(name) = file.file_name().and_then(|name| name.to_str()?.strip_suffix(".api")) {
-            // Since Rust 1.100, `Infallible` is an alias of `!`, which rustdoc calls `never`.
-            let text = read(&file)?.replace("Infallible", "never");
-            releases.push(Release::parse(name, &text).map_err(|why| format!("{}: {why}", file.display()))?);
+fn record_file(directory: &Path) -> Result<PathBuf, String> {
+    let mut records = Vec::new();
+    for entry in fs::read_dir(directory).map_err(at(directory))? {
+        let file = entry.map_err(at(directory))?.path();
+        if file.extension().is_some_and(|extension| extension == "api") {
+            records.push(file);
         }
     }
-    releases.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok(releases)
+
+    match <[PathBuf; 1]>::try_from(records) {
+        Ok([record]) => Ok(record),
+        Err(records) => Err(format!("{}: expected one record, found {}", directory.display(), records.len())),
+    }
 }
 
-/// Runs rustdoc on the crates of a checkout.
-fn document(root: &Path, checkout: &Path) -> Result<Api, Failure> {
-    // Checkouts of earlier releases have no internal crates.
-    let lock = read(&checkout.join("Cargo.lock"))?;
-    let packages =
-        PACKAGES.iter().chain(INTERNAL).filter(|name| lock.contains(&format!("name = \"{name}\"")));
-    let mut cargo = crate::cargo(checkout);
-    cargo.args(["doc", "--quiet", "--no-deps", "--lib", "--all-features"]);
-    cargo.args(packages.clone().flat_map(|package| ["--package", package]));
+/// Runs rustdoc in the workspace of the examples, so that both use the same builds of the libraries.
+fn document(root: &Path, examples: &Examples) -> Result<Api, Failure> {
+    let mut cargo = examples.cargo();
+    cargo.args(["doc", "--no-deps", "--lib"]);
+    cargo.args(PACKAGES.map(|package| format!("--package={package}")));
     cargo
         .env("RUSTDOC", root.join(RUSTDOC))
         .env("RUSTDOCFLAGS", FLAGS)
@@ -124,16 +140,18 @@ fn document(root: &Path, checkout: &Path) -> Result<Api, Failure> {
     if !cargo.status().map_err(|why| Failure::cannot_run(no_cargo(why)))?.success() {
         return Err(Failure::cannot_run("rustdoc could not read the crates"));
     }
-    let folder = crate::target(checkout).join("doc");
-    Ok(load(packages.map(|package| folder.join(package.replace('-', "_") + ".json")))?)
+
+    let directory = crate::target(root).join("doc");
+    let files = PACKAGES.iter().map(|package| directory.join(package.replace('-', "_") + ".json"));
+    Ok(load(files, STABLE)?)
 }
 
 /// Parses the files side by side: they are tens of megabytes, and this program is not optimised.
-fn load(files: impl Iterator<Item = PathBuf>) -> Result<Api, String> {
+fn load(files: impl Iterator<Item = PathBuf>, stable: &[&str]) -> Result<Api, String> {
     let parse = |file: PathBuf| read(&file)?.parse().map_err(|why| format!("{}: {why}", file.display()));
     let threads: Vec<_> = files.map(|file| thread::spawn(move || parse(file))).collect();
     let crates = threads.into_iter().map(|thread| thread.join().expect("parsing does not panic"));
-    Ok(Api::of(&Docs::new(crates.collect::<Result<_, _>>()?)?))
+    Ok(Api::of(&Docs::new(crates.collect::<Result<_, _>>()?)?, stable))
 }
 
 fn read(file: &Path) -> Result<String, String> {

@@ -175,7 +175,7 @@ impl<'a> Scope<'a> {
 }
 
 /// An item without a path of ours, named so that it may move inside its crate: `Vec`, `io::Error`,
-/// `tokio::TcpStream`, and `#` for one of ours that no public path reaches.
+/// `tokio::TcpStream`, and `#` for one of ours that no stable path reaches.
 pub(super) fn other_name(docs: &Docs, id: Id) -> String {
     match docs.foreign_path(id).as_deref() {
         Some(["core" | "alloc" | "std", module, .., name])

@@ -3,10 +3,9 @@
 use std::fs;
 use std::process::Command;
 
-use super::exceptions::findings;
 use super::facts::Api;
-use super::release::{Break, Release};
-use super::{FLAGS, RUSTDOC, load};
+use super::record::{Break, Record};
+use super::{FLAGS, RUSTDOC, STABLE, compare, load};
 
 /// A module before and after a change, and the items that the change breaks.
 type Case = (&'static str, &'static str, &'static [&'static str]);
@@ -15,7 +14,10 @@ type Case = (&'static str, &'static str, &'static [&'static str]);
 const BREAKING: &[Case] = &[
     ("#[derive(Default)] pub struct S<T>(T); impl<T> S<T> { pub fn f() {} }", "#[derive(Default)] pub struct S<T>(T); impl<T> S<T> where Self: Default { pub fn f() {} }", &["::S::f"]),
     ("pub fn f() {}", "", &["::f"]),
-    ("#[doc(hidden)] pub fn f() {}", "pub(crate) fn f() {}", &["::f"]),
+    ("pub fn f() {}", "#[doc(hidden)] pub fn f() {}", &["::f"]),
+    ("pub fn f() {}", "#[deprecated] pub fn f() {}", &["::f"]),
+    ("#[derive(Default)] pub struct S { #[doc(hidden)] pub a: u8 }", "#[derive(Default)] pub struct S { a: u8 }", &["::S literal"]),
+    ("pub trait T {}", "pub trait T { #[doc(hidden)] fn f(&self); }", &["::T implementable"]),
     ("pub struct S { a: u8 }", "", &["::S"]),
     ("pub mod m { pub const C: u8 = 0; }", "mod m { pub const C: u8 = 0; }", &["::m"]),
     ("pub const C: u8 = 0; pub const D: u8 = 0;", "pub const D: u16 = 0;", &["::C", "::D"]),
@@ -51,16 +53,21 @@ const BREAKING: &[Case] = &[
 const COMPATIBLE: &[Case] = &[
     ("#[derive(Default, PartialEq, Eq)] pub struct S;", "#[derive(Default, PartialEq)] pub struct S; impl Eq for S where Self: Default {}", &[]),
     (r#"pub struct S; impl S { #[doc(hidden, alias = "internal")] pub fn f() {} } #[doc(hidden, alias = "internal")] pub use self::S as Z;"#, "pub struct S;", &[]),
+    ("#[doc(hidden)] pub fn f() {} #[deprecated] pub fn g() {} #[doc(hidden)] pub mod m { pub fn f() {} }", "", &[]),
+    ("mod m { #[doc(hidden)] pub fn f() {} } pub use self::m::f;", "", &[]),
+    ("pub struct S; #[doc(hidden)] impl S { pub fn f() {} }", "pub struct S;", &[]),
+    ("pub struct S { #[doc(hidden)] pub a: u8 }", "pub struct S { b: u8 }", &[]),
+    ("pub enum E { A, #[doc(hidden)] B }", "pub enum E { A }", &[]),
+    ("pub trait T { #[doc(hidden)] fn f(&self) {} }", "pub trait T {}", &[]),
     ("pub struct S; pub fn f(_: S) {}", "mod m { pub struct S; pub fn f(_: S) {} } pub use self::m::*;", &[]),
-    ("pub mod m { pub struct S; pub fn f(_: &[S]) {} }", "pub mod a { pub mod b { pub struct N; pub use self::N as S; pub fn f(_: &[N]) {} } } #[doc(hidden)] pub use self::a::b as m;", &[]),
+    ("pub mod m { pub struct S; pub fn f(_: &[S]) {} }", "pub mod a { pub mod b { pub struct N; pub use self::N as S; pub fn f(_: &[N]) {} } } pub use self::a::b as m;", &[]),
     ("pub struct S<T> { pub a: T } pub fn f(_: S<u8>) {}", "pub struct N<U> { pub a: U } pub type S<T> = N<T>; pub fn f(_: N<u8>) {}", &[]),
     ("pub struct S { a: u8 } impl S { pub fn f(self) {} }", "mod m { pub struct N { a: u8 } impl N { pub fn f(self) {} } } pub type S = m::N;", &[]),
     ("pub trait T {} pub fn f(_: &dyn T, _: impl T) {}", "pub trait N {} pub use self::N as T; pub fn f(_: &dyn N, _: impl N) {}", &[]),
-    ("pub struct S; impl S { pub fn f(&self) -> Self { S } }", "pub struct S; mod m { #[doc(hidden)] impl super::S { pub fn f(&self) -> super::S { Self } } }", &[]),
+    ("pub struct S; impl S { pub fn f(&self) -> Self { S } }", "pub struct S; mod m { impl super::S { pub fn f(&self) -> super::S { Self } } }", &[]),
     ("pub fn f<'a, T: Copy + Send>(a: &'a T) {}", "pub const fn f<U>(b: &U) where U: Copy {}", &[]),
     ("pub fn f(_: Option<u8>) {}", "type A<T> = Option<T>; pub type B = u8; pub fn f(_: A<B>) {}", &[]),
     ("pub enum E { A }", "pub enum E { B(u8), A }", &[]),
-    ("pub enum E { A }", "#[derive(PartialEq)] pub enum E { B } impl E { pub const A: Self = Self::B; }", &[]),
     ("#[derive(Default)] pub struct S { pub a: u8 }", "#[derive(Default)] pub struct S { pub b: u8, pub a: u8 }", &[]),
     ("pub struct S { pub a: u8, b: u8 }", "pub struct S { pub a: u8, pub c: u8, d: u8 }", &[]),
     ("#[non_exhaustive] pub enum E { #[non_exhaustive] A { a: u8 } }", "pub enum E { #[non_exhaustive] A { a: u8, b: u8 } }", &[]),
@@ -68,7 +75,7 @@ const COMPATIBLE: &[Case] = &[
 ];
 
 /// The API of crates, each of which may use the first.
-fn api(test: &str, crates: &[(&str, &str)]) -> Api {
+fn api(test: &str, stable: &[&str], crates: &[(&str, &str)]) -> Api {
     let folder = std::env::temp_dir().join(format!("standin-api-{test}-{}", std::process::id()));
     fs::create_dir_all(&folder).unwrap();
     for (index, (name, source)) in crates.iter().enumerate() {
@@ -85,20 +92,20 @@ fn api(test: &str, crates: &[(&str, &str)]) -> Api {
             run(Command::new("rustc").args(["--emit=metadata", "--cap-lints=allow"]));
         }
     }
-    let api = load(crates.iter().map(|(name, _)| folder.join(format!("{name}.json")))).unwrap();
+    let api = load(crates.iter().map(|(name, _)| folder.join(format!("{name}.json"))), stable).unwrap();
     fs::remove_dir_all(folder).unwrap();
     api
 }
 
-/// What `after` breaks of `before`, by way of the list's text.
+/// What `after` breaks of `before`, by way of the record's text.
 fn breaks(before: &Api, after: &Api) -> Vec<Break> {
-    Release::parse("46ad6a15", &Release::new("46ad6a15", before, &[]).text()).unwrap().breaks(after)
+    Record::parse(&Record::of(before).to_string()).unwrap().breaks(after)
 }
 
 fn check_cases(test: &str, cases: &[Case]) {
     let api = |source: fn(&Case) -> &str| {
         let module = |(index, case)| format!("pub mod case{index}_ {{ {} }}\n", source(case));
-        api(test, &[("standin_core", &cases.iter().enumerate().map(module).collect::<String>())])
+        api(test, &["core"], &[("standin_core", &cases.iter().enumerate().map(module).collect::<String>())])
     };
     let breaks = breaks(&api(|case| case.0), &api(|case| case.1));
     for (index, (before, after, expected)) in cases.iter().enumerate() {
@@ -120,54 +127,43 @@ fn items_may_move_be_renamed_and_grow() {
 
 #[test]
 fn a_type_keeps_its_identity_across_crates() {
-    let api = |core, node| api("crates", &[("standin_core", core), ("standin_node", node)]);
+    let api =
+        |core, node| api("crates", &["core", "node"], &[("standin_core", core), ("standin_node", node)]);
     let before = api("pub struct S;", "pub struct Own; pub fn f(_: standin_core::S, _: Own) {}");
     let core = "mod m { pub struct N; pub struct Moved; } pub use m::{N as S, Moved}; pub type A = S;";
     let moved = api(core, "pub use standin_core::Moved as Own; pub fn f(_: standin_core::A, _: Own) {}");
     assert!(breaks(&before, &moved).is_empty());
     let changed = api(core, "pub struct Own; pub fn f(_: standin_core::Moved, _: Own) {}");
     let found: Vec<String> = breaks(&before, &changed).iter().map(Break::to_string).collect();
-    let message = "`node::f` of release 46ad6a15 has changed
+    let message = "`node::f` has changed
     was: fn f(core::S, node::Own)
     now: fn f(core::Moved, node::Own)
-    help: keep it as it was, as a deprecated adapter in the crate's `compat`; give the new form a new name";
+    help: keep it as it was, and give the new form a new name";
     assert_eq!(found, [message]);
 }
 
 #[test]
-fn a_new_list_holds_only_what_is_new() {
-    let api = |source| api("record", &[("standin_core", source)]);
-    let first = Release::new("1", &api("pub enum Old {} pub fn f(_: Old) {}"), &[]);
-    let second = api("pub enum New {} pub type Old = New; pub fn f(_: New) {} pub fn g() {}");
-    let text = Release::new("2", &second, &[first]).text();
-    assert_eq!(text.lines().skip(1).collect::<Vec<_>>(), ["core", " fn g()", " type Old = core::New"]);
+fn only_the_stable_modules_are_recorded() {
+    let core = "pub mod time { pub fn f() {} } pub mod timeline { pub fn f() {} } pub fn f() {}";
+    let sim = "pub use standin_core; pub mod cli { pub fn main() {} pub fn other() {} }";
+    let api = api("stable", STABLE, &[("standin_core", core), ("standin_sim", sim)]);
+
+    let record = Record::of(&api).to_string();
+
+    assert_eq!(
+        record.lines().skip(1).collect::<Vec<_>>(),
+        ["core::time", " fn f()", " mod", "sim::cli", " fn main()", " mod", "sim::standin_core", " mod"]
+    );
 }
 
 #[test]
-fn an_exception_is_a_real_break_of_an_old_release_and_in_the_changelog() {
-    let api = |source| api("exceptions", &[("standin_core", source)]);
-    let breaks = breaks(&api("pub enum E { A }"), &api("pub enum E {}"));
-    let (exception, changelog) = ("# Why.\n46ad6a15 core::E::A\n", "## Next\n\n- `E::{A, B}` are\n  gone.\n");
-    assert_eq!(findings(&breaks, exception, changelog), [""; 0]);
-    for (exceptions, changelog, expected) in [
-        ("", changelog, "`core::E::A` of release 46ad6a15 is gone"),
-        (
-            exception,
-            "- `E` and A.\n- `A`.",
-            ":2: `46ad6a15 core::E::A`: no entry of docs/reference/older-releases.md names `E` and `A`",
-        ),
-        (
-            &format!("{exception}23d65c6 core::E::A"),
-            changelog,
-            ":3: `23d65c6 core::E::A`: there is no such break",
-        ),
-        (
-            &format!("{exception}908dc854 core::E::A"),
-            changelog,
-            "only 23d65c6 and 46ad6a15 can have exceptions",
-        ),
-    ] {
-        let found = findings(&breaks, exceptions, changelog);
-        assert!(matches!(&found[..], [one] if one.contains(expected)), "{found:?}");
-    }
+fn the_check_fails_once_a_recorded_item_is_removed() {
+    let released = api("removed", STABLE, &[("standin_core", "pub mod time { pub fn f() {} }")]);
+    let changed = api("removed", STABLE, &[("standin_core", "pub mod time {}")]);
+    let file = std::env::temp_dir().join(format!("standin-api-{}.api", std::process::id()));
+    fs::write(&file, Record::of(&released).to_string()).unwrap();
+
+    assert_eq!(compare(&file, &released), Ok(true));
+    assert_eq!(compare(&file, &changed), Ok(false));
+    fs::remove_file(file).unwrap();
 }

@@ -200,6 +200,7 @@ pub(super) const STEPS: &[Step] = &[
     Step { name: "coverage", work: Work::Cargo(&["xtask", "coverage"]), ..SLOW },
     Step { name: "crates", work: Work::Tool(".ci/crates"), ..SLOW },
     Step { name: "raft", work: Work::Tool("sim/examples/raft/check"), ..SLOW },
+    Step { name: "api-full", work: Work::Cargo(&["xtask", "api", "--full"]), ..SLOW },
     Step { name: "releases", work: Work::Cargo(&["xtask", "releases"]), ..SLOW },
     // As `kernel`, these use the processor time that the live tests leave.
     Step {

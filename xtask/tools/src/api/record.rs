@@ -1,4 +1,4 @@
-//! The list of a release: its text, and which of its facts no longer hold.
+//! The record of the stable items: its text, and which of its facts no longer hold.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,15 +9,13 @@ use super::facts::{Api, Facts};
 const KINDS: &[&str] =
     &["async", "const", "constructor", "field", "fn", "macro", "static", "type", "unsafe", "use", "variant"];
 
-/// The facts of a release that no other list states.
-pub(super) struct Release {
-    pub(super) name: String,
+/// The facts that a release has promised.
+pub(super) struct Record {
     facts: Facts,
 }
 
-/// A fact of a release that no longer holds.
+/// A recorded fact that no longer holds.
 pub(super) struct Break {
-    pub(super) release: String,
     /// `core::Type`, `core::Type::member`, `core::Type impl Trait` or `core::Type literal`.
     pub(super) item: String,
     was: String,
@@ -25,23 +23,13 @@ pub(super) struct Break {
     now: Vec<String>,
 }
 
-impl Release {
-    /// What `api` promises beyond the `recorded` releases.
-    pub(super) fn new(name: &str, api: &Api, recorded: &[Self]) -> Self {
-        let mut facts = api.stated.clone();
-        for (owner, known) in recorded.iter().flat_map(|release| &release.facts) {
-            if let Some(facts) = facts.get_mut(api.main_path(owner)) {
-                for fact in known {
-                    facts.remove(&api.translate(owner, fact));
-                }
-            }
-        }
-        facts.retain(|_, facts| !facts.is_empty());
-        Self { name: name.into(), facts }
+impl Record {
+    pub(super) fn of(api: &Api) -> Self {
+        Self { facts: api.stated.clone() }
     }
 
-    /// Reads what [`Self::text`] wrote.
-    pub(super) fn parse(name: &str, text: &str) -> Result<Self, String> {
+    /// Reads what [`fmt::Display`] wrote.
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (mut facts, mut owner) = (Facts::new(), None);
         for (index, line) in text.lines().enumerate().filter(|(_, line)| !line.starts_with('#')) {
             let Some(fact) = line.strip_prefix(' ') else {
@@ -55,26 +43,7 @@ impl Release {
                 None => facts.extend([fact.into()]),
             }
         }
-        Ok(Self { name: name.into(), facts })
-    }
-
-    /// Each path, and its facts indented below it. Plain trait implementations share a line.
-    pub(super) fn text(&self) -> String {
-        let mut text = format!("# Written by `cargo xtask api --record {}`. Never edited.\n", self.name);
-        for (owner, facts) in &self.facts {
-            text += &format!("{owner}\n");
-            let mut traits = Vec::new();
-            for fact in facts {
-                match fact.strip_prefix("impl ").filter(|name| !name.contains(' ')) {
-                    Some(name) => traits.push(name),
-                    None => text += &format!(" {fact}\n"),
-                }
-            }
-            if !traits.is_empty() {
-                text += &format!(" impls {}\n", traits.join(" "));
-            }
-        }
-        text
+        Ok(Self { facts })
     }
 
     pub(super) fn len(&self) -> usize {
@@ -86,7 +55,7 @@ impl Release {
         let mut breaks = Vec::new();
         for (owner, facts) in &self.facts {
             let mut report = |item, was: &str, now| {
-                breaks.push(Break { release: self.name.clone(), item, was: was.into(), now });
+                breaks.push(Break { item, was: was.into(), now });
             };
             let Some(stated) = api.stated.get(api.main_path(owner)) else {
                 report(owner.clone(), "", Vec::new());
@@ -102,6 +71,27 @@ impl Release {
             }
         }
         breaks
+    }
+}
+
+/// Each path, and its facts indented below it. Plain trait implementations share a line.
+impl fmt::Display for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "# The stable Rust items. `cargo xtask api --record RELEASE` writes this file.")?;
+        for (owner, facts) in &self.facts {
+            writeln!(f, "{owner}")?;
+            let mut traits = Vec::new();
+            for fact in facts {
+                match fact.strip_prefix("impl ").filter(|name| !name.contains(' ')) {
+                    Some(name) => traits.push(name),
+                    None => writeln!(f, " {fact}")?,
+                }
+            }
+            if !traits.is_empty() {
+                writeln!(f, " impls {}", traits.join(" "))?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -135,19 +125,13 @@ impl Break {
     fn remedy(&self) -> &'static str {
         let is_closed = self.now.iter().any(|now| now.starts_with("non_exhaustive"));
         match self.was.split(' ').next().unwrap_or_default() {
-            "" => "keep the path, by `pub use` or a type alias in the crate's `compat`",
+            "" => "keep the path, and do not hide or deprecate it",
             "struct" | "enum" if is_closed => "take `#[non_exhaustive]` off: only new types may have it",
             "literal" => "programs build this struct: add only public fields, and only if it had `Default`",
-            "constructor" => {
-                "keep the fields, and keep a former name by `pub use`: an alias has no constructor"
-            }
             "implementable" => "give the trait's new items a default",
             "dyn" => "give the trait's new generic methods `where Self: Sized`",
             "impl" => "implement the trait again; a private field can cost a type an auto trait",
-            "field" | "variant" => "keep it as it was, and add a new one beside it",
-            _ => {
-                "keep it as it was, as a deprecated adapter in the crate's `compat`; give the new form a new name"
-            }
+            _ => "keep it as it was, and give the new form a new name",
         }
     }
 }
@@ -155,7 +139,7 @@ impl Break {
 impl fmt::Display for Break {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let how = if self.now.is_empty() { "is gone" } else { "has changed" };
-        writeln!(f, "`{}` of release {} {how}", self.item, self.release)?;
+        writeln!(f, "`{}` {how}", self.item)?;
         if !self.was.is_empty() {
             writeln!(f, "    was: {}", self.was)?;
         }
