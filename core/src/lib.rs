@@ -63,12 +63,9 @@ pub mod cluster {
 /// The machine that replaces CTDB's `ctdbd`.
 #[cfg(feature = "protocols")]
 pub mod ctdb {
-    #[expect(deprecated, reason = "a released name")]
-    pub use standin_ctdb::SERVES_LAST;
     pub use standin_ctdb::{
         CHECK_OUTPUT, Ctdb, DatabaseView, EVENTS, HOST_STATE, MOVES_OF, Order, PublicView, RecordView,
-        config, files, has_script_place_address, ipalloc, moves, notice, plan_by_leases, plant, tunables,
-        types, wire,
+        config, files, has_script_place_address, ipalloc, moves, notice, plant, tunables, types, wire,
     };
 }
 

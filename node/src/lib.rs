@@ -17,24 +17,27 @@ pub mod clock;
 #[cfg(feature = "tokio")]
 #[doc(hidden)]
 pub mod cluster;
-mod compat;
 #[cfg(feature = "tokio")]
 mod config;
 #[cfg(feature = "tokio")]
+#[doc(hidden)]
 pub mod ctdb;
 #[cfg(feature = "tokio")]
+mod ctdb_tools;
+#[cfg(feature = "tokio")]
+#[doc(hidden)]
 pub mod gossip;
 #[cfg(feature = "tokio")]
+#[doc(hidden)]
 pub mod net;
 #[cfg(feature = "tokio")]
 mod os;
 #[cfg(test)]
 #[cfg(feature = "tokio")]
 mod reference_pages;
-mod runtime;
+#[doc(hidden)]
+pub mod runtime;
 
-#[cfg(feature = "tokio")]
-pub use self::compat::root::*;
 #[cfg(any(feature = "tokio", madsim))]
 pub use self::runtime::{driver, links, streams};
 

@@ -42,8 +42,6 @@
 //! `Peer`, with a [`kit`] that builds its [`world`] and with checkers from [`check`]. The example `lease` does that. [`plan`],
 //! [`campaign`], [`scenario`] and [`outcome`] run seeds and scenarios from your own code.
 
-#[cfg(feature = "protocols")]
-mod compat;
 #[cfg(all(feature = "cli", feature = "protocols"))]
 mod incident;
 #[cfg(feature = "protocols")]
@@ -76,8 +74,8 @@ pub use standin_sim_engine::{
 pub mod cli {
     #[doc(hidden)]
     pub use standin_sim_engine::cli::{
-        BAD_FILE, CRASH, EXIT_STATUS, Program, Refusal, Scenario, Sim, USAGE, campaign, file, many,
-        option_values, output_file, print, program, report, show, values, wall, wall_clock,
+        BAD_FILE, CRASH, EXIT_STATUS, Program, Refusal, Scenario, Sim, USAGE, campaign, option_values,
+        output_file, print, program, report, wall_clock,
     };
     pub use standin_sim_engine::cli::{Protocol, main};
 
@@ -100,8 +98,6 @@ pub mod ctdb {
     pub use standin_sim_ctdb::{
         Cluster, CtdbKit, Public, check, facts, figures, interface_script, problem, verbs,
     };
-
-    pub use crate::compat::rehearsal;
 }
 
 /// The kit for Redis Cluster.

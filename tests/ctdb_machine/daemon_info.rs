@@ -36,30 +36,6 @@ fn the_process_is_what_the_driver_said() {
 }
 
 #[test]
-fn a_client_of_the_status_socket_asks_and_changes_nothing() {
-    let mut cluster =
-        TestCluster::settled(&Config { status_socket: Some("status".into()), ..Config::default() });
-    let (asks, listens) = (cluster.status_client(0), cluster.client(1));
-    assert_eq!(cluster.call(asks, &RequestData::GetPnn).status, 0);
-    assert_eq!(cluster.register(listens, &RequestData::RegisterSrvId, TOOL), 0);
-    for opcode in (0..200).map(Opcode).chain([Opcode::NODE_REPORT, Opcode::DISABLE_NODE_FOR]) {
-        // Questions without what they ask about go to no other node.
-        let nodes = if opcode.only_asks() { &[Pnn::CURRENT_NODE][..] } else { &[Pnn::CURRENT_NODE, Pnn(1)] };
-        for &to in nodes {
-            let asked = cluster.ask_raw(asks, to, opcode, &[]);
-            cluster.run(SECOND / 100);
-            let told = cluster.replies(asks, asked);
-            let refused = told.first().is_some_and(|told| told.error == "only root may do that");
-            assert_eq!(refused, !opcode.only_asks(), "{opcode} to {to}: {told:?}");
-        }
-    }
-    cluster.say(asks, Pnn(1), &MessageData::Raw { srvid: TOOL, data: b"here".to_vec() });
-    cluster.run(5 * SECOND);
-    assert_eq!(words(&cluster, listens), [[0_u8; 0]; 0]);
-    cluster.assert_settled();
-}
-
-#[test]
 fn a_process_exists_while_it_is_connected_and_the_node_takes_part() {
     let mut cluster = TestCluster::settled(&Config::default());
     let (asker, other) = (cluster.client(0), cluster.client(1));

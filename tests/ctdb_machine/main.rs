@@ -2,7 +2,6 @@
 
 mod captures;
 mod control_regressions;
-mod ctdb_with_cluster;
 mod daemon_info;
 mod database_recovery;
 mod invalid_requests;

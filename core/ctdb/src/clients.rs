@@ -10,8 +10,6 @@ use super::wire::{ClientFraming, Connection};
 
 /// The control socket.
 pub(super) const SOCKET: PortId = PortId(1);
-/// The socket of clients that only ask.
-pub(super) const STATUS_SOCKET: PortId = PortId(2);
 
 /// All clients that are connected.
 #[derive(Clone, Debug, Default)]
@@ -26,9 +24,6 @@ pub(super) struct Clients {
 struct Client {
     id: ClientId,
     stream: FrameBuffer<ClientFraming>,
-    /// The client may change nothing.
-    #[cfg_attr(feature = "serde", serde(default))]
-    only_asks: bool,
     /// Its process, if the host knows.
     pid: Option<u32>,
     /// The connections to public addresses it serves (TCP_CLIENT).
@@ -40,17 +35,13 @@ const LAST: u32 = 0x7fff_ffff;
 
 /// Clients at a time. (Our limit: a host has no more programs that need its cluster.)
 const CLIENTS_MAX: usize = 4096;
-/// Clients at a time that may only ask: they leave room for others.
-const ASKING_MAX: usize = 256;
 /// Connections remembered for one client; further ones are not. (Our limit.)
 const CONNECTIONS_MAX: usize = 4096;
 
 impl Clients {
     /// A client has connected. False if there are too many already.
-    pub(super) fn accepted(&mut self, link: LinkId, port: PortId, pid: Option<u32>) -> bool {
-        let only_asks = port == STATUS_SOCKET;
-        let asking = || self.clients.values().filter(|client| client.only_asks).count();
-        if self.clients.len() >= CLIENTS_MAX || only_asks && asking() >= ASKING_MAX {
+    pub(super) fn accepted(&mut self, link: LinkId, pid: Option<u32>) -> bool {
+        if self.clients.len() >= CLIENTS_MAX {
             return false;
         }
         let mut id = ClientId(self.last);
@@ -59,7 +50,7 @@ impl Clients {
         }
         self.last = if id.0 >= LAST { 1 } else { id.0 + 1 };
         let (stream, connections) = (FrameBuffer::new(), BTreeSet::new());
-        self.clients.insert(link, Client { id, stream, only_asks, pid, connections });
+        self.clients.insert(link, Client { id, stream, pid, connections });
         true
     }
 
@@ -76,11 +67,6 @@ impl Clients {
     /// Whether a link is a client's.
     pub(super) fn has(&self, link: LinkId) -> bool {
         self.clients.contains_key(&link)
-    }
-
-    /// Whether a client may change nothing.
-    pub(super) fn only_asks(&self, link: LinkId) -> bool {
-        self.clients.get(&link).is_some_and(|client| client.only_asks)
     }
 
     /// A client's stream, while it is connected.
@@ -126,7 +112,7 @@ mod tests {
     fn a_process_exists_while_one_of_its_connections_does() {
         let mut clients = Clients::default();
         for (link, pid) in [(ONE, Some(77)), (LinkId(3), Some(77)), (LinkId(5), None)] {
-            assert!(clients.accepted(link, SOCKET, pid));
+            assert!(clients.accepted(link, pid));
         }
         assert!(clients.of_process(77).eq([ONE, LinkId(3)]));
         assert!(clients.gone(ONE).is_some() && clients.gone(ONE).is_none());
@@ -145,7 +131,7 @@ mod tests {
         };
         clients.serves(ONE, connection(1));
         assert_eq!(clients.gone(ONE), None);
-        assert!(clients.accepted(ONE, SOCKET, None));
+        assert!(clients.accepted(ONE, None));
         for port in 0..=CONNECTIONS_MAX as u16 {
             clients.serves(ONE, connection(port));
             clients.serves(ONE, connection(port));

@@ -4,7 +4,6 @@ use alloc::boxed::Box;
 use core::net::IpAddr;
 
 use standin_base::time::Duration;
-pub use standin_leases::addresses::placement::Preference;
 pub use standin_leases::timing::Timing;
 
 use super::files::ctdb_conf::{CtdbConf, LogLevel};
@@ -12,7 +11,6 @@ use super::plant::Plants;
 use super::tunables::Tunables;
 use super::types::Capabilities;
 use super::wire::DebugLevel;
-pub use crate::compat::ctdb_cluster::config::ClusterConfig;
 
 /// The port nodes listen on (IANA: `ctdb`).
 pub const PORT: u16 = 4379;
@@ -54,9 +52,6 @@ pub struct Config {
     pub port: u16,
     /// The control socket's path.
     pub socket: Box<str>,
-    /// The path of a socket whose clients may ask how the cluster is, and change nothing.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub status_socket: Option<Box<str>>,
     /// The nodes file's name.
     pub nodes_file: Box<str>,
     /// The public addresses file's name; there need be none.
@@ -64,10 +59,6 @@ pub struct Config {
     /// The name of the file that says where addresses are at home (`home_nodes`); there need be none.
     #[cfg_attr(feature = "serde", serde(default))]
     pub home_nodes_file: Option<Box<str>>,
-    /// With [`cluster`](Self::cluster): the file in which the node list is stored.
-    #[deprecated(note = "the driver of a `cluster::Cluster` chooses that file")]
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub node_list_file: Option<Box<str>>,
     /// The tunables file's name; there need be none. It is read again when we are told to: what it
     /// says at the start is in [`tunables`](Self::tunables).
     pub tunables_file: Box<str>,
@@ -106,9 +97,6 @@ pub struct Config {
     pub start_as_stopped: bool,
     /// `[legacy] start as disabled`.
     pub start_as_disabled: bool,
-    /// After so long it is enabled by itself.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub disabled_for: Option<Duration>,
     /// What this node may do.
     pub capabilities: Capabilities,
     /// What it has to do with databases.
@@ -121,10 +109,6 @@ pub struct Config {
     /// Public addresses are served by leases of a majority, with these intervals; none for CTDB's rules.
     #[cfg_attr(feature = "serde", serde(default))]
     pub quorum: Option<Timing>,
-    /// Runs the cluster machine in place of CTDB's.
-    #[deprecated(note = "use `cluster::Cluster` with a `cluster::Config`")]
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub cluster: Option<Box<ClusterConfig>>,
     /// For tests: it speaks of leases as version 0.2.0 does.
     pub leases_version_1: bool,
     /// A bug planted on purpose.
@@ -145,7 +129,6 @@ const fn shutdown_failover_timeout() -> Duration {
 }
 
 impl Default for Config {
-    #[expect(deprecated, reason = "released fields")]
     fn default() -> Self {
         Self {
             listen: None,
@@ -153,11 +136,9 @@ impl Default for Config {
             debug_level: DebugLevel::NOTICE,
             port: PORT,
             socket: "ctdbd.socket".into(),
-            status_socket: None,
             nodes_file: "nodes".into(),
             public_addresses_file: "public_addresses".into(),
             home_nodes_file: None,
-            node_list_file: None,
             tunables_file: "ctdb.tunables".into(),
             script_options_file: script_options(),
             events: "events/legacy".into(),
@@ -173,13 +154,11 @@ impl Default for Config {
             tunables: Tunables::default(),
             start_as_stopped: false,
             start_as_disabled: false,
-            disabled_for: None,
             capabilities: Capabilities::STOCK,
             databases: Databases::None,
             database_bytes_max: DATABASE_BYTES_MAX,
             fixes: Fixes::ALL,
             quorum: None,
-            cluster: None,
             leases_version_1: false,
             plants: Plants::default(),
             lease_plants: standin_leases::Plants::default(),

@@ -477,7 +477,7 @@ pub fn has_script_place_address(job: &Job) -> bool {
 }
 
 /// `10.interface.script` is `10.interface`; what is named otherwise is no event script.
-pub(crate) fn stem(name: &str) -> Option<&str> {
+fn stem(name: &str) -> Option<&str> {
     let stem = name.strip_suffix(".script")?;
     match stem.as_bytes() {
         [tens, ones, b'.', ..] if tens.is_ascii_digit() && ones.is_ascii_digit() => Some(stem),

@@ -34,7 +34,6 @@ extern crate std;
 
 mod ban_credits;
 mod clients;
-mod compat;
 pub mod config;
 mod context;
 mod control_answers;
@@ -65,8 +64,5 @@ mod version_rules;
 
 pub use standin_ctdb_tools::{tunables, types, wire};
 
-pub(crate) use self::events::stem as script_stem;
 pub use self::events::{CHECK_OUTPUT, EVENTS, HOST_STATE, MOVES_OF, has_script_place_address};
-pub use self::machine::{Ctdb, DatabaseView, Order, PublicView, RecordView, plan_by_leases};
-#[expect(deprecated, reason = "a released name")]
-pub use crate::compat::ctdb_cluster::config::SERVES_LAST;
+pub use self::machine::{Ctdb, DatabaseView, Order, PublicView, RecordView};

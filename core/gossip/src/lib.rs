@@ -18,7 +18,6 @@ extern crate std;
 
 pub(crate) mod bus_links;
 pub(crate) mod commands;
-mod compat;
 pub mod config;
 pub mod data_nodes;
 mod hash_index;

@@ -50,7 +50,6 @@ mod backoff;
 mod check;
 #[doc(hidden, alias = "internal")]
 pub mod clock_rate;
-mod compat;
 mod death;
 mod dispatch;
 mod election;
@@ -387,11 +386,6 @@ impl Leases {
     #[must_use]
     pub const fn offers_changed(&self) -> u64 {
         self.offers_changed
-    }
-
-    /// Sets the number of addresses in the cluster. With many, a restarted node may request longer grants.
-    pub fn expect_addresses(&mut self, count: usize) {
-        self.timing = self.timing.waiting_for(count);
     }
 
     /// Changes the timing. The current lease keeps its end until it is renewed, unless only the fence has become slower:

@@ -7,8 +7,6 @@ use core::net::{IpAddr, Ipv6Addr};
 use standin_base::bytes::{DecodeError, Reader, Writer};
 use standin_base::sorted::{SortedMap, SortedSet, difference};
 
-pub use crate::compat::lists::*;
-
 /// A set of addresses.
 pub type Addresses = SortedSet<IpAddr>;
 

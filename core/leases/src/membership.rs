@@ -44,7 +44,6 @@ use super::message::{Envelope, Message};
 use super::node_list::{GENERATION_SHIFT, ListVersion, NODES_MAX, NodeList};
 use super::timing::Timing;
 use super::{Config, Effect, Leases, Plant, Plants};
-pub use crate::compat::membership::*;
 
 /// A node without a heartbeat for this long counts as down.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);

@@ -22,7 +22,6 @@ use super::lists::{CheckResults, put_addresses, take_addresses};
 use super::members::Members;
 use super::node_list::{ListVersion, NodeList};
 use super::ranks::Rank;
-pub use crate::compat::message::*;
 
 /// A term of leadership. Terms are ordered by number, then by leader, then by incarnation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -12,7 +12,6 @@ use standin_base::sorted::SortedMap;
 use super::Member;
 use super::lists::digest;
 use super::message::Term;
-pub use crate::compat::node_list::*;
 
 /// The most nodes in a list.
 pub const NODES_MAX: usize = 256;

@@ -13,7 +13,7 @@ use super::client::Client;
 use super::failure::{Failure, Outcome, WELL, well_if};
 use super::services::{self, Progress};
 use super::{nodes, table};
-use crate::ctdb::settings::DRAINED;
+use crate::cluster::DRAINED;
 use crate::os::instance;
 
 /// How long a drained node may take to release its addresses, and other nodes to acquire them.

@@ -220,7 +220,7 @@ fn begin() -> Result<u8, StartupError> {
     if arguments.config.is_some() || arguments.instance.is_some() {
         arguments.instance.iter().for_each(Instance::select);
         let file = arguments.config.as_ref().and_then(Option::as_deref).unwrap_or(instance::config_file());
-        return crate::compat::ctdb_tools::begin(file, arguments.log);
+        return crate::ctdb_tools::begin(file, arguments.log);
     }
     if let Some(file) = &arguments.gossip {
         return begin_gossip(file, arguments.log);

@@ -6,8 +6,6 @@ use crate::os::instance;
 use crate::os::run_files;
 use crate::runtime::private_files::{private_path, public_failure, write_both};
 
-pub use crate::compat::cluster_file::checks::*;
-
 /// The file's name in the run directory.
 pub const STATES: &str = "checks.json";
 

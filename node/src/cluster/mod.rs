@@ -72,8 +72,6 @@ pub(crate) use self::file::timing::Tolerance;
 pub use self::file::{Address, Check, ClusterFile, Commands, IfDown, Test, host};
 pub(crate) use self::file::{effective_port, sources};
 pub(crate) use self::probes::trial::{Trial, TrialEnd};
-#[doc(hidden)]
-pub use crate::compat::cluster_file::base;
 use crate::os::instance;
 
 /// Where the file is, unless a command line says otherwise.

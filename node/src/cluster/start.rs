@@ -49,8 +49,6 @@ use crate::runtime::driver::{Driver, HostEvent};
 use crate::runtime::metrics::node::NodeMetrics;
 use crate::runtime::moves_file::{MovesFile, last_holders, last_servers};
 
-pub use crate::compat::cluster_file::start::*;
-
 /// What runs around the cluster machine without being known to it: support for other programs' tools.
 pub(crate) trait Extension: 'static {
     /// The cluster machine, or one that contains it.

@@ -2,4 +2,4 @@
 
 pub(crate) mod toml_options;
 pub(crate) mod toml_value;
-pub mod words;
+pub(crate) mod words;

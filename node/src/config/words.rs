@@ -3,7 +3,7 @@
 use standin_core::text::Piece;
 
 /// The items as one text, with a separator between them.
-pub fn joined(items: impl IntoIterator<Item: ToString>, separator: &str) -> String {
+pub(crate) fn joined(items: impl IntoIterator<Item: ToString>, separator: &str) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 

@@ -4,15 +4,24 @@
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use serde::Serialize;
 use standin_core::ctdb::{HOST_STATE, MOVES_OF};
 use standin_core::host::FileError;
 
 use super::moves;
-use crate::net::Net;
+use crate::net::{Net, OtherHolder};
 use crate::os::mutex::lock;
 use crate::runtime::jobs::HostAnswers;
 
-pub use crate::compat::cluster_file::HostState;
+/// The reply to the control `HOST_STATE`.
+#[derive(Serialize)]
+struct HostState {
+    /// Devices that answer for addresses of this host.
+    other_holders: Vec<OtherHolder>,
+    /// The cluster lock, while an attempt to take it hangs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hanging_lock: Option<String>,
+}
 
 /// Answers the machine's questions about this host.
 #[derive(Debug)]
@@ -31,7 +40,7 @@ impl HostAnswers for HostFiles {
         if name == HOST_STATE {
             let other_holders = self.net.as_ref().map(Net::other_holders).unwrap_or_default();
             let hanging_lock = lock(&self.hanging_lock).clone();
-            let state = HostState { other_holders, hanging_lock, ..HostState::default() };
+            let state = HostState { other_holders, hanging_lock };
             return Some(serde_json::to_vec(&state).map_err(|_| FileError::Missing));
         }
         name.strip_prefix(MOVES_OF).map(|address| moves::of(&self.moves, address))

@@ -42,8 +42,6 @@ use crate::runtime::metrics::node::NodeMetrics;
 use crate::runtime::pace::Pace;
 use crate::runtime::streams::fd_limit::Caller;
 
-pub use crate::compat::ctdb::*;
-
 /// The level of our log for one of ctdbd's: its NOTICE is information here.
 #[must_use]
 pub const fn log_level(level: DebugLevel) -> Level {

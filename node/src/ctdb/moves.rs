@@ -19,7 +19,6 @@ use crate::clock::Clock;
 use crate::os::instance;
 use crate::runtime::moves_file::MovesFile;
 
-pub use crate::compat::host_ops::*;
 pub use crate::runtime::moves_file::{KEPT, Move, parse, read};
 
 /// Where a daemon with this control socket keeps its record: beside the socket, unless that is gone with the

@@ -5,8 +5,6 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-pub use crate::compat::paths::*;
-
 /// Debian's compiled-in folders.
 const BASE: &str = "/etc/ctdb";
 const RUN: &str = "/var/run/ctdb";

@@ -17,7 +17,6 @@ use super::startup_checks::{self, each_line};
 use crate::runtime::jobs::files;
 use crate::runtime::jobs::scripts::{Setting, is_enabled};
 
-pub use crate::compat::cluster_file::settings::*;
 pub use crate::os::services::service_port;
 
 /// What a daemon goes by.

@@ -48,8 +48,6 @@ use crate::runtime::metrics::Metrics;
 use crate::runtime::metrics::node::NodeMetrics;
 use crate::runtime::streams::socket_file::SocketFile;
 
-pub use crate::compat::start::*;
-
 /// What the command line says.
 #[derive(Clone, Debug, Default)]
 pub struct StartOptions {

@@ -45,8 +45,6 @@ use crate::runtime::metrics::Metrics;
 use crate::runtime::streams::Handshake;
 use crate::runtime::streams::fd_limit::Caller;
 
-pub use crate::compat::gossip::*;
-
 /// What the host does for the machine: reads and writes its state file, and writes its settings back into the
 /// file they came from; nothing else.
 #[derive(Debug)]

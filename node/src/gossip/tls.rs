@@ -20,8 +20,6 @@ use tokio_rustls::rustls::{
 
 use crate::runtime::streams::Current;
 
-pub use crate::compat::tls::*;
-
 /// Whether clients have to show a certificate (`tls-auth-clients`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Auth {

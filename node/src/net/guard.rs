@@ -41,11 +41,8 @@ use nix::sys::socket::{
 use nix::sys::time::{TimeVal, time_t};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, chdir, getppid, setsid};
-use standin_core::host::Placed;
 
 use crate::clock::{a_tenth_early, steady_now};
-#[doc(hidden)]
-pub use crate::compat::guard::*;
 use crate::net::guard_instructions::Instructions;
 use crate::net::orphaned_guards::NAME;
 use crate::net::packet_fence::{FenceView, owner_pid};
@@ -93,8 +90,6 @@ pub struct Guard {
     known: BTreeSet<IpAddr>,
     instructions: Instructions,
     waits_for_exit: bool,
-    /// For the former `hold` and `known` alone.
-    pub(crate) placed: BTreeSet<Placed>,
 }
 
 /// A child process, which the launcher may have started.
@@ -175,7 +170,6 @@ impl Guard {
             known: BTreeSet::new(),
             instructions: Instructions::default(),
             waits_for_exit: true,
-            placed: BTreeSet::new(),
         };
         let mut answer = [0; READY.len()];
         let said = recv(guard.socket.as_raw_fd(), &mut answer, MsgFlags::empty());

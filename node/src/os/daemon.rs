@@ -23,7 +23,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A pid file, held until it is dropped, when it disappears. A process that is forked holds it
 /// too, and its parent does not have to keep it.
 #[derive(Debug)]
-pub struct PidFile {
+pub(crate) struct PidFile {
     path: PathBuf,
     held: Flock<File>,
 }
@@ -34,7 +34,7 @@ impl PidFile {
     ///
     /// # Errors
     /// [`io::ErrorKind::AddrInUse`] if another daemon holds it; any other if it cannot be written.
-    pub fn take(path: &Path) -> io::Result<Self> {
+    pub(crate) fn take(path: &Path) -> io::Result<Self> {
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder)?;
         }
@@ -93,7 +93,7 @@ impl PidFile {
     ///
     /// # Errors
     /// If it cannot be written.
-    pub fn renew(&mut self) -> io::Result<()> {
+    pub(crate) fn renew(&mut self) -> io::Result<()> {
         // Overwritten in place: a full disk must not cost us the room we have.
         let text = format!("{}\n", std::process::id());
         self.held.seek(SeekFrom::Start(0))?;
@@ -133,7 +133,7 @@ pub(crate) fn remove_at_exit<const N: usize>(paths: [PathBuf; N]) {
 ///
 /// # Errors
 /// If the system cannot fork.
-pub fn to_background() -> io::Result<()> {
+pub(crate) fn to_background() -> io::Result<()> {
     nix::unistd::daemon(true, false).map_err(io::Error::from)
 }
 
@@ -141,7 +141,7 @@ pub fn to_background() -> io::Result<()> {
 ///
 /// # Errors
 /// If there can be no runtime, and whatever the daemon ends with.
-pub fn in_runtime(daemon: impl Future<Output = Result<u8, StartupError>>) -> Result<u8, StartupError> {
+pub(crate) fn in_runtime(daemon: impl Future<Output = Result<u8, StartupError>>) -> Result<u8, StartupError> {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     // Sockets and `daemon` are polled after so many tasks, instead of the usual 61.
     runtime.enable_all().event_interval(8);

@@ -11,15 +11,13 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, Flock, FlockArg, fcntl};
 use nix::libc;
 
-pub use crate::compat::lockfile::*;
-
 /// While its holder is dying a lock is not free yet.
 const DYING: Duration = Duration::from_millis(500);
 const AGAIN: Duration = Duration::from_millis(20);
 
 /// Why a file is not ours.
 #[derive(Debug)]
-pub enum LockError {
+pub(crate) enum LockError {
     /// The file cannot be opened.
     Open(io::Error),
     /// The file cannot be locked.
@@ -33,7 +31,7 @@ pub enum LockError {
 ///
 /// # Errors
 /// As [`LockError`] says.
-pub fn take(path: &Path, how: &OpenOptions) -> Result<Flock<File>, LockError> {
+pub(crate) fn take(path: &Path, how: &OpenOptions) -> Result<Flock<File>, LockError> {
     let begin = Instant::now();
     loop {
         match lock(how.open(path).map_err(LockError::Open)?) {
@@ -51,7 +49,7 @@ pub fn take(path: &Path, how: &OpenOptions) -> Result<Flock<File>, LockError> {
 ///
 /// # Errors
 /// As the system says; [`Errno::EWOULDBLOCK`] if another process has it.
-pub fn lock(file: File) -> Result<Flock<File>, Errno> {
+pub(crate) fn lock(file: File) -> Result<Flock<File>, Errno> {
     Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|(_, errno)| errno)
 }
 

@@ -35,8 +35,6 @@ use self::journal::{Entries, Journal};
 use self::queue::{DROPPED, Queue};
 use crate::os::syslog::Syslog;
 
-pub use crate::compat::log::*;
-
 /// How long an exiting process waits for its last lines to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -45,7 +43,7 @@ static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 /// Where lines go.
 #[derive(Debug)]
-pub enum To {
+pub(crate) enum To {
     /// Standard error.
     Stderr,
     /// The end of a file. What cannot be written to it, the disk being full, is lost.
@@ -61,13 +59,13 @@ impl To {
     ///
     /// # Errors
     /// If it cannot be opened.
-    pub fn file(path: &Path) -> io::Result<Self> {
+    pub(crate) fn file(path: &Path) -> io::Result<Self> {
         LogFile::open(path).map(Self::File)
     }
 
     /// Standard error, or where it leads.
     #[must_use]
-    pub fn terminal(form: Form) -> Self {
+    pub(crate) fn terminal(form: Form) -> Self {
         if is_journal() && form == Form::Text { Self::Journal } else { Self::Stderr }
     }
 }
@@ -164,7 +162,7 @@ fn only(level: Level) -> Targets {
 /// Begins to log; `STANDIN_LOG`, in tracing's words, overrules the level. It starts a thread, so a daemon has to go to
 /// the background before.
 #[must_use]
-pub fn begin(to: To, form: Form, level: Level) -> LevelControl {
+pub(crate) fn begin(to: To, form: Form, level: Level) -> LevelControl {
     let told = env::var("STANDIN_LOG").ok();
     let filter = told.as_deref().map(str::parse::<Targets>);
     let wrong = matches!(filter, Some(Err(_)));
@@ -269,7 +267,7 @@ fn lines(form: Form, decoration: Decoration, queue: Queue) -> Lines {
 
 /// Whether standard error is the journal's: systemd names its device and inode.
 #[must_use]
-pub fn is_journal() -> bool {
+pub(crate) fn is_journal() -> bool {
     let Ok(named) = env::var("JOURNAL_STREAM") else { return false };
     fstat(io::stderr()).is_ok_and(|stream| named == format!("{}:{}", stream.st_dev, stream.st_ino))
 }
@@ -292,7 +290,7 @@ macro_rules! at {
 
 /// The time now, in the form that lines have it in.
 #[must_use]
-pub fn timestamp() -> String {
+pub(crate) fn timestamp() -> String {
     let mut text = String::new();
     // A text can always be written to.
     let _ = SystemTime.format_time(&mut Writer::new(&mut text));
@@ -300,17 +298,17 @@ pub fn timestamp() -> String {
 }
 
 /// One notice, one line.
-pub fn notice<N: Noticed + Serialize>(notice: &N) {
+pub(crate) fn notice<N: Noticed + Serialize>(notice: &N) {
     notice_as(notice.level(), notice);
 }
 
 /// One notice, one line of another level than its own.
-pub fn notice_as<N: Noticed + Serialize>(level: Level, notice: &N) {
+pub(crate) fn notice_as<N: Noticed + Serialize>(level: Level, notice: &N) {
     notice_in(level, notice, &notice.to_string());
 }
 
 /// One notice, one line in other words than its own.
-pub fn notice_in<N: Noticed + Serialize>(level: Level, notice: &N, words: &str) {
+pub(crate) fn notice_in<N: Noticed + Serialize>(level: Level, notice: &N, words: &str) {
     let kind = N::KINDS.get(notice.kind()).copied().unwrap_or("?");
     at!(level, kind, facts = %json::Facts(notice), "{kind} {words}");
 }
@@ -343,7 +341,7 @@ pub(crate) fn event(level: Level, kind: &str, facts: &serde_json::Value, about: 
 }
 
 /// A line that a script printed.
-pub fn printed(level: Level, script: &str, event: &str, line: &str) {
+pub(crate) fn printed(level: Level, script: &str, event: &str, line: &str) {
     at!(level, script, event, "{line}");
 }
 

@@ -15,7 +15,7 @@ use nix::unistd::{ForkResult, Pid, fork, getpid};
 ///
 /// # Errors
 /// `EBUSY` if process 1 already has a second thread, whose locks the child would inherit; or the error of `fork`.
-pub fn stand_aside() -> Result<(), Errno> {
+pub(crate) fn stand_aside() -> Result<(), Errno> {
     if getpid() != Pid::from_raw(1) {
         return Ok(());
     }

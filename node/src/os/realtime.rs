@@ -18,8 +18,6 @@ use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction
 use nix::time::ClockId;
 use nix::unistd::{getppid, gettid};
 
-pub use crate::compat::realtime::*;
-
 /// The lowest real-time priority, which is above all that is not real-time.
 pub(super) const PRIORITY: libc::c_int = 1;
 
@@ -69,7 +67,7 @@ pub(crate) fn claim_resources(scheduling: bool, memory: bool, alternative: &str)
 ///
 /// # Errors
 /// `EPERM` without `CAP_SYS_NICE`, or where the control group has no real-time share.
-pub fn enable_realtime() -> Result<(), Errno> {
+pub(crate) fn enable_realtime() -> Result<(), Errno> {
     LAST_SLICE.set(now());
     schedule(libc::SCHED_FIFO, PRIORITY)?;
     watch_slices().or_else(|error| schedule(libc::SCHED_OTHER, 0).and(Err(error)))
@@ -82,7 +80,7 @@ pub(crate) fn run_in_background() {
 }
 
 /// Gives real-time scheduling back to a thread that has paused for long enough; to be called often.
-pub fn resume_realtime() {
+pub(crate) fn resume_realtime() {
     if let Some(since) = PAUSED.get()
         && now() >= since + PAUSE
     {
@@ -148,13 +146,13 @@ pub(super) fn schedule_thread(
 
 /// Whether the parent process has real-time scheduling, or pauses.
 #[must_use]
-pub fn is_parent_realtime() -> bool {
+pub(crate) fn is_parent_realtime() -> bool {
     has_realtime(getppid().as_raw())
 }
 
 /// Whether this thread has it, or pauses.
 #[must_use]
-pub fn is_realtime() -> bool {
+pub(crate) fn is_realtime() -> bool {
     has_realtime(0)
 }
 
@@ -169,7 +167,7 @@ fn has_realtime(thread: libc::pid_t) -> bool {
 ///
 /// # Errors
 /// `EPERM` where there is a limit: memory beyond it would be refused later.
-pub fn lock_memory() -> Result<(), Errno> {
+pub(crate) fn lock_memory() -> Result<(), Errno> {
     const IPC_LOCK: u64 = 1 << 14;
     let limited = getrlimit(Resource::RLIMIT_MEMLOCK)?.0 != RLIM_INFINITY;
     // In a user namespace of a container that capability lifts no limit.
@@ -182,13 +180,13 @@ pub fn lock_memory() -> Result<(), Errno> {
 
 /// Whether this process has `CAP_NET_ADMIN` (12) and `CAP_NET_RAW` (13).
 #[must_use]
-pub fn may_change_addresses() -> bool {
+pub(crate) fn may_change_addresses() -> bool {
     has_capabilities(1 << 12 | 1 << 13)
 }
 
 /// Whether all of these, a bit each, are among the effective capabilities.
 #[must_use]
-pub fn has_capabilities(wanted: u64) -> bool {
+pub(crate) fn has_capabilities(wanted: u64) -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let held = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
     let held = held.and_then(|bits| u64::from_str_radix(bits.trim(), 16).ok()).unwrap_or(0);

@@ -2,8 +2,6 @@
 
 use std::io;
 
-pub use crate::compat::startup_error::*;
-
 /// A status and what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartupError {
@@ -40,6 +38,6 @@ impl StartupError {
 }
 
 /// An error of the system in our words.
-pub fn system(what: &str) -> impl Fn(io::Error) -> StartupError {
+pub(crate) fn system(what: &str) -> impl Fn(io::Error) -> StartupError {
     move |error| StartupError { status: Status::System, what: format!("{what}: {error}") }
 }

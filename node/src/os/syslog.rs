@@ -24,7 +24,7 @@ const FACILITY: u8 = 3 << 3;
 
 /// The log, and the name of the program that writes to it.
 #[derive(Debug)]
-pub struct Syslog {
+pub(crate) struct Syslog {
     way: Way,
     name: String,
     socket: Mutex<Socket>,
@@ -78,7 +78,7 @@ impl To {
 impl Syslog {
     /// The log as `location` in `ctdb.conf` has it, written to by this process under a name.
     #[must_use]
-    pub fn new(way: Way, name: String) -> Self {
+    pub(crate) fn new(way: Way, name: String) -> Self {
         let to = match way {
             Way::Plain | Way::Nonblocking => To::Local(LOG.into(), None),
             Way::Udp | Way::UdpRfc5424 => To::Udp(None),
@@ -149,7 +149,7 @@ fn severity(level: Level) -> u8 {
 
 /// One event's lines.
 #[derive(Debug)]
-pub struct Lines<'s> {
+pub(crate) struct Lines<'s> {
     log: &'s Syslog,
     severity: u8,
 }

@@ -20,7 +20,7 @@ static NOTIFIER: Worker = Worker::new("sd-notify");
 
 /// The daemon as a service.
 #[derive(Debug, Default)]
-pub struct Service {
+pub(crate) struct Service {
     heard: bool,
     joined: bool,
     status: String,
@@ -29,7 +29,7 @@ pub struct Service {
 impl Service {
     /// Says regularly that this thread is alive, if a watchdog wants to know. Within a runtime.
     #[must_use]
-    pub fn begin() -> Self {
+    pub(crate) fn begin() -> Self {
         if let Some(patience) = sd_notify::watchdog_enabled() {
             tokio::task::spawn_local(async move {
                 loop {
@@ -48,19 +48,19 @@ impl Service {
 
     /// Whether systemd listens.
     #[must_use]
-    pub const fn is_heard(&self) -> bool {
+    pub(crate) const fn is_heard(&self) -> bool {
         self.heard
     }
 
     /// The daemon takes part in its cluster from now on, or has not come so far.
-    pub fn joins(&mut self, joined: bool) {
+    pub(crate) fn joins(&mut self, joined: bool) {
         if joined && !std::mem::replace(&mut self.joined, true) {
             NOTIFIER.submit("ready", || notify(&[NotifyState::Ready]));
         }
     }
 
     /// The status line of `systemctl status` from now on.
-    pub fn shows(&mut self, status: String) {
+    pub(crate) fn shows(&mut self, status: String) {
         if status != self.status {
             self.status.clone_from(&status);
             NOTIFIER.submit("status", move || notify(&[NotifyState::Status(&status)]));
@@ -68,7 +68,7 @@ impl Service {
     }
 
     /// The daemon ends. Waits a moment for the message to be sent.
-    pub fn stops(&self) {
+    pub(crate) fn stops(&self) {
         NOTIFIER.submit("stopping", || notify(&[NotifyState::Stopping, NotifyState::Status("stopped")]));
         NOTIFIER.flush();
     }

@@ -20,8 +20,6 @@ use crate::runtime::streams::Handshake;
 use crate::runtime::streams::fd_limit::Caller;
 use crate::runtime::timer::Timer;
 
-pub use crate::compat::driver::*;
-
 /// What a machine has its host do besides links and time: jobs, log lines, TLS.
 ///
 /// [`start`](Self::start) begins a job and returns at once; its answers are [`HostEvent::Job`]. After the

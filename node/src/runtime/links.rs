@@ -22,8 +22,6 @@ use tokio::task::{AbortHandle, spawn_local};
 use crate::runtime::streams::fd_limit::{Caller, LogLimiter};
 use crate::runtime::streams::{Connected as _, Cut as _, Grip, Handshake, Here, Sockets as _, Stream, why};
 
-pub use crate::compat::links::*;
-
 /// Bytes that may wait to be written to one peer.
 pub const QUEUED_MAX: usize = 64 * 1024 * 1024;
 /// Bytes that may wait to be written to all peers together, once one of them is slow: then

@@ -14,7 +14,7 @@ use standin_core::ctdb::types::RequestId;
 use standin_core::ctdb::wire::Text;
 use standin_core::ctdb::wire::eventd::{EventPacket, EventReply, EventRequest, EventStatus};
 use standin_node::ctdb::eventd::serve;
-use standin_node::jobs::scripts::{Scripts, Setting};
+use standin_node::runtime::jobs::scripts::{Scripts, Setting};
 use standin_node::streams::socket_file::SocketFile;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;

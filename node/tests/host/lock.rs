@@ -13,7 +13,7 @@ use super::processes::{stock, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use standin_core::host::LockNews;
-use standin_node::jobs::cluster_lock::hold;
+use standin_node::runtime::jobs::cluster_lock::hold;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};

@@ -9,7 +9,7 @@ use super::common::folder::Folder;
 use super::common::process::runs;
 use super::processes::until;
 use standin_core::host::{FileError, Script, ScriptEnd};
-use standin_node::jobs::scripts::{EventEnd, OUTPUT_MAX, Outcome, Scripts, Setting};
+use standin_node::runtime::jobs::scripts::{EventEnd, OUTPUT_MAX, Outcome, Scripts, Setting};
 use standin_testbed::{assert_in_time, comes_true};
 
 const LONG: Duration = Duration::from_secs(60);
@@ -198,7 +198,7 @@ async fn scripts_run_one_by_one_are_remembered_as_one_event() {
     let scripts = plain();
     let results = |scripts: &Scripts| {
         let run = scripts.last("monitor")?;
-        let one = |ran: &standin_node::jobs::scripts::Ran| (ran.name.clone(), ran.outcome);
+        let one = |ran: &standin_node::runtime::jobs::scripts::Ran| (ran.name.clone(), ran.outcome);
         Some(run.scripts.iter().map(one).collect::<Vec<_>>())
     };
     let name = |name: &str, outcome| (name.to_string(), outcome);

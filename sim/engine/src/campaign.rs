@@ -15,8 +15,6 @@ use standin_base::time::Duration;
 
 pub use self::addresses::{Addresses, Worst};
 use crate::check::{SOMETIMES, Violation};
-#[doc(hidden)]
-pub use crate::compat::campaign::*;
 use crate::explanation::Evidence;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};

@@ -7,8 +7,6 @@ use standin_base::machine::Machine;
 use standin_base::text::parse_duration;
 use standin_base::time::Duration;
 
-#[doc(hidden)]
-pub use crate::compat::check::*;
 use crate::history::ClientOperation;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;

@@ -17,7 +17,6 @@ pub mod check;
 mod circumstances;
 #[cfg(feature = "cli")]
 pub mod cli;
-mod compat;
 mod cutoff;
 #[doc(hidden, alias = "internal")]
 pub mod explanation;

@@ -14,8 +14,6 @@ use standin_base::rng::Rng;
 use standin_base::time::Duration;
 
 use self::fault_families::general;
-#[doc(hidden)]
-pub use crate::compat::plan::*;
 use crate::world::fault::Fault;
 use crate::world::time::Moment;
 

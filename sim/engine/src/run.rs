@@ -13,11 +13,10 @@ use standin_base::time::Duration;
 use self::aiming::Aims;
 use self::kinds::Kinds;
 use crate::check::{BoundedWork, Checker, Violation};
-#[doc(hidden)]
-pub use crate::compat::run::*;
 use crate::explanation::{Evidence, Explanation};
 use crate::kit::Kit;
 use crate::outcome::{AddressOutcome, Exit, Outcome, Verdict};
+use crate::panics::guarded;
 use crate::plan::aim::Aim;
 use crate::plan::{Plan, Setup, StepAction};
 use crate::recording::Recorder;

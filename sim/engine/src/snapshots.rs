@@ -4,8 +4,9 @@ use standin_base::machine::Machine;
 use standin_base::time::Duration;
 
 use crate::kit::Kit;
+use crate::panics::guarded;
 use crate::plan::{Plan, Setup, Step, StepAction};
-use crate::run::{Run, guarded};
+use crate::run::Run;
 use crate::scenario::Scenario;
 use crate::world::World;
 use crate::world::fault::Fault;

@@ -17,8 +17,6 @@ use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
 use super::cluster_setup::Cluster;
-#[expect(deprecated, reason = "a released name")]
-pub use crate::compat::Sight;
 
 /// The first words of facts.
 pub const FACTS: &[&str] = &[

@@ -11,7 +11,6 @@
 pub mod check;
 mod client_requests;
 mod cluster_setup;
-mod compat;
 mod dense;
 pub mod facts;
 mod fault_families;

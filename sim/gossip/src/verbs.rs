@@ -6,9 +6,6 @@ use std::fmt;
 use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
-#[expect(deprecated, reason = "a released name")]
-pub use crate::compat::How;
-
 /// The first words of actions.
 pub const VERBS: &[&str] = &[
     "meet",

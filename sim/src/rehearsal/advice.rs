@@ -9,7 +9,6 @@ use super::report::{Report, Row, in_cell};
 use super::troubles::{BOTH_PATHS, CABLE, DEAD_PORT, HANG, LOOSE_CABLE, NO_CONTACT, POWER, SERVICE, SPLIT};
 use super::unserved::{NO_FAULT, some_of};
 use super::{Cluster, Outage, Profile};
-pub use crate::compat::rehearsal::former::changes;
 
 /// What a check with the default `every` and `down-after` needs to notice.
 pub(crate) const SOON: Duration = Duration::from_secs(2);

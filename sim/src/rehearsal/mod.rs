@@ -19,6 +19,8 @@ pub mod pages;
 pub mod progress;
 mod rehearsed_checks;
 pub mod report;
+#[cfg(test)]
+mod tests;
 #[doc(hidden, alias = "internal")]
 pub mod text;
 pub(crate) mod timeline;

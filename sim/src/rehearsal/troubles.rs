@@ -6,7 +6,6 @@ use standin_core::cluster::Notice;
 use standin_core::time::Duration;
 
 use super::{Cluster, Profile, play};
-pub use crate::compat::rehearsal::former::all;
 use crate::kit::Kit;
 use crate::trace::Line;
 use crate::world::ids::HostId;

@@ -30,11 +30,6 @@ impl TestCluster {
         self.cluster.client(pnn as usize, PortId(1))
     }
 
-    /// A client connects to the socket that takes questions only.
-    pub(crate) fn status_client(&mut self, pnn: u32) -> Client {
-        self.cluster.client(pnn as usize, PortId(2))
-    }
-
     fn header(&mut self, to: Pnn) -> Header {
         self.asked += 1;
         Header {

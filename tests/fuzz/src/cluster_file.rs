@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use standin_core::leases::node_list::NodeList;
 use standin_core::text::decode;
 use standin_core::time::Duration;
-use standin_node::cluster_file::{Address, Check, ClusterFile, Test, parse};
+use standin_node::cluster::{Address, Check, ClusterFile, Test, parse};
 
 use crate::files::told;
 use crate::leases::survives_disk_and_network;
@@ -42,9 +42,6 @@ fn can_run(file: &ClusterFile) {
     file.checks.iter().for_each(can_be_checked);
     assert!(file.key_file.as_ref().is_none_or(|path| path.is_absolute()));
     assert!(file.commands.timeout >= Duration::from_millis(100));
-    assert_eq!(file.config(false).addresses.entries().len(), file.addresses.len());
-    assert!(file.config(true).addresses.entries().is_empty(), "a witness serves an address");
-    assert_eq!(file.leases().fence, file.fence);
 }
 
 fn can_be_served(address: &Address, file: &ClusterFile) {

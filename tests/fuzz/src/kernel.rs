@@ -6,9 +6,9 @@ use std::net::IpAddr;
 
 use standin_core::host::Fact;
 use standin_node::gossip::state_file;
-use standin_node::guard;
-use standin_node::jobs::scripts;
 use standin_node::net;
+use standin_node::net::guard;
+use standin_node::runtime::jobs::scripts;
 
 use crate::unstructured::Unstructured;
 

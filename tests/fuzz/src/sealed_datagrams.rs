@@ -13,8 +13,8 @@ use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
 use ring::hkdf::{HKDF_SHA256, Prk, Salt};
 use ring::hmac;
 use standin_core::machine::Datagram;
-use standin_node::cluster_key::sealed_datagrams::SealedDatagrams;
-use standin_node::cluster_key::{Key, Keys};
+use standin_node::runtime::cluster_key::sealed_datagrams::SealedDatagrams;
+use standin_node::runtime::cluster_key::{Key, Keys};
 
 use crate::unstructured::Unstructured;
 

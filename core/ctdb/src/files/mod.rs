@@ -20,9 +20,6 @@ use alloc::format;
 use standin_base::address_syntax::{address_of, is_host, no_address};
 use standin_base::text::{Piece, Problem, decode};
 
-#[doc(hidden)]
-pub use crate::compat::placement;
-
 /// A larger file is none of ours, whatever is in it. (Our limit: CTDB has none.)
 pub const FILE_BYTES_MAX: usize = 1 << 20;
 

@@ -24,22 +24,18 @@ impl Daemon {
     pub(super) fn client_packet(&mut self, now: Instant, out: Out<'_>, link: LinkId, pdu: &Pdu<'_>) {
         let Some(me) = self.state.me else { return };
         let to = if pdu.header.destination == Pnn::CURRENT_NODE { me } else { pdu.header.destination };
-        let only_asks = self.clients.only_asks(link);
         let request = match &pdu.body {
             Body::ControlRequest(request) => request,
-            Body::Message(message) if !only_asks => {
+            Body::Message(message) => {
                 let Ok(data) = message.decode_data() else { return };
                 return self.tell(out, to, &data);
             }
-            Body::Tunnel(tunnel) if !only_asks => return self.client_tunnel(out, to, *tunnel),
-            Body::Message(_) | Body::Tunnel(_) => return,
+            Body::Tunnel(tunnel) => return self.client_tunnel(out, to, *tunnel),
             Body::ControlReply(_) | Body::Keepalive(_) | Body::Other { .. } => return,
         };
         let asker = Asker::Client(link, pdu.header.reqid);
         let wanting = (!request.wants_no_reply()).then_some(asker);
-        if only_asks && !request.opcode.only_asks() {
-            self.reply_all(out, wanting, &Answer::failed("only root may do that"));
-        } else if to.is_broadcast() {
+        if to.is_broadcast() {
             // Without NOREPLY a control for many is dropped and never answered, as in ctdbd.
             for pnn in self.state.all().filter(|_| wanting.is_none()) {
                 if self.state.is_meant(pnn, to) && !self.over {

@@ -39,11 +39,6 @@ impl Daemon {
         }
     }
 
-    /// What the monitor event would say has changed: it is asked at once.
-    pub(super) fn monitor_now(&mut self, now: Instant) {
-        self.monitor_by(now + Duration::from_micros(1));
-    }
-
     fn monitor_by(&mut self, at: Instant) {
         match self.timers.at(Wake::Monitor) {
             Some(due) => self.timers.set(Wake::Monitor, at.min(due)),
@@ -56,7 +51,7 @@ impl Daemon {
     /// address being put back, is over.
     pub(super) fn look_at_lost_link(&mut self, now: Instant) {
         if self.link_lost && self.events.is_idle() && self.timers.at(Wake::Monitor).is_some() {
-            self.monitor_now(now);
+            self.monitor_by(now + Duration::from_micros(1));
         }
     }
 

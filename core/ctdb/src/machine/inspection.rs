@@ -1,6 +1,5 @@
 //! What may be looked at from outside: for traces, checkers and status pages.
 
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
@@ -9,7 +8,6 @@ use super::super::config::{Config, Timing};
 use super::super::public_addresses::Entry;
 use super::super::types::{Capabilities, Generation, NodeFlags, Pnn, RecoveryMode, RunState};
 use super::Ctdb;
-use crate::compat::ctdb_cluster::Embedded;
 
 /// A public address in the eyes of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,41 +39,28 @@ impl Ctdb {
     /// Our number, once known.
     #[must_use]
     pub const fn pnn(&self) -> Option<Pnn> {
-        if_embedded!(self.pnn());
         self.daemon.state.me
     }
 
     /// Whether leases say which node serves which address; else CTDB's rules do.
     #[must_use]
     pub const fn goes_by_leases(&self) -> bool {
-        self.embedded.is_some() || self.daemon.rules.are_leases()
+        self.daemon.rules.are_leases()
     }
 
     /// Public addresses that this node is to serve by its lease.
     pub fn leased_addresses(&self) -> impl Iterator<Item = IpAddr> {
-        self.daemon
-            .rules
-            .lease()
-            .into_iter()
-            .flat_map(|lease| &lease.serves)
-            .copied()
-            .chain(self.embedded().into_iter().flat_map(Embedded::leased_addresses))
+        self.daemon.rules.lease().into_iter().flat_map(|lease| &lease.serves).copied()
     }
 
     /// Public addresses that this host has, or may have, and that the leases do not want here.
     pub fn unwanted_addresses(&self) -> impl Iterator<Item = IpAddr> {
-        self.daemon
-            .addresses
-            .iter()
-            .map(Entry::address)
-            .filter(|one| self.is_unwanted(*one))
-            .chain(self.embedded().into_iter().flat_map(Embedded::unwanted_addresses))
+        self.daemon.addresses.iter().map(Entry::address).filter(|one| self.is_unwanted(*one))
     }
 
     /// Whether a public address is among the [unwanted ones](Self::unwanted_addresses).
     #[must_use]
     pub fn is_unwanted(&self, address: IpAddr) -> bool {
-        if_embedded!(self.is_unwanted(address));
         let daemon = &self.daemon;
         daemon.rules.leased(address) == Some(false)
             && (daemon.kernel.holds(address) || daemon.reconciler.is_changing(address))
@@ -84,42 +69,36 @@ impl Ctdb {
     /// How long leases last, while they say who serves an address.
     #[must_use]
     pub fn leases_in_force(&self) -> Option<Timing> {
-        if_embedded!(self.leases_in_force());
         self.daemon.rules.lease().map(|lease| lease.timing)
     }
 
     /// How many numbers the nodes file in force uses.
     #[must_use]
     pub fn node_count(&self) -> u32 {
-        if_embedded!(self.node_count());
         self.daemon.state.nodes.len() as u32
     }
 
     /// The number of a node's address.
     #[must_use]
     pub fn find(&self, address: IpAddr) -> Option<Pnn> {
-        if_embedded!(self.find(address));
         self.daemon.state.find(address)
     }
 
     /// A number's address; none if the number is deleted or not in use.
     #[must_use]
     pub fn address(&self, pnn: Pnn) -> Option<IpAddr> {
-        if_embedded!(self.address(pnn));
         self.daemon.state.address(pnn)
     }
 
     /// A node's flags as we know them.
     #[must_use]
     pub fn flags(&self, pnn: Pnn) -> Option<NodeFlags> {
-        if_embedded!(self.flags(pnn));
         self.daemon.state.node(pnn).map(|node| node.flags)
     }
 
     /// Whether we count a node as connected. We are always connected to ourselves.
     #[must_use]
     pub fn is_connected(&self, pnn: Pnn) -> bool {
-        if_embedded!(self.is_connected(pnn));
         self.daemon.state.is_connected(pnn)
     }
 
@@ -137,14 +116,13 @@ impl Ctdb {
     /// How far this daemon has come.
     #[must_use]
     pub const fn runstate(&self) -> RunState {
-        if_embedded!(self.runstate());
         self.daemon.state.runstate
     }
 
     /// Whether a recovery is under way, or due.
     #[must_use]
     pub const fn recovery_mode(&self) -> RecoveryMode {
-        if self.embedded.is_some() { RecoveryMode::Normal } else { self.daemon.state.recovery_mode }
+        self.daemon.state.recovery_mode
     }
 
     /// The generation a leader last gave us.
@@ -168,7 +146,6 @@ impl Ctdb {
     /// The leader that this node follows: itself if it leads.
     #[must_use]
     pub const fn leader(&self) -> Option<Pnn> {
-        if_embedded!(self.leader());
         self.daemon.state.leader
     }
 
@@ -193,31 +170,24 @@ impl Ctdb {
     /// The public addresses this node knows, in the order of GET_PUBLIC_IPS, as they are held in
     /// its own eyes.
     pub fn public_addresses(&self) -> impl ExactSizeIterator<Item = PublicView<'_>> {
-        let own = self.daemon.addresses.iter().map(|entry| PublicView {
+        self.daemon.addresses.iter().map(|entry| PublicView {
             address: entry.address(),
             bits: entry.bits(),
             holder: entry.holder(),
             interface: entry.interface(),
-        });
-        let embedded = self.embedded().map_or_else(Vec::new, Embedded::public_addresses);
-        // A chain does not know its exact length.
-        let (count, mut all) = (own.len() + embedded.len(), own.chain(embedded));
-        (0..count).map(move |_| all.next().expect("they were counted"))
+        })
     }
 
     /// The public addresses that this node could serve now.
     pub fn could_serve(&self) -> impl Iterator<Item = IpAddr> {
         let daemon = &self.daemon;
         let could = daemon.addresses.could_serve(daemon.offers());
-        could
-            .filter(|address| !daemon.reconciler.refuses(*address))
-            .chain(self.embedded().into_iter().flat_map(Embedded::could_serve))
+        could.filter(|address| !daemon.reconciler.refuses(*address))
     }
 
     /// Whether a public address is in this node's file.
     #[must_use]
     pub fn knows_public_address(&self, address: IpAddr) -> bool {
-        if_embedded!(self.knows_public_address(address));
         self.daemon.addresses.get(address).is_some()
     }
 
@@ -225,24 +195,19 @@ impl Ctdb {
     /// since.
     #[must_use]
     pub fn ordered_by_hand(&self, address: IpAddr) -> Option<(Pnn, Instant)> {
-        if_embedded!(self.ordered_by_hand(address));
         self.daemon.placement.ordered(address)
     }
 
     /// For how long a node that takes part in leases has said nothing; none if it never spoke.
     #[must_use]
     pub fn silence(&self, now: Instant, of: Pnn) -> Option<Duration> {
-        if_embedded!(self.silence(now, of));
         self.quorum.as_ref()?.silence(now, of)
     }
 
     /// Whether a node says that it could serve an address; none where leases do not ask that.
     #[must_use]
     pub fn offered_by(&self, node: Pnn, address: IpAddr) -> Option<Offer> {
-        let lists = match self.embedded() {
-            Some(embedded) => embedded.lists_of(node)?,
-            None => self.quorum.as_ref()?.lists_of(node, self.pnn()?)?,
-        };
+        let lists = self.quorum.as_ref()?.lists_of(node, self.pnn()?)?;
         Some(match () {
             () if lists.rank(address).is_impaired() => Offer::Refused,
             () if lists.failed.contains(&address) => Offer::Failed,
@@ -254,7 +219,6 @@ impl Ctdb {
     /// Whether none of the interfaces that an address may be on here has a link.
     #[must_use]
     pub fn has_no_link_for(&self, address: IpAddr) -> bool {
-        if_embedded!(self.has_no_link_for(address));
         let addresses = &self.daemon.addresses;
         addresses.get(address).is_some_and(|entry| !addresses.is_available(entry))
     }
@@ -262,7 +226,6 @@ impl Ctdb {
     /// Whether this node may have public addresses just now, if only those that no other can serve.
     #[must_use]
     pub fn may_serve(&self) -> bool {
-        if_embedded!(self.may_serve());
         let daemon = &self.daemon;
         let is_held = daemon.rules.lease().is_none_or(|lease| lease.is_held);
         is_held && daemon.addresses.iter().next().is_some() && daemon.offers()
@@ -271,7 +234,6 @@ impl Ctdb {
     /// Grows at least ten times a second while a node lives that takes part in leases.
     #[must_use]
     pub fn heartbeats(&self, from: Pnn) -> u64 {
-        if_embedded!(self.heartbeats(from));
         self.daemon.lease_words.heartbeats(from)
     }
 
@@ -279,41 +241,36 @@ impl Ctdb {
     /// it differs.
     #[must_use]
     pub const fn public_address_changes(&self) -> u64 {
-        if_embedded!(self.public_address_changes());
         self.daemon.addresses.changes()
     }
 
     /// Grows when a public address comes into this node's file or leaves it, and sometimes without that.
     #[must_use]
     pub const fn public_address_list_changes(&self) -> u64 {
-        if_embedded!(self.public_address_list_changes());
         self.daemon.addresses.offers_changed()
     }
 
     /// The interfaces of its public addresses, and whether each has a link, as the monitor
     /// scripts said last.
     pub fn links(&self) -> impl Iterator<Item = (&str, bool)> {
-        self.daemon.addresses.link_states().chain(self.embedded().into_iter().flat_map(Embedded::links))
+        self.daemon.addresses.link_states()
     }
 
     /// The holder of a public address in this node's eyes; none if it is unknown here, or no node holds it.
     #[must_use]
     pub fn holder_of(&self, address: IpAddr) -> Option<Pnn> {
-        if_embedded!(self.holder_of(address));
         self.daemon.addresses.get(address)?.holder()
     }
 
     /// Whether this node was told to stop and gives its addresses to others first.
     #[must_use]
     pub fn gives_away(&self) -> bool {
-        if_embedded!(self.gives_away());
         self.daemon.gives_away()
     }
 
     /// Whether this node is changing a public address just now.
     #[must_use]
     pub fn is_changing(&self, address: IpAddr) -> bool {
-        if_embedded!(self.is_changing(address));
         self.daemon.is_changing(address)
     }
 
@@ -338,7 +295,6 @@ impl Ctdb {
     /// What is configured.
     #[must_use]
     pub const fn config(&self) -> &Config {
-        if_embedded!(self.config());
         &self.daemon.config
     }
 }

@@ -23,15 +23,6 @@
 //! such as an event that finished immediately, a lost node or the daemon's exit. `between_daemons.rs` acts on it after
 //! each step of an input.
 
-/// Returns the adapter's answer, if it runs in place of this machine.
-macro_rules! if_embedded {
-    ($machine:ident.$method:ident($($argument:expr),*)) => {
-        if let Some(embedded) = $machine.embedded() {
-            return embedded.$method($($argument),*);
-        }
-    };
-}
-
 mod arp_and_tickle_controls;
 mod between_daemons;
 mod capabilities;
@@ -60,7 +51,6 @@ mod shutdown;
 mod start;
 mod who_serves;
 
-use alloc::boxed::Box;
 use core::net::SocketAddr;
 
 use standin_base::host::{Done, Fact, Job, LockNews};
@@ -78,8 +68,7 @@ pub use self::inspection::PublicView;
 use self::recovery_daemon::RecoveryDaemon;
 use self::start::Boot;
 use self::who_serves::majority::Quorum;
-pub use self::who_serves::placement::plan_by_leases;
-use super::config::{ClusterConfig, Config, Timing};
+use super::config::{Config, Timing};
 use super::context::{Cx, Wake, cx};
 use super::control_answers::{self, Answer};
 use super::events::Event;
@@ -87,7 +76,6 @@ use super::files::nodes::Nodes;
 use super::jobs::Purpose;
 use super::notice::{DropCause, FlagsCause, Notice, Stop, Unanswered};
 use super::wire::ReplyData;
-use crate::compat::ctdb_cluster::Embedded;
 
 /// A node of a CTDB cluster: ctdbd's main process and its recovery daemon, in one value.
 #[derive(Clone, Debug)]
@@ -96,8 +84,6 @@ pub struct Ctdb {
     daemon: Daemon,
     recovery: RecoveryDaemon,
     quorum: Option<Quorum>,
-    /// The adapter that takes the place of all the above for a deprecated configuration.
-    embedded: Option<Box<Embedded>>,
 }
 
 /// What the operator's side can say outside the wire.
@@ -109,13 +95,8 @@ pub enum Order {
     /// Read the nodes, the public addresses and the tunables file again, and take over how each
     /// differs from what it was (SIGHUP).
     Reload,
-    /// Replaces [`Config::cluster`], if the machine was built with one.
-    #[deprecated(note = "use `cluster::Order::Configure`")]
-    Follow(Box<ClusterConfig>),
     /// Use this lease timing from now on.
     SetLeaseTiming(Timing),
-    /// Run the event `monitor` now: it has something else to say.
-    Monitor,
     /// The host's own kernel has dropped an announcement of this address. By leases, an address for which that goes on is
     /// left to other nodes.
     AnnouncementDropped(core::net::IpAddr),
@@ -130,12 +111,7 @@ impl Ctdb {
     /// A node that has not started yet. From the seed it draws the generations of its recoveries.
     #[must_use]
     pub fn new(config: Config, seed: u64) -> Self {
-        let embedded = Embedded::for_config(&config);
-        Self { daemon: Daemon::new(config), recovery: RecoveryDaemon::new(seed), quorum: None, embedded }
-    }
-
-    pub(crate) const fn embedded(&self) -> Option<&Embedded> {
-        if let Some(embedded) = &self.embedded { Some(embedded) } else { None }
+        Self { daemon: Daemon::new(config), recovery: RecoveryDaemon::new(seed), quorum: None }
     }
 
     /// Every input but bytes; apart from them, because they come a hundred times as often.
@@ -144,7 +120,7 @@ impl Ctdb {
         match input {
             Input::Link(link, input) => self.link(now, out, link, input),
             Input::Wake => self.woken(now, out),
-            Input::Port(port, answer) => self.daemon.port(now, out, port, answer),
+            Input::Port(port, answer) => self.daemon.port(out, port, answer),
             Input::Job(job, done) => self.job_done(now, out, job, done),
             Input::Fact(fact) => self.daemon.fact(now, out, &fact),
             Input::Order(Order::Stop) => self.daemon.stop(now, out, Stop::Ordered),
@@ -152,9 +128,6 @@ impl Ctdb {
             Input::Order(Order::Reload) if self.daemon.boot != Boot::Done => {}
             Input::Order(Order::Reload) => self.daemon.reload(out),
             Input::Order(Order::SetLeaseTiming(timing)) => self.set_lease_timing(now, timing),
-            #[expect(deprecated, reason = "only the adapter acts on it")]
-            Input::Order(Order::Follow(_)) => {}
-            Input::Order(Order::Monitor) => self.daemon.monitor_now(now),
             Input::Order(Order::AnnouncementDropped(address)) => self.announcement_dropped(now, out, address),
         }
     }
@@ -270,9 +243,6 @@ impl Machine for Ctdb {
     type Notice = Notice;
 
     fn handle(&mut self, now: Instant, input: Input<'_, Self>, out: &mut Outbox<Self>) {
-        if let Some(embedded) = &mut self.embedded {
-            return embedded.handle(now, input, out);
-        }
         if self.daemon.over {
             return;
         }
@@ -309,14 +279,11 @@ impl Machine for Ctdb {
     }
 
     fn datagrams_at(&self) -> Option<SocketAddr> {
-        if_embedded!(self.datagrams_at());
         self.heartbeats_at()
     }
 
     fn datagram(&mut self, now: Instant, datagram: &Datagram, out: &mut Outbox<Self>) {
-        if let Some(embedded) = &mut self.embedded {
-            embedded.datagram(now, datagram, out);
-        } else if !self.daemon.over {
+        if !self.daemon.over {
             self.lease_datagram(now, out, datagram);
             self.tend_leases(now, out, false);
             self.settle(now, out);
@@ -324,19 +291,16 @@ impl Machine for Ctdb {
     }
 
     fn address_lease(&self) -> Option<AddressLease> {
-        if_embedded!(self.address_lease());
         let fence = self.daemon.rules.timing()?.fence;
         Some(AddressLease { end: self.lease_end()?, fence })
     }
 
     fn next_deadline(&self) -> Option<Deadline> {
-        if_embedded!(self.next_deadline());
         if self.daemon.over { None } else { self.daemon.timers.next() }
     }
 
     #[inline]
     fn check(&self, depth: Depth) {
-        if_embedded!(self.check(depth));
         if let Some(me) = self.daemon.state.me {
             assert!(self.daemon.state.is_connected(me), "{me} counts itself as disconnected");
         }

@@ -129,8 +129,8 @@ impl Ctdb {
                 let Some(from) = from.ip() else { return };
                 self.daemon.links.accepted(&mut cx!(self.daemon, now, out), &self.daemon.state, link, from)
             }
-            LinkInput::Accepted { port, peer_pid, .. } => {
-                if !self.daemon.clients.accepted(link, port, peer_pid) {
+            LinkInput::Accepted { peer_pid, .. } => {
+                if !self.daemon.clients.accepted(link, peer_pid) {
                     out.push(Effect::Close { link, how: How::Orderly });
                 }
                 return;

@@ -7,7 +7,7 @@ use standin_base::machine::{Effect, Endpoint, PortId, Why};
 use standin_base::text::Problems;
 use standin_base::time::{Duration, Instant};
 
-use super::super::clients::{SOCKET, STATUS_SOCKET};
+use super::super::clients::SOCKET;
 use super::super::context::{Cx, Wake, cx};
 use super::super::events::{Ended, Event};
 use super::super::files::nodes::Nodes;
@@ -91,7 +91,7 @@ impl Daemon {
     }
 
     /// The driver's answer to a wish to listen.
-    pub(super) fn port(&mut self, now: Instant, out: Out<'_>, port: PortId, answer: Result<Endpoint, Why>) {
+    pub(super) fn port(&mut self, out: Out<'_>, port: PortId, answer: Result<Endpoint, Why>) {
         let pnn = match self.boot {
             _ if port != BUS => self.state.own(),
             Boot::Trying(pnn) => pnn,
@@ -106,14 +106,14 @@ impl Daemon {
                 out.push(Effect::Unlisten { port: BUS });
                 self.listen_from(out, Pnn(pnn.0 + 1));
             }
-            Ok(_) => self.listening(now, out, pnn, address),
+            Ok(_) => self.listening(out, pnn, address),
             Err(_) if searches => self.listen_from(out, Pnn(pnn.0 + 1)),
             Err(why) => self.refuse_start(out, StartRefusal::CannotListen { address, why }),
         }
     }
 
     /// We are this node.
-    fn listening(&mut self, now: Instant, out: Out<'_>, pnn: Pnn, address: IpAddr) {
+    fn listening(&mut self, out: Out<'_>, pnn: Pnn, address: IpAddr) {
         self.boot = Boot::Done;
         self.state.me = Some(pnn);
         self.links.resize(self.state.nodes.len());
@@ -122,9 +122,6 @@ impl Daemon {
             node.flags = NodeFlags::UNHEALTHY;
             node.flags.set(NodeFlags::STOPPED, self.config.start_as_stopped);
             node.flags.set(NodeFlags::PERMANENTLY_DISABLED, self.config.start_as_disabled);
-        }
-        if let Some(time) = self.config.disabled_for {
-            self.timers.set(Wake::Enable, now + time);
         }
         out.notice(Notice::Listening { pnn, address });
         self.jobs.read_file(out, Purpose::Addresses, &self.config.public_addresses_file);
@@ -152,9 +149,6 @@ impl Daemon {
         self.addresses = Addresses::load(&file);
         self.as_read.addresses = file;
         out.push(Effect::Listen { port: SOCKET, on: Endpoint::Unix(self.config.socket.clone()) });
-        if let Some(socket) = &self.config.status_socket {
-            out.push(Effect::Listen { port: STATUS_SOCKET, on: Endpoint::Unix(socket.clone()) });
-        }
         for peer in self.state.all() {
             self.links.dial(&mut cx!(self, now, out), &self.state, peer);
         }

@@ -123,7 +123,6 @@ impl Evidence for View<'_> {
     }
 
     fn failback_delay(&self) -> Duration {
-        let Some(embedded) = self.machine.embedded() else { return Duration::ZERO };
-        embedded.failback_delay()
+        Duration::ZERO
     }
 }

@@ -106,12 +106,6 @@ impl Gossip {
         self.replication.is_streaming()
     }
 
-    /// Until when gossip does not bring a node back.
-    #[must_use]
-    pub fn forgotten_until(&self, id: &NodeId) -> Option<Instant> {
-        self.blacklist.get(id).copied()
-    }
-
     /// What went over the bus.
     #[must_use]
     pub const fn traffic(&self) -> &Traffic {

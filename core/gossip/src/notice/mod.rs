@@ -27,7 +27,6 @@ pub use self::why::{
 };
 use self::words::Hashed as _;
 use super::types::{Epoch, NodeId};
-pub use crate::compat::gossip_notice::*;
 
 notices! {
     /// Something a gossip machine noticed.

@@ -16,7 +16,6 @@ pub use self::replies::{DEPTH_MAX, REPLY_BYTES_MAX, Replies, VALUES_MAX, Value};
 pub use self::requests::{ARGUMENT_COST, ARGUMENTS_MAX, LINE_BYTES_MAX, REQUEST_BYTES_MAX, Requests};
 pub use self::write::ReplyWriter;
 pub(crate) use self::write::command;
-pub use crate::compat::gossip_resp::*;
 
 /// Which replies a client understands; `HELLO 3` changes it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

@@ -25,7 +25,6 @@ pub use self::write::{
     finish, push_entries, push_fail, push_forgotten, push_hostname, push_module, push_publish, push_shard_id,
     push_template, push_update, push_zone, set_kind, set_mflags,
 };
-pub use crate::compat::gossip_wire::*;
 
 /// Bytes of the header that every packet begins with, except published messages between nodes that accept a light one.
 pub const HEADER: usize = 2256;

@@ -5,7 +5,7 @@ use core::net::IpAddr;
 use standin_base::time::Instant;
 
 use super::{Advertisement, Membership, PEER_TIMEOUT, Peer};
-use crate::node_list::{NODES_MAX, NodeList};
+use crate::node_list::NODES_MAX;
 
 impl Membership {
     /// Records a heartbeat of which only the [`nodes_digest`] of its sender's configuration is known.
@@ -26,25 +26,6 @@ impl Membership {
                 says,
             },
         );
-    }
-
-    /// For the released interface whose heartbeats carry no lease: a host that invites this blank node counts as active.
-    pub(crate) fn assume_active(&mut self, now: Instant, from: IpAddr, list: &NodeList) {
-        if self.is_blank() && !list.is_voter(self.me) {
-            let says = self.heartbeat_of(now, from).map(|peer| peer.says).unwrap_or_default();
-            self.record(
-                from,
-                Peer {
-                    at: now,
-                    sequence: (0, 0),
-                    list: list.name(),
-                    leased: true,
-                    generation: 0,
-                    hears_me: false,
-                    says,
-                },
-            );
-        }
     }
 
     pub(super) fn record(&mut self, from: IpAddr, peer: Peer) {

@@ -344,7 +344,6 @@ fn with_fewest_interfaces(file: &ClusterFile) -> ClusterFile {
 }
 
 /// Lists the options that never reach the machine. A new field does not compile until it is sorted in here.
-#[expect(deprecated, reason = "every field is named")]
 fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     let ClusterFile {
         preferred_addresses,
@@ -368,7 +367,6 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         port: _,
         timing: _,
         fence: _,
-        kernel_fence: _,
         return_home: _,
         return_home_after: _,
         reset_clients: _,

@@ -83,9 +83,6 @@ pub struct ClusterFile {
     pub timing: Profile,
     /// What keeps addresses off the network after their lease; none for the best that a host has.
     pub fence: Option<Fence>,
-    /// Whether the file says `fence = "kernel"`.
-    #[deprecated(note = "now `fence`")]
-    pub kernel_fence: bool,
     /// Where each node's metrics are.
     pub metrics: Option<SocketAddr>,
     /// Where each node's status page is.

@@ -31,7 +31,7 @@ fn log_fields_of_a_cluster_stay() {
     });
 }
 
-/// This also covers the events that `compat::log_events` logs for a `standin.toml` cluster.
+/// This also covers the events that `ctdb_tools::log_events` logs for a `standin.toml` cluster.
 #[test]
 fn log_fields_of_ctdb_mode_stay() {
     check("ctdb", ctdb::notice::Notice::KINDS, || {

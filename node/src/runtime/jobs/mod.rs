@@ -24,8 +24,6 @@ use self::scripts::Scripts;
 use crate::net::Net;
 use crate::os::blocking::on_file;
 
-pub use crate::compat::jobs::*;
-
 /// What jobs need.
 #[derive(Clone, Debug)]
 pub struct Tools {

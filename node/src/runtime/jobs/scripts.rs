@@ -8,13 +8,10 @@ mod event_history;
 mod output;
 
 use std::ffi::OsStr;
-use std::fmt;
 use std::fs::Metadata;
 use std::io;
-use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
@@ -25,7 +22,7 @@ use standin_core::host::{FileError, Script, ScriptEnd};
 use standin_core::machine::Level;
 use tokio::process::Command;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tracing::warn;
 
 use self::event_history::EventHistory;
@@ -50,34 +47,9 @@ pub struct Scripts {
     shared: Arc<Shared>,
 }
 
-/// Takes the place of an event script: the file of its name is listed, and this is run for it.
-pub trait BuiltIn: fmt::Debug + Send + Sync {
-    /// The file's name.
-    fn script(&self) -> &str;
-
-    /// Carries out an event, and says what a script would have printed.
-    fn run<'a>(
-        &'a self,
-        event: &'a str,
-        arguments: &'a [String],
-    ) -> Pin<Box<dyn Future<Output = (Outcome, Vec<u8>)> + Send + 'a>>;
-
-    /// Why an address comes to this node or leaves it, ahead of the event that says so.
-    fn moves(&self, _address: IpAddr, _why: String) {}
-
-    /// Whether this node may have addresses has changed.
-    fn may_serve(&self, _may: bool, _why: String) {}
-
-    /// Its checks by name, and whether each succeeds.
-    fn checks(&self) -> Vec<(String, bool)> {
-        Vec::new()
-    }
-}
-
 #[derive(Debug)]
 struct Shared {
     setting: Setting,
-    built_in: Option<Arc<dyn BuiltIn>>,
     history: Mutex<EventHistory>,
     turn: Arc<tokio::sync::Mutex<()>>,
     /// An event waits that an operator's monitor event makes way for.
@@ -122,27 +94,9 @@ impl Scripts {
     /// Nothing has been run yet.
     #[must_use]
     pub fn new(setting: Setting) -> Self {
-        Self::with_built_in(setting, None)
-    }
-
-    /// As [`new`](Self::new), with a built-in script.
-    #[must_use]
-    pub fn with_built_in(setting: Setting, built_in: Option<Arc<dyn BuiltIn>>) -> Self {
         let turn = Arc::new(tokio::sync::Mutex::new(()));
-        let shared = Shared { setting, built_in, history: Mutex::default(), turn, make_way: Notify::new() };
+        let shared = Shared { setting, history: Mutex::default(), turn, make_way: Notify::new() };
         Self { shared: Arc::new(shared) }
-    }
-
-    /// Whether the daemon itself is run for this script, named without `.script`.
-    #[must_use]
-    pub fn is_built_in(&self, name: &str) -> bool {
-        self.shared.built_in.as_ref().is_some_and(|it| stem(it.script()) == Some(name))
-    }
-
-    /// The script that the daemon runs itself, if there is one.
-    #[must_use]
-    pub fn built_in(&self) -> Option<&dyn BuiltIn> {
-        self.shared.built_in.as_deref()
     }
 
     /// The scripts of another folder: they have the same setting, and a history of their own.
@@ -245,9 +199,6 @@ impl Scripts {
     /// first that fails.
     #[must_use]
     pub fn checks(&self) -> Vec<(String, bool)> {
-        if let Some(it) = &self.shared.built_in {
-            return it.checks();
-        }
         let ran = self.last(MONITOR).map(|run| run.scripts).unwrap_or_default();
         let ran = ran.into_iter().filter(|ran| ran.outcome != Outcome::Disabled);
         ran.map(|ran| (ran.name, !ran.outcome.is_failure())).collect()
@@ -297,14 +248,7 @@ impl Scripts {
         let begin = SystemTime::now();
         let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
         let name = stem(name).unwrap_or(name).to_string();
-        let built_in = self.shared.built_in.as_ref();
-        let built_in = built_in.filter(|it| path.file_name() == Some(OsStr::new(it.script())));
-        let (outcome, output) = match built_in {
-            Some(it) => {
-                timeout(limit, it.run(event, arguments)).await.unwrap_or((Outcome::TimedOut, Vec::new()))
-            }
-            None => self.carry_out(path, event, arguments, limit).await,
-        };
+        let (outcome, output) = self.carry_out(path, event, arguments, limit).await;
         let ran = Ran { name, begin, end: SystemTime::now(), outcome, output };
         let level = self.log_level(event, &ran);
         for line in String::from_utf8_lossy(&ran.output).lines() {

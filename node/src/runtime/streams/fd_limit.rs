@@ -12,8 +12,6 @@ use std::time::Duration;
 use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
 use tokio::time::Instant;
 
-pub use crate::compat::fd_limit::*;
-
 /// Enough for all that a machine lets in; a host may allow a billion, and a script that goes through
 /// all that it could have open would never end.
 const WANTED: rlim_t = 65_536;

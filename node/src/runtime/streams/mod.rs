@@ -50,7 +50,6 @@ pub use self::kernel::Kernel as Here;
 pub use self::simulated::Simulated as Here;
 #[cfg(not(madsim))]
 pub use self::tls::Current;
-pub use crate::compat::streams::*;
 
 /// A connected stream of the system this is built for.
 pub type Stream = <Here as Sockets>::Stream;

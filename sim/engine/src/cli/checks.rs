@@ -7,7 +7,6 @@ use standin_base::text::nearest;
 use super::report::facts;
 use super::{Protocol, Refusal};
 use crate::check::{BoundedWork, OF_EVERY_RUN, Promise};
-use crate::compat;
 use crate::kit::Kit;
 use crate::plan::Setup;
 
@@ -33,6 +32,32 @@ const WITHOUT_CHECKER: [(&str, &str); 4] = [
     ("expect", "A scenario's expectations are met in time."),
 ];
 
+/// Checks that were renamed: protocol, former name, present name. Programs that read a campaign's JSON find both.
+const RENAMED: &[(&str, &str, &str)] = &[
+    ("ctdb", "repaired", "address-repair"),
+    ("ctdb", "served", "addresses-served"),
+    ("ctdb", "announced", "announcements"),
+    ("ctdb", "links", "connections"),
+    ("ctdb", "twice", "duplicate-addresses"),
+    ("ctdb", "detection", "failure-detection"),
+    ("ctdb", "numbers", "node-numbers"),
+    ("ctdb", "asks", "operator-questions"),
+    ("ctdb", "order", "takeover-order"),
+    ("ctdb", "moves", "takeover-plans"),
+    ("ctdb", "unfit", "unfit-nodes"),
+    ("ctdb", "maps", "vnn-maps"),
+    ("gossip", "kept", "acknowledged-writes"),
+    ("gossip", "epochs", "config-epochs"),
+    ("gossip", "whole", "convergence"),
+    ("gossip", "failure", "failure-detection"),
+    ("gossip", "strangers", "membership"),
+    ("gossip", "minority", "minority-stops"),
+    ("gossip", "copies", "replica-data"),
+    ("gossip", "service", "slot-availability"),
+    ("gossip", "claims", "slot-ownership"),
+    ("gossip", "told", "slot-updates"),
+];
+
 /// The checks of a protocol's runs, in the order of its reports.
 pub(super) fn of<K: Kit>() -> Result<Vec<Check>, Refusal> {
     let nodes = K::SIZES.into_iter().max().unwrap_or(1);
@@ -46,7 +71,7 @@ pub(super) fn of<K: Kit>() -> Result<Vec<Check>, Refusal> {
     let mut checks: Vec<Check> = Vec::new();
     for checker in checkers {
         let name = checker.name();
-        let renamed = compat::CHECKS.iter().find(|(of, _, now)| (*of, *now) == (K::NAME, name));
+        let renamed = RENAMED.iter().find(|(of, _, now)| (*of, *now) == (K::NAME, name));
         let former_name = renamed.map(|(_, former, _)| *former).or(checker.former_name());
         if !checks.iter().any(|check| check.name == name) {
             checks.push(Check { name, former_name, promise: checker.promise() });

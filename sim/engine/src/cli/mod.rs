@@ -46,8 +46,6 @@ mod workers;
 pub use self::options::Sim;
 pub use self::program::{Program, Protocol, main};
 pub use self::scenario::Scenario;
-#[doc(hidden)]
-pub use crate::compat::cli::*;
 
 /// A command line that is not understood: what clap calls 2, which is a liveness failure here.
 pub const USAGE: u8 = 64;

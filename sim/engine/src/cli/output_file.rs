@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process;
 
 use super::Refusal;
-#[doc(hidden)]
-pub use crate::compat::output_file::*;
 
 /// A file that appears under its name once it is complete.
 #[derive(Debug)]

@@ -14,7 +14,7 @@ use super::{EXIT_STATUS, Refusal, Scenario, Sim, USAGE, bursts, options, sim};
 use crate::bursts::Bursts;
 use crate::check::Promise;
 use crate::kit::{ConfigFile, Kit};
-use crate::run::note_panic;
+use crate::panics::note_panic;
 use crate::scenario::command;
 
 /// The commands that every program has.

@@ -50,8 +50,6 @@ use std::fmt;
 
 use standin_base::time::Duration;
 
-#[doc(hidden)]
-pub use crate::compat::scenario::*;
 use crate::plan::{Setup, Step};
 use crate::world::time::Moment;
 

@@ -10,8 +10,9 @@ use standin_base::time::Duration;
 
 use super::{FEW_STEPS, RUNS_MAX, Shrinker, action};
 use crate::kit::Kit;
+use crate::panics::guarded;
 use crate::plan::{Plan, Setup, Step, StepAction};
-use crate::run::{Run, guarded};
+use crate::run::Run;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 

@@ -11,8 +11,6 @@ use super::disk::DiskFault;
 use super::ids::{HostId, Net};
 use super::network::Weather;
 use super::scripts::ScriptFault;
-#[doc(hidden)]
-pub use crate::compat::fault::*;
 
 /// A word for every event.
 pub const ANY_EVENT: &str = "any";

@@ -2,9 +2,6 @@
 
 use std::fmt;
 
-#[doc(hidden)]
-pub use crate::compat::ids::*;
-
 /// A computer of the world, numbered from 0. Prints as `n3`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 pub struct HostId(pub u32);

@@ -25,8 +25,6 @@ use standin_base::host::{AddressError, Fact, Placed};
 use self::routes::PrefixRoute;
 use super::ids::Net;
 use super::time::Moment;
-#[doc(hidden)]
-pub use crate::compat::kernel::*;
 
 /// The network side of one host's kernel. A host that boots gets a new one.
 #[derive(Clone, Debug)]

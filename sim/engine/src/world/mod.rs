@@ -65,8 +65,6 @@ use self::schedule::Schedule;
 use self::scripted_connection::ScriptedConnection;
 use self::tcp::{Conns, Piece};
 use self::time::Moment;
-#[doc(hidden)]
-pub use crate::compat::world::*;
 
 /// How a protocol's machine fits a simulated host: how one starts, and which jobs, answers and facts of
 /// the host its own stand for.

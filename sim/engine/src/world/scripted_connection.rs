@@ -12,8 +12,6 @@ use super::endpoint::{EndRef, Owner};
 use super::ids::HostId;
 pub use super::ids::ScriptedConnectionId;
 use super::time::Moment;
-#[doc(hidden)]
-pub use crate::compat::scripted_connection::*;
 
 /// How far a connection has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

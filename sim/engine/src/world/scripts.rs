@@ -14,8 +14,6 @@ use super::disk::Disk;
 use super::ids::HostId;
 use super::kernel::Kernel;
 use super::time::Moment;
-#[doc(hidden)]
-pub use crate::compat::scripts::*;
 
 /// How long a script takes at least and at most.
 const TAKES: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(15));

@@ -67,7 +67,6 @@ const HOST: &[&str] = &[
     "node::net",
     "node::runtime",
     "node::reference_pages",
-    "node::compat",
 ];
 const MODES: &[&str] = &["node::cluster", "node::ctdb", "node::gossip"];
 
@@ -235,8 +234,7 @@ const TABLE: &[Row] = &[
     // Pure arithmetic over what a leader has gathered.
     Row { module: "ctdb::ipalloc", may: &[&["ctdb::types"]] },
     // The file of tunables is read against their table.
-    Row { module: "ctdb::files", may: &[&["ctdb::compat", "ctdb::tunables"]] },
-    Row { module: "ctdb::config", may: &[SHARED, &["ctdb::compat"]] },
+    Row { module: "ctdb::files", may: &[&["ctdb::tunables"]] },
     // A job's beginning goes into the machine's outbox.
     Row { module: "ctdb::jobs", may: &[SHARED, &["ctdb::machine"]] },
     // The context names the machine, whose outbox it is.
@@ -251,15 +249,13 @@ const TABLE: &[Row] = &[
     Row { module: "ctdb::database_stub", may: &[SHARED, &["ctdb::control_answers"]] },
     Row { module: "ctdb::simulated_databases", may: &[SHARED, &["ctdb::control_answers"]] },
     Row { module: "ctdb::*", may: &[SHARED] },
-    Row { module: "ctdb::compat", may: &[&["ctdb"]] },
-    Row { module: "gossip::compat", may: &[&["gossip"]] },
     Row { module: "gossip::machine", may: &[&["gossip"]] },
     Row { module: "gossip::commands", may: &[&["gossip"]] },
     Row { module: "gossip::types", may: &[] },
     Row { module: "gossip::slots", may: &[&["gossip::types"]] },
-    Row { module: "gossip::wire", may: &[&["gossip::types", "gossip::slots", "gossip::compat"]] },
-    Row { module: "gossip::resp", may: &[&["gossip::compat"]] },
-    Row { module: "gossip::notice", may: &[WORDS, &["gossip::compat"]] },
+    Row { module: "gossip::wire", may: &[&["gossip::types", "gossip::slots"]] },
+    Row { module: "gossip::resp", may: &[] },
+    Row { module: "gossip::notice", may: &[WORDS] },
     Row { module: "gossip::nodes_conf", may: &[&["gossip::types", "gossip::slots"]] },
     // Names and streams are found by their hashes.
     Row { module: "gossip::table", may: &[WORDS, &["gossip::hash_index"]] },
@@ -269,12 +265,12 @@ const TABLE: &[Row] = &[
     Row { module: "node::config", may: &[] },
     // Only in tests.
     Row { module: "node::reference_pages", may: &[] },
-    Row { module: "node::os", may: &[&["node::VERSION", "node::clock", "node::compat"]] },
-    Row { module: "node::net", may: &[&["node::clock", "node::os", "node::compat"]] },
+    Row { module: "node::os", may: &[&["node::VERSION", "node::clock"]] },
+    Row { module: "node::net", may: &[&["node::clock", "node::os"]] },
     Row {
         module: "node::runtime",
         may: &[
-            &["node::VERSION", "node::clock", "node::config", "node::os", "node::net", "node::compat"],
+            &["node::VERSION", "node::clock", "node::config", "node::os", "node::net"],
             &["node::reference_pages"],
         ],
     },
@@ -283,10 +279,9 @@ const TABLE: &[Row] = &[
     Row { module: "node::cluster", may: &[HOST] },
     Row { module: "node::ctdb", may: &[HOST] },
     Row { module: "node::gossip", may: &[HOST] },
-    Row { module: "node::cli", may: &[HOST, MODES] },
+    Row { module: "node::ctdb_tools", may: &[HOST, MODES] },
+    Row { module: "node::cli", may: &[HOST, MODES, &["node::ctdb_tools"]] },
     Row { module: "node::bin", may: &[] },
-    // Released names and adapters, which the modules that had them export again.
-    Row { module: "node::compat", may: &[HOST, MODES, &["node::cli"]] },
     // A test of every mode's log events.
     Row { module: "node::os::log::surface", may: &[HOST, MODES] },
 ];
@@ -516,7 +511,7 @@ mod tests {
     fn the_rows_of_the_daemon_and_the_cluster_machine_allow_no_cycle() {
         let is_checked = |row: &Row| row.module.starts_with("node::") || row.module.starts_with("cluster::");
         for (index, row) in TABLE.iter().enumerate().filter(|(_, row)| is_checked(row)) {
-            for later in TABLE[index + 1..].iter().filter(|later| later.module != "node::compat") {
+            for later in &TABLE[index + 1..] {
                 assert!(!row.may.concat().contains(&later.module), "{} uses {}", row.module, later.module);
             }
         }

@@ -170,7 +170,6 @@ impl Ctdb {
     /// Until when this node may have public addresses on by its lease; for ever while CTDB's rules hold instead.
     #[must_use]
     pub fn lease_end(&self) -> Option<Instant> {
-        if_embedded!(self.lease_end());
         if !self.daemon.rules.are_leases() {
             return self.daemon.rules.timing().map(|_| Instant::NEVER);
         }

@@ -2,7 +2,6 @@
 //! [`Policy::place`].
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -10,16 +9,13 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
 use standin_leases::addresses::failback::Failback;
 use standin_leases::addresses::placement::{Policy, manual_moves};
-use standin_leases::message::{Addresses, Lists, Report};
-use standin_leases::ranks::Rank;
+use standin_leases::message::{Addresses, Report};
 
-use super::super::super::config::Preference;
 use super::super::super::context::Wake;
 use super::super::super::control_answers::Answer;
-use super::super::super::ipalloc::{Algorithm, NodeView};
+use super::super::super::ipalloc::Algorithm;
 use super::super::super::notice::Notice;
 use super::super::super::pending_requests::Asker;
-use super::super::super::tunables::Tunables;
 use super::super::super::types::Pnn;
 use super::super::super::wire::{PublicIp, PublicIpList, WireAddr};
 use super::super::{Daemon, Out};
@@ -140,41 +136,6 @@ impl Daemon {
         }
         .place(&reports)
     }
-}
-
-/// The node that leases would place each address on. `nodes` has the nodes' own addresses, and what each holds and could
-/// serve, both by number. `moved` says where operators have moved addresses.
-#[must_use]
-pub fn plan_by_leases(
-    preferences: Vec<Preference>,
-    moved: BTreeMap<IpAddr, Pnn>,
-    nodes: (&[IpAddr], &[NodeView]),
-    tunables: &Tunables,
-) -> BTreeMap<IpAddr, Pnn> {
-    let (node_addresses, nodes) = nodes;
-    let is_possible = |(address, to): &(IpAddr, Pnn)| {
-        nodes.get(to.0 as usize).is_some_and(|node| node.available.contains(address))
-    };
-    let manual = moved.into_iter().filter(is_possible).map(|(address, to)| (address, member(to))).collect();
-    let report = |(pnn, node): (Pnn, &NodeView)| {
-        let holds = node.known.iter().filter(|(_, owner)| *owner == Some(pnn)).map(|(address, _)| *address);
-        let offers = Lists::from_ranks(node.available.iter().map(|address| (*address, Rank::Full)));
-        let lists = Some(Arc::new(Lists { holds: holds.collect(), ..offers }));
-        (member(pnn), Report { leased: true, lists, ..Report::default() })
-    };
-    // A node that knows no address is as good as down.
-    let is_up = |(_, node): &(Pnn, &NodeView)| !node.known.is_empty() || !node.available.is_empty();
-    let reports: Vec<_> = (0..).map(Pnn).zip(nodes).filter(is_up).map(report).collect();
-    let policy = Policy {
-        preferences: &preferences,
-        manual: &manual,
-        numbers: nodes.len(),
-        number_of: &|node| Some(Member(node_addresses.iter().position(|other| *other == node)? as u32)),
-        algorithm: Algorithm::from_tunable(tunables.ip_alloc_algorithm()),
-        takeover: !tunables.no_ip_takeover(),
-        failback: !tunables.no_ip_failback(),
-    };
-    policy.place(&reports).into_iter().map(|(address, to)| (address, Pnn(to.0))).collect()
 }
 
 impl Placement {

@@ -106,7 +106,7 @@ pub(super) const CLUSTER: &[Spec] = &[
         ])
         .read(|value, parsed| {
             let fences = [Fence::Packets, Fence::Guard, Fence::Kernel].map(|fence| (fence.name(), fence));
-            value.one_of(&fences).map(|fence| parsed.file.set_fence(fence))
+            value.one_of(&fences).map(|fence| parsed.file.fence = Some(fence))
         }),
     Spec::new("reset-clients")
         .takes("true or false")

@@ -1,4 +1,4 @@
-//! The log events of a `standin.toml` cluster that date from the time when the CTDB machine ran it.
+//! The log events of a `standin.toml` cluster that it shares with CTDB mode, such as `release-failed`.
 //!
 //! They are derived from what the cluster machine receives and decides, and are the CTDB machine's own notices, so that
 //! both modes log the same fields.
@@ -81,7 +81,7 @@ impl LogEvents {
         std::mem::take(&mut self.unassigned).into_iter().filter_map(conflict).collect()
     }
 
-    #[expect(clippy::wildcard_enum_match_arm, reason = "most notices have kept their names")]
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most notices are logged as they are")]
     fn of_notice(&mut self, cluster: &Cluster, notice: &cluster::Notice) -> Option<Notice> {
         match notice {
             cluster::Notice::Acquiring { address, .. } | cluster::Notice::Acquired { address, .. } => {

@@ -1,6 +1,8 @@
 //! Support for CTDB's own tools on a `standin.toml` cluster: their sockets, and a directory with the nodes and addresses
 //! in ctdbd's formats. The daemon reads none of these files.
 
+mod log_events;
+
 use std::fs::{self, DirBuilder};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
@@ -12,7 +14,7 @@ use standin_core::machine::{Effect, Input};
 use standin_core::time::Instant;
 use standin_ctdb_tools::ToolEvent;
 
-use super::log_events::LogEvents;
+use self::log_events::LogEvents;
 use crate::cluster::start::{self, Extension};
 use crate::cluster::{Address, ClusterFile};
 use crate::ctdb::log_level;
@@ -24,7 +26,7 @@ use crate::os::startup_error::StartupError;
 use crate::os::syscalls;
 
 /// The socket for CTDB's tools that only answers questions, next to the daemon's.
-pub const STATUS_SOCKET: &str = "status.socket";
+const STATUS_SOCKET: &str = "status.socket";
 const SOCKET: &str = "ctdbd.socket";
 const EVENT_SOCKET: &str = "eventd.socket";
 
@@ -35,7 +37,7 @@ const SCRIPT: &str = "50.standin.script";
 ///
 /// # Errors
 /// Why it does not start.
-pub fn begin(file: &Path, log: Form) -> Result<u8, StartupError> {
+pub(crate) fn begin(file: &Path, log: Form) -> Result<u8, StartupError> {
     start::run(file, log, CtdbTools::default())
 }
 
@@ -117,7 +119,7 @@ fn write_base(base: &Path, nodes: &str, addresses: &str) -> io::Result<()> {
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755))
 }
 
-/// Puts a folder in another's place, at once for programs that read there.
+/// Puts a directory in another's place, at once for programs that read there.
 fn replace(new: &Path, old: &Path) -> io::Result<()> {
     match syscalls::exchange(new, old) {
         Ok(()) => remove(new),
@@ -128,8 +130,8 @@ fn replace(new: &Path, old: &Path) -> io::Result<()> {
     }
 }
 
-fn remove(folder: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(folder) {
+fn remove(directory: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }

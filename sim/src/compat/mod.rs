@@ -1,3 +1,0 @@
-//! Adapters for earlier releases that need more than one kit.
-
-pub mod rehearsal;
