@@ -4,7 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// This crate, and those that the recorded machine is made of.
-const SOURCES: [&str; 5] = ["../base/src", "../leases/src", "../cluster/src", "../ctdb-tools/src", "src"];
+const SOURCES: [&str; 6] =
+    ["../base/src", "../leases/src", "../cluster/src", "../ctdb-tools/src", "../ctdb-wire/src", "src"];
 
 fn main() {
     let mut files = Vec::new();

@@ -3,8 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use standin_cluster as cluster;
 use standin_core::machine::Noticed as _;
-use standin_core::{cluster, ctdb, gossip};
+use standin_ctdb as ctdb;
+use standin_gossip as gossip;
 
 const RECORD: &str = "STANDIN_RECORD=1 cargo test -p standin-node --all-features --lib reference_pages";
 

@@ -6,9 +6,9 @@ use std::ops::ControlFlow;
 
 use serde_json::{Value, json};
 use standin_core::bytes::{FrameBuffer, Wire};
-use standin_core::ctdb::types::{ControlFlags, Opcode, Pnn};
-use standin_core::ctdb::wire::eventd::{EventPacket, EventReply, EventRequest, EventStatus, ScriptStatus};
-use standin_core::ctdb::wire::{
+use standin_ctdb::types::{ControlFlags, Opcode, Pnn};
+use standin_ctdb::wire::eventd::{EventPacket, EventReply, EventRequest, EventStatus, ScriptStatus};
+use standin_ctdb::wire::{
     Answer, Asked, Body, Connection, ControlReply, ControlRequest, Interface, Keepalive, Message,
     MessageData, NodeEntry, NodeFraming, Pdu, PublicIp, ReplyData, RequestData, Text, TimeVal,
     encode_message, encode_reply, encode_request,

@@ -1,12 +1,12 @@
 //! What a client or an operator may say at a bad moment: each was once a hang, a panic or a lie.
 
-use standin_core::ctdb::config::Config;
-use standin_core::ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId};
-use standin_core::ctdb::wire::{Asked, Header, RequestData, encode_request};
-use standin_core::ctdb::{Ctdb, Order};
 use standin_core::host::{Done, Fact, FileError, Job, Placed};
 use standin_core::machine::{Effect, Endpoint, Input, JobId, LinkId, LinkInput, Machine, Outbox, PortId};
 use standin_core::time::Instant;
+use standin_ctdb::config::Config;
+use standin_ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId};
+use standin_ctdb::wire::{Asked, Header, RequestData, encode_request};
+use standin_ctdb::{Ctdb, Order};
 
 const TWO: &[u8] = b"10.0.0.1\n10.0.0.2\n";
 const THREE: &[u8] = b"10.0.0.1\n10.0.0.2\n10.0.0.3\n";

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use crate::test_cluster::client::Client;
 use crate::test_cluster::node_messages::{Instead, Rule};
 use crate::test_cluster::{SECOND, TestCluster};
-use standin_core::ctdb::config::Config;
-use standin_core::ctdb::types::{ControlFlags, Opcode, Pnn, SrvId, TunnelId};
-use standin_core::ctdb::wire::{
+use standin_ctdb::config::Config;
+use standin_ctdb::types::{ControlFlags, Opcode, Pnn, SrvId, TunnelId};
+use standin_ctdb::wire::{
     Connection, DebugLevel, MessageData, Pid, PidSrvId, ReplyData, RequestData, SrvIdMessage, Statistics,
     Tunnel, Waited, WireAddr,
 };

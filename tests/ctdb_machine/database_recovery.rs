@@ -5,12 +5,10 @@
 use crate::test_cluster::node_messages::{During, Instead, Rule, What};
 use crate::test_cluster::{FOUR, SECOND, TestCluster};
 use standin_core::bytes::Wire as _;
-use standin_core::ctdb::config::{Config, Databases};
-use standin_core::ctdb::notice::{DatabaseStep, Notice, RecoveryStep};
-use standin_core::ctdb::types::{
-    Capabilities, ControlFlags, DbFlags, DbId, Opcode, Pnn, RecoveryMode, SrvId,
-};
-use standin_core::ctdb::wire::{
+use standin_ctdb::config::{Config, Databases};
+use standin_ctdb::notice::{DatabaseStep, Notice, RecoveryStep};
+use standin_ctdb::types::{Capabilities, ControlFlags, DbFlags, DbId, Opcode, Pnn, RecoveryMode, SrvId};
+use standin_ctdb::wire::{
     DbEntry, DbMap, DbStream, LtdbHeader, MessageData, Record, RecordBuffer, RecordCount, ReplyData,
     RequestData, RoleSwitch, Text, Traverse, TraverseExt,
 };

@@ -5,11 +5,9 @@ use std::net::SocketAddr;
 
 use crate::test_cluster::client::{Client, Reply, status};
 use crate::test_cluster::{PATIENCE, SECOND, TestCluster};
-use standin_core::ctdb::config::Config;
-use standin_core::ctdb::types::{
-    ControlFlags, DbId, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, SrvId,
-};
-use standin_core::ctdb::wire::{
+use standin_ctdb::config::Config;
+use standin_ctdb::types::{ControlFlags, DbId, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, SrvId};
+use standin_ctdb::wire::{
     AddrInfo, BanState, Connection, Echo, Interface, InterfaceName, MessageData, NodeFlagChange, Notify, Pid,
     PidSrvId, PublicIp, ReplyData, RequestData, SrvIdMessage, Text, TickleList, TimeVal, TunableName,
     TunableSet, VnnMap, WireAddr,

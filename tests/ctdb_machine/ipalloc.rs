@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::Value;
-use standin_core::ctdb::ipalloc::{Algorithm, NodeView, Plan, Problem, allocate};
-use standin_core::ctdb::types::Pnn;
+use standin_ctdb::ipalloc::{Algorithm, NodeView, Plan, Problem, allocate};
+use standin_ctdb::types::Pnn;
 
 #[test]
 fn recorded_clusters_are_allocated_as_recorded() {

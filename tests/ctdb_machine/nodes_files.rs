@@ -1,9 +1,9 @@
 //! Nodes whose nodes files differ: what they call themselves and each other tells.
 
-use standin_core::ctdb::config::Config;
-use standin_core::ctdb::notice::Notice;
-use standin_core::ctdb::types::{Generation, Pnn, RequestId};
-use standin_core::ctdb::wire::{Body, Header, Keepalive, Pdu};
+use standin_ctdb::config::Config;
+use standin_ctdb::notice::Notice;
+use standin_ctdb::types::{Generation, Pnn, RequestId};
+use standin_ctdb::wire::{Body, Header, Keepalive, Pdu};
 
 use crate::test_cluster::{FOUR, SECOND, TestCluster, encoded};
 

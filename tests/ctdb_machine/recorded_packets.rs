@@ -10,11 +10,11 @@ use crate::recordings;
 use crate::test_cluster::client::Client;
 use crate::test_cluster::{PATIENCE, SECOND, TestCluster};
 use serde_json::Value;
-use standin_core::ctdb::config::Config;
-use standin_core::ctdb::notice::Notice;
-use standin_core::ctdb::types::{ControlFlags, Opcode, Pnn, SrvId};
-use standin_core::ctdb::wire::{Body, ControlReply, ControlRequest, Pdu};
 use standin_core::host::ScriptEnd;
+use standin_ctdb::config::Config;
+use standin_ctdb::notice::Notice;
+use standin_ctdb::types::{ControlFlags, Opcode, Pnn, SrvId};
+use standin_ctdb::wire::{Body, ControlReply, ControlRequest, Pdu};
 
 /// The public addresses of the recording.
 const PUBLIC: &str = "192.168.100.1/24 lo\n192.168.200.1/24 lo\n192.168.100.2/24 lo\n\

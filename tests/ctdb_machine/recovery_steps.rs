@@ -5,14 +5,14 @@ use std::ops::Range;
 
 use crate::test_cluster::node_messages::{During, Instead, NodeMessage, Rule, What, Which};
 use crate::test_cluster::{FOUR, SECOND, TestCluster};
-use standin_core::ctdb::config::{Config, Fixes};
-use standin_core::ctdb::notice::{Credit, Notice, RecoveryStep, TakeoverStep};
-use standin_core::ctdb::types::{ControlFlags, DbFlags, DbId, NodeFlags, Opcode, Pnn, RecoveryMode, SrvId};
-use standin_core::ctdb::wire::{
+use standin_core::host::ScriptEnd;
+use standin_ctdb::config::{Config, Fixes};
+use standin_ctdb::notice::{Credit, Notice, RecoveryStep, TakeoverStep};
+use standin_ctdb::types::{ControlFlags, DbFlags, DbId, NodeFlags, Opcode, Pnn, RecoveryMode, SrvId};
+use standin_ctdb::wire::{
     AddrInfo, BanState, ControlRequest, DbEntry, DbMap, Disable, MessageData, ReplyData, RequestData,
     SrvIdMessage, Text, WireAddr,
 };
-use standin_core::host::ScriptEnd;
 
 const LEADER: Pnn = Pnn(0);
 /// The node that refuses.

@@ -4,17 +4,17 @@
 use std::net::{IpAddr, SocketAddr};
 
 use crate::test_cluster::{FOUR, SECOND, TestCluster, encoded};
-use standin_core::ctdb::config::{Config, VERSION};
-use standin_core::ctdb::types::{
+use standin_core::host::ScriptEnd;
+use standin_ctdb::config::{Config, VERSION};
+use standin_ctdb::types::{
     Capabilities, ControlFlags, DbId, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, RequestId, RunState,
     SrvId,
 };
-use standin_core::ctdb::wire::{
+use standin_ctdb::wire::{
     Asked, Body, ControlRequest, DbMap, DbStream, DbTransaction, Header, Keepalive, MessageData, NodeEntry,
     NodeMap, Pdu, PublicIp, Record, RecordBuffer, RecordCount, ReplyData, RequestData, SeqNum, SrvIdMessage,
     Text, VnnMap, WideDbId, encode_message, encode_reply, encode_request,
 };
-use standin_core::host::ScriptEnd;
 
 const GENERATION: Generation = Generation(0x2f3c_5d01);
 const NODE: Pnn = Pnn(1);

@@ -1,6 +1,6 @@
 //! Files of format 1, as the first `standind` that had each wrote them, open whole.
 
-use standin_core::gossip::nodes_conf::NodesConf;
+use standin_gossip::nodes_conf::NodesConf;
 use standin_node::ctdb::moves;
 
 /// Written by `23d65c6`: a witness that has voted in a failover.

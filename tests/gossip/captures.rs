@@ -3,10 +3,10 @@
 
 use serde_json::{Value, json};
 use standin_core::bytes::FrameBuffer;
-use standin_core::gossip::nodes_conf::NodesConf;
-use standin_core::gossip::slots::{Bitmap, SlotSet};
-use standin_core::gossip::types::{Epoch, NodeId};
-use standin_core::gossip::wire::{
+use standin_gossip::nodes_conf::NodesConf;
+use standin_gossip::slots::{Bitmap, SlotSet};
+use standin_gossip::types::{Epoch, NodeId};
+use standin_gossip::wire::{
     Body, Bus, Entry, Kind, Packet, begin, finish, push_entries, push_fail, push_hostname, push_module,
     push_publish, push_update,
 };

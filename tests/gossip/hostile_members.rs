@@ -2,16 +2,16 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::gossip::Config;
-use standin_core::gossip::config::Role;
-use standin_core::gossip::notice::Notice;
-use standin_core::gossip::slots::SlotSet;
-use standin_core::gossip::table::NODES_MAX;
-use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
-use standin_core::gossip::wire::{self, Header, Kind, NewEntry};
 use standin_core::machine::LinkId;
 use standin_core::rng::Rng;
 use standin_core::time::Duration;
+use standin_gossip::Config;
+use standin_gossip::config::Role;
+use standin_gossip::notice::Notice;
+use standin_gossip::slots::SlotSet;
+use standin_gossip::table::NODES_MAX;
+use standin_gossip::types::{Epoch, NodeFlags, NodeId};
+use standin_gossip::wire::{self, Header, Kind, NewEntry};
 
 use super::test_node::TestNode;
 

@@ -2,11 +2,11 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::gossip::Config;
-use standin_core::gossip::notice::Notice;
 use standin_core::host::{Done, FileError};
 use standin_core::machine::Input;
 use standin_core::time::Duration;
+use standin_gossip::Config;
+use standin_gossip::notice::Notice;
 
 use super::test_node::TestNode;
 
@@ -54,7 +54,7 @@ fn a_node_that_stops_has_saved_its_state_and_comes_back_as_itself() {
     let id = node.machine.id();
     let client = node.client();
     assert_eq!(node.command(client, "CLUSTER ADDSLOTS 0"), "+OK\r\n");
-    node.input(Input::Order(standin_core::gossip::Order::Stop));
+    node.input(Input::Order(standin_gossip::Order::Stop));
     assert_eq!(node.exit, Some(0));
     let text = String::from_utf8(node.file.unwrap()).unwrap();
     let again = TestNode::new(config(), Some(&text));

@@ -4,12 +4,12 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use serde_json::Value;
-use standin_core::gossip::config::{Config, Role};
-use standin_core::gossip::notice::{Notice, PacketProblem, UnknownFeature};
-use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
-use standin_core::gossip::wire::{Body, Kind, PAUSED, Packet};
 use standin_core::machine::LinkId;
 use standin_core::time::Duration;
+use standin_gossip::config::{Config, Role};
+use standin_gossip::notice::{Notice, PacketProblem, UnknownFeature};
+use standin_gossip::types::{Epoch, NodeFlags, NodeId};
+use standin_gossip::wire::{Body, Kind, PAUSED, Packet};
 
 use super::recordings;
 use super::test_node::TestNode;

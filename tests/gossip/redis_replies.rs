@@ -12,10 +12,10 @@ use std::process::{Child, Command, Stdio};
 
 use serde::Deserialize;
 use serde_json::Value;
-use standin_core::gossip::Config;
-use standin_core::gossip::config::Role;
 use standin_core::machine::LinkId;
 use standin_core::time::Duration;
+use standin_gossip::Config;
+use standin_gossip::config::Role;
 use standin_testbed::test_network::wait_until;
 
 use crate::test_node::TestNode;

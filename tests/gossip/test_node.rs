@@ -2,12 +2,12 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use standin_core::gossip::{BUS, CLIENTS, Config, Gossip, Notice};
 use standin_core::host::{Done, Fact, FileError, Job};
 use standin_core::machine::{
     Depth, Effect, Endpoint, Input, JobId, LinkId, LinkInput, Machine as _, Outbox, PortId, Why,
 };
 use standin_core::time::{Duration, Instant};
+use standin_gossip::{BUS, CLIENTS, Config, Gossip, Notice};
 
 pub(crate) struct TestNode {
     pub(crate) machine: Gossip,

@@ -2,12 +2,11 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{
-    AddressConfig, Cluster, Config, Fact, Notice, PEER_PORT, Startup, WithCtdbTools,
-};
+use standin_cluster::{AddressConfig, Cluster, Config, Fact, Notice, PEER_PORT, Startup};
 use standin_core::host::{self, Placed};
 use standin_core::machine::{Depth, Effect, Input, Machine as _, Outbox, Why};
 use standin_core::time::Instant;
+use standin_ctdb_tools::WithCtdbTools;
 use standin_test_cluster::{Host, SECOND, TestCluster, Wire, address, cluster_config};
 
 /// The first host's notices.

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use standin_core::ctdb::Ctdb;
 use standin_core::machine::{Depth, Input, Machine, Outbox};
 use standin_core::time::Instant;
+use standin_ctdb::Ctdb;
 use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;

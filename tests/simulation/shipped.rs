@@ -2,8 +2,9 @@
 
 use std::rc::Rc;
 
-use standin_core::cluster::{Cluster, Done, Fact, Job, WithCtdbTools};
+use standin_cluster::{Cluster, Done, Fact, Job};
 use standin_core::host;
+use standin_ctdb_tools::WithCtdbTools;
 use standin_sim_cluster::ClusterKit;
 use standin_sim_cluster::wrapped::{WrappedKit, Wrapper};
 use standin_sim_engine::campaign::run_seed;

@@ -35,7 +35,8 @@ pub fn exec(built: Result<PathBuf, String>, args: &[OsString]) -> i32 {
 }
 
 /// The crates that the profile `dev` optimises for daemons. One simulated run would not repay the longer build.
-const OPTIMISED: [&str; 4] = ["standin-base", "standin-leases", "standin-cluster", "standin-ctdb-tools"];
+const OPTIMISED: [&str; 5] =
+    ["standin-base", "standin-leases", "standin-cluster", "standin-ctdb-tools", "standin-ctdb-wire"];
 
 /// Builds the simulator of all protocols in a profile, and returns its path.
 pub fn simulator(root: &Path, profile: &str) -> Result<PathBuf, String> {

@@ -35,7 +35,7 @@
 //! and never receives `Node`. If it changes something that is reported, it returns `Changed`, which `Node` records.
 //! The exceptions are `LocalAddresses`, which counts its revisions, and the pins of `OwnReport`, which outdate its offers.
 //!
-//! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
+//! **This crate is internal, and promises no stability.**
 #![no_std]
 #![forbid(unsafe_code)]
 

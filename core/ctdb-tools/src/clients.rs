@@ -10,8 +10,8 @@ use standin_base::bytes::{DecodeError, FrameBuffer, Framing};
 use standin_base::machine::{Effect, Endpoint, How, LinkId, LinkInput, PortId};
 
 use super::{Out, ToolEvent};
-use crate::types::RequestId;
-use crate::wire::ClientFraming;
+use standin_ctdb_wire::types::RequestId;
+use standin_ctdb_wire::wire::ClientFraming;
 
 /// The most clients of one socket. More are disconnected at once.
 pub(super) const CLIENTS_MAX: usize = 256;

@@ -19,8 +19,10 @@ use standin_leases::lists::exceeded_limit;
 
 use super::router::{Reply, ReplyTo, Sender};
 use super::{FIRST_ID, Out, ToolEvent, WithCtdbTools};
-use crate::types::Opcode;
-use crate::wire::{self, AddrInfo, Interface, ReplyData, RequestData, Seconds, Text, TickleList, WireAddr};
+use standin_ctdb_wire::types::Opcode;
+use standin_ctdb_wire::wire::{
+    self, AddrInfo, Interface, ReplyData, RequestData, Seconds, Text, TickleList, WireAddr,
+};
 
 /// The most controls that wait for the machine. More are refused.
 const PENDING_MAX: usize = 4096;

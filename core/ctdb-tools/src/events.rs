@@ -11,8 +11,8 @@ use standin_base::time::Instant;
 use standin_cluster::CheckStatus;
 
 use super::{Out, WithCtdbTools};
-use crate::wire::Text;
-use crate::wire::eventd::{EventPacket, EventReply, EventRequest, EventStatus, ScriptStatus};
+use standin_ctdb_wire::wire::Text;
+use standin_ctdb_wire::wire::eventd::{EventPacket, EventReply, EventRequest, EventStatus, ScriptStatus};
 
 /// That script's name.
 pub(super) const SCRIPT: &str = "50.standin";

@@ -2,10 +2,9 @@
 //!
 //! The adapter decides nothing: it answers from the machine's [`Status`], and turns commands into its
 //! [`Request`](standin_cluster::Request)s. `clients` and `previous_release` own the links, `router` passes packets between
-//! them, and `reports`, `commands`, `settings` and `events` make the answers. [`types`], [`wire`], [`tunables`] and
-//! `statistics` are the protocol itself, which the CTDB machine uses too.
+//! them, and `reports`, `commands`, `settings` and `events` make the answers.
 //!
-//! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
+//! **This crate is internal, and promises no stability.**
 #![no_std]
 #![forbid(unsafe_code)]
 
@@ -20,13 +19,8 @@ mod previous_release;
 mod reports;
 mod router;
 mod settings;
-#[doc(hidden, alias = "internal")]
-pub mod statistics;
 #[cfg(test)]
 mod tests;
-pub mod tunables;
-pub mod types;
-pub mod wire;
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -45,9 +39,9 @@ use self::commands::Commands;
 use self::previous_release::PeerLinks;
 use self::router::Waiting;
 use self::settings::Settings;
-use self::statistics::Counters;
-use crate::types::Pnn;
-use crate::wire::{DebugLevel, TimeVal};
+use standin_ctdb_wire::statistics::Counters;
+use standin_ctdb_wire::types::Pnn;
+use standin_ctdb_wire::wire::{DebugLevel, TimeVal};
 
 /// The adapter's own job and request ids begin here, above the machine's and the driver's.
 const FIRST_ID: u64 = 1 << 63;

@@ -13,8 +13,8 @@ use standin_base::time::{Duration, Instant};
 use standin_cluster::Cluster;
 
 use super::{Out, WithCtdbTools};
-use crate::types::{RequestId, SrvId};
-use crate::wire::{Body, Message, NodeFraming};
+use standin_ctdb_wire::types::{RequestId, SrvId};
+use standin_ctdb_wire::wire::{Body, Message, NodeFraming};
 
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(2);
 

@@ -13,8 +13,10 @@ use super::WithCtdbTools;
 use super::clients::Socket;
 use super::events::SCRIPT;
 use super::router::Reply;
-use crate::types::{Capabilities, ControlFlags, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, RunState};
-use crate::wire::{
+use standin_ctdb_wire::types::{
+    Capabilities, ControlFlags, Generation, NodeFlags, Opcode, Pnn, RecoveryMode, RunState,
+};
+use standin_ctdb_wire::wire::{
     DbMap, Interface, InterfaceList, InterfaceName, NodeEntry, NodeMap, NodeReport, PublicIp, PublicIpInfo,
     PublicIpList, ReplyData, RequestData, Statistics, StatisticsList, Text, Uptime, VnnMap, WireAddr,
 };

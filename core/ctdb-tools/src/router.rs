@@ -15,8 +15,8 @@ use standin_leases::Member;
 
 use super::clients::Socket;
 use super::{Out, WithCtdbTools};
-use crate::types::{Generation, Opcode, Pnn, RequestId, SrvId};
-use crate::wire::{
+use standin_ctdb_wire::types::{Generation, Opcode, Pnn, RequestId, SrvId};
+use standin_ctdb_wire::wire::{
     Body, ControlReply, ControlRequest, Header, Message, MessageData, Pdu, ReplyData, RequestData,
 };
 

@@ -11,8 +11,10 @@ use standin_cluster::Order;
 
 use super::router::Reply;
 use super::{ToolEvent, WithCtdbTools};
-use crate::tunables::{self, TUNABLES, Tunable};
-use crate::wire::{AllTunables, DebugLevel, ReplyData, RequestData, Text, TunableNames, TunableValue};
+use standin_ctdb_wire::tunables::{self, TUNABLES, Tunable};
+use standin_ctdb_wire::wire::{
+    AllTunables, DebugLevel, ReplyData, RequestData, Text, TunableNames, TunableValue,
+};
 
 /// The status for which the tool prints "No such tunable".
 const NO_SUCH_TUNABLE: i32 = -22;

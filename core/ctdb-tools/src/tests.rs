@@ -17,8 +17,8 @@ use standin_test_codecs::{any_bytes, few};
 
 use super::clients::{CLIENTS_MAX, Socket};
 use super::*;
-use crate::types::{Generation, Opcode, Pnn, RequestId, SrvId};
-use crate::wire::{self, Body, ControlRequest, Header, Pdu};
+use standin_ctdb_wire::types::{Generation, Opcode, Pnn, RequestId, SrvId};
+use standin_ctdb_wire::wire::{self, Body, ControlRequest, Header, Pdu};
 
 const OWN: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));

@@ -24,7 +24,7 @@
 //!    announces it.
 //! 8. The reply leaves as `Effect::Send`. Each notice becomes a line of the log, or of a trace and its hash.
 //!
-//! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
+//! **This crate is internal, and promises no stability.**
 #![no_std]
 #![forbid(unsafe_code)]
 
@@ -62,7 +62,7 @@ mod subscribers;
 mod tunnels;
 mod version_rules;
 
-pub use standin_ctdb_tools::{tunables, types, wire};
+pub use standin_ctdb_wire::{tunables, types, wire};
 
 pub use self::events::{CHECK_OUTPUT, EVENTS, HOST_STATE, MOVES_OF, has_script_place_address};
 pub use self::machine::{Ctdb, DatabaseView, Order, PublicView, RecordView};

@@ -8,7 +8,7 @@
 //! | stateless decisions | [`rules`] (whether to vote for a replica, whether the cluster is up), `commands/redirection` (which node has a key) |
 //! | the machine | [`machine`] for the bus, `commands` for clients |
 //!
-//! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
+//! **This crate is internal, and promises no stability.**
 #![no_std]
 #![forbid(unsafe_code)]
 

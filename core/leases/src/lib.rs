@@ -35,7 +35,7 @@
 //!   and the next change waits until leases granted under the previous list have expired ([`membership`]).
 //! - **Two nodes** can opt out of the majority ([`Config::pairs`]), at the price of split brain during a partition.
 //!
-//! **This crate is internal, and promises no stability.** Depend on `standin-core`, which re-exports its stable items.
+//! **This crate is internal, and promises no stability.**
 #![no_std]
 #![forbid(unsafe_code)]
 

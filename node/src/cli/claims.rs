@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use standin_core::cluster::{AddressStatus, ClaimState, Response, Status};
+use standin_cluster::{AddressStatus, ClaimState, Response, Status};
 
 use super::client::Client;
 use super::failure::Outcome;

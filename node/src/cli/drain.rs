@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_core::cluster::{
+use standin_cluster::{
     Maintenance, NodeStatus, Problem, Request, Risk, Status, Warning, rounded_up, summarise,
 };
 

@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use serde_json::json;
-use standin_core::cluster::{NodeStatus, Request, Status, Warning};
+use standin_cluster::{NodeStatus, Request, Status, Warning};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, well_if};

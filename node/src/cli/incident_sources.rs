@@ -73,7 +73,7 @@ pub(super) fn sources(socket: Option<&Path>) -> Outcome<Vec<Source>> {
             "this daemon has no flight recorder (expected a standin.toml cluster of this release)",
         ));
     }
-    let source = |node: &standin_core::cluster::NodeStatus| Source {
+    let source = |node: &standin_cluster::NodeStatus| Source {
         node: Some(node.address),
         name: node.host_name.map_or_else(|| node.address.to_string(), |name| name.to_string()),
         way: if node.up || node.number == status.this_node {

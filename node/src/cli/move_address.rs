@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_core::cluster::{AddressStatus, Request, Status};
+use standin_cluster::{AddressStatus, Request, Status};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{HostName, NodeStatus, Problem, Status};
+use standin_cluster::{HostName, NodeStatus, Problem, Status};
 use standin_core::text::nearest;
 
 use super::failure::{Failure, Outcome};

@@ -5,7 +5,7 @@ use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use standin_core::ctdb::files::public_addresses::PublicAddresses;
+use standin_ctdb::files::public_addresses::PublicAddresses;
 
 use crate::cli::import::addresses_of_keepalived;
 

@@ -1,7 +1,7 @@
 //! `standin pause` and `standin resume`: checks and failback stop moving addresses, and begin again.
 
 use serde_json::json;
-use standin_core::cluster::{Request, rounded_up};
+use standin_cluster::{Request, rounded_up};
 
 use super::client::Client;
 use super::failure::{Outcome, WELL};

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use standin_core::cluster::{NodeStatus, Request, Status};
+use standin_cluster::{NodeStatus, Request, Status};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome};

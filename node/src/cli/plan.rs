@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::json;
-use standin_core::cluster::{
+use standin_cluster::{
     Config, PlannedWait, Renumbering, Status, plan as place, planned_waits, rounded_up, summarise,
 };
 

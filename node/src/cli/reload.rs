@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
-use standin_core::cluster::{CheckStatus, Config, Request, Response, Status};
+use standin_cluster::{CheckStatus, Config, Request, Response, Status};
 
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};

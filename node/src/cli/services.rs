@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use standin_core::cluster::{
+use standin_cluster::{
     AddressStatus, CheckStatus, Config, NodeStatus, START_PROVEN_AFTER, ServiceState, ServiceStatus, Status,
 };
 

@@ -20,8 +20,8 @@ use crate::runtime::metrics::parse_address;
 use crate::runtime::streams::fd_limit;
 use crate::{cluster, gossip};
 use clap::{CommandFactory as _, Parser};
-use standin_core::ctdb::config::DATABASE_BYTES_MAX;
 use standin_core::machine::Level;
+use standin_ctdb::config::DATABASE_BYTES_MAX;
 
 /// Default of `--database-mib`.
 const DATABASE_MIB: u32 = (DATABASE_BYTES_MAX >> 20) as u32;

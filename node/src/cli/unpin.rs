@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{PlannedWait, Status, Warning, plan, planned_waits, rounded_up, summarise};
+use standin_cluster::{PlannedWait, Status, Warning, plan, planned_waits, rounded_up, summarise};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};

@@ -6,7 +6,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{NodeStatus, Problem, Status};
+use standin_cluster::{NodeStatus, Problem, Status};
 
 use super::client::Client;
 use super::failure::Outcome;
@@ -167,7 +167,7 @@ fn reasons(before: &Status, now: &Status) -> impl Iterator<Item = Change> {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::AddressStatus;
+    use standin_cluster::AddressStatus;
 
     use super::*;
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::ctdb::moves::{self, Move};
 use serde_json::{Value, json};
-use standin_core::cluster::{MoveStage, Status, summarise};
+use standin_cluster::{MoveStage, Status, summarise};
 
 use super::client::{Client, sockets};
 use super::failure::{Failure, Outcome, well_if};
@@ -311,7 +311,7 @@ fn print_all(cluster: Option<&Status>, moves: &[Record]) {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::NodeStatus;
+    use standin_cluster::NodeStatus;
 
     use super::*;
 

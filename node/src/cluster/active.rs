@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use standin_core::cluster::{Config, Renumbering, RouteSet};
+use standin_cluster::{Config, Renumbering, RouteSet};
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 

@@ -21,7 +21,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use standin_core::cluster::{Beacon, Fact};
+use standin_cluster::{Beacon, Fact};
 use standin_core::host;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;

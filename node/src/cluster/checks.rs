@@ -1,6 +1,6 @@
 //! `checks.json`: the state of this node's health checks, for other programs.
 
-use standin_core::cluster::{CheckStatus, Cluster};
+use standin_cluster::{CheckStatus, Cluster};
 
 use crate::os::instance;
 use crate::os::run_files;

@@ -2,7 +2,7 @@
 
 mod findings;
 
-use standin_core::cluster::{ClaimAction, ClaimResult, Done, ProgramProbe};
+use standin_cluster::{ClaimAction, ClaimResult, Done, ProgramProbe};
 use standin_core::time::Duration;
 
 use crate::os::launcher::{Ended, Kind, Launcher, Program};

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 
-use standin_core::cluster::{Cluster, CommandEnd, Fact, HookConfig};
+use standin_cluster::{Cluster, CommandEnd, Fact, HookConfig};
 use standin_core::time::Duration;
 
 use crate::clock::Clock;

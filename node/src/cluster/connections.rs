@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use standin_core::cluster::{Connection, Fact};
+use standin_cluster::{Connection, Fact};
 use standin_core::host::{AddressError, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::{JoinHandle, spawn_local};

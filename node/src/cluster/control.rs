@@ -14,7 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use standin_core::cluster::{Request, RequestId, Response};
+use standin_cluster::{Request, RequestId, Response};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::os::daemon::remove_at_exit;

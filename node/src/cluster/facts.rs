@@ -6,7 +6,7 @@ use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
 
-use standin_core::cluster::{Cluster, Fact, KeyStatus, OtherHolder, PeerKey};
+use standin_cluster::{Cluster, Fact, KeyStatus, OtherHolder, PeerKey};
 use standin_core::host;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;

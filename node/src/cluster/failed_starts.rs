@@ -4,7 +4,7 @@
 
 use std::path::PathBuf;
 
-use standin_core::cluster::Done;
+use standin_cluster::Done;
 
 use crate::os::instance;
 use crate::runtime::jobs::files;

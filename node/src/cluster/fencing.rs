@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-use standin_core::cluster::{Cluster, Fact, FenceInstructor};
-use standin_core::defence::Lease;
-use standin_core::fencing::{Blocking, Cover, Instructions, Renewal};
+use standin_base::defence::Lease;
+use standin_base::fencing::{Blocking, Cover, Instructions, Renewal};
+use standin_cluster::{Cluster, Fact, FenceInstructor};
 use standin_core::machine::{Datagram, Machine as _};
 use standin_core::time::Instant;
 use tokio::sync::mpsc::UnboundedSender;

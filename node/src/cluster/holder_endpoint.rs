@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
 use hyper::StatusCode;
-use standin_core::cluster::{Cluster, HolderAnswer};
+use standin_cluster::{Cluster, HolderAnswer};
 use tokio::sync::watch;
 
 use crate::clock::{Clock, steady_now};

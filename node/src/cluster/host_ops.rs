@@ -8,10 +8,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use standin_core::address_options::is_link_local;
-use standin_core::cluster::{
+use standin_cluster::{
     Done, Fact, Job, Notice, OtherHolder, RequestId, Response, RouteFailure, RouteSet, is_peer_port,
 };
+use standin_core::address_options::is_link_local;
 use standin_core::host;
 use standin_core::machine::{Datagram, Effect, Endpoint, Input, JobId, PortId};
 use standin_core::time::{Duration, Instant};

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use standin_core::address_syntax::PublicAddress;
-use standin_core::cluster::Fact;
+use standin_base::address_syntax::PublicAddress;
+use standin_cluster::Fact;
 use standin_core::host;
 use tokio::sync::mpsc::UnboundedSender;
 

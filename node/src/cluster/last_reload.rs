@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use standin_core::cluster::{Fence, Renumbering, Status};
+use standin_cluster::{Fence, Renumbering, Status};
 
 use super::ClusterFile;
 pub use super::file::sources::IN_FORCE;

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
-use standin_core::cluster::{ClaimAction, HookConfig};
+use standin_cluster::{ClaimAction, HookConfig};
 use standin_core::time::Duration;
 
 use super::file::reader::parse_sources;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{Cluster, Notice};
+use standin_cluster::{Cluster, Notice};
 use standin_core::machine::{Level, Noticed as _};
 
 use super::ClusterFile;

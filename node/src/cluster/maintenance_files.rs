@@ -8,10 +8,10 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use standin_core::cluster::Startup;
+use standin_cluster::Startup;
 use standin_core::host::FileError;
-use standin_core::leases::timing::{KERNEL_FENCE, Timing};
 use standin_core::time::Duration;
+use standin_leases::timing::{KERNEL_FENCE, Timing};
 
 use crate::os::blocking::on_file;
 use crate::os::instance;

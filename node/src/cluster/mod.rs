@@ -1,4 +1,4 @@
-//! The daemon of a `standin.toml` cluster. It executes what [`standin_core::cluster::Cluster`] decides.
+//! The daemon of a `standin.toml` cluster. It executes what [`standin_cluster::Cluster`] decides.
 //!
 //! | module | job |
 //! |---|---|

@@ -6,7 +6,7 @@ use std::io::Read as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use standin_core::cluster::{Probe, ProgramProbe};
+use standin_cluster::{Probe, ProgramProbe};
 
 use super::file::check_commands::{of_probe, of_shell};
 use super::{ClusterFile, Commands};

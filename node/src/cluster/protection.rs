@@ -1,6 +1,6 @@
 //! Warns of a pair whose beacons do not pass.
 
-use standin_core::cluster::{Cluster, Status};
+use standin_cluster::{Cluster, Status};
 use standin_core::time::{Duration, Instant};
 
 use super::ClusterFile;

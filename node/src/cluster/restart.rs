@@ -1,6 +1,6 @@
 //! The changes that need a restart: one list for `standin plan`, `standin reload` and `reload.json`.
 
-use standin_core::cluster::{Config, Fence};
+use standin_cluster::{Config, Fence};
 
 use super::file::timing::fence_to_config;
 use super::{ClusterFile, RecorderOptions};

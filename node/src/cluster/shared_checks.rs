@@ -5,8 +5,8 @@
 
 use std::path::PathBuf;
 
-use standin_core::cluster::{CheckConfig, Done};
-use standin_core::leases::lists::digest;
+use standin_cluster::{CheckConfig, Done};
+use standin_leases::lists::digest;
 
 use super::ClusterFile;
 use crate::os::instance;
@@ -41,7 +41,7 @@ pub(super) fn store(names: &[String], file: &ClusterFile) -> impl Future<Output 
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::Probe;
+    use standin_cluster::Probe;
 
     use super::*;
 

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::statvfs::statvfs;
 use nix::unistd::{AccessFlags, access};
-use standin_core::cluster::Fact;
+use standin_cluster::Fact;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
 use tokio::task::{spawn_blocking, spawn_local};

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, Weak};
 use std::{fs, io};
 
-use standin_core::cluster::{Cluster, Fact, Order, Startup};
+use standin_cluster::{Cluster, Fact, Order, Startup};
 use standin_core::machine::{Effect, Input, Level};
 use standin_core::time::{Duration, Instant};
 use standin_recording::player::Recordable;

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use standin_core::cluster::Done;
+use standin_cluster::Done;
 use standin_core::host::FileError;
 
 use crate::os::instance;

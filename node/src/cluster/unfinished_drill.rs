@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use nix::fcntl::Flock;
 use serde::{Deserialize, Serialize};
-use standin_core::cluster::{Status, Warning};
+use standin_cluster::{Status, Warning};
 
 use crate::os::instance;
 use crate::os::lockfile::{self, LockError};

@@ -8,8 +8,8 @@ mod watch;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use standin_core::cluster::dead_service::{Answers, Related, Service, Unit};
-use standin_core::cluster::{CommandEnd, Done};
+use standin_cluster::dead_service::{Answers, Related, Service, Unit};
+use standin_cluster::{CommandEnd, Done};
 
 pub(crate) use self::findings::WatchedUnit;
 use self::properties::SHOW;

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, Weak};
 
-use standin_core::cluster::Cluster;
+use standin_cluster::Cluster;
 use standin_core::host::Placed;
 use standin_core::time::{Duration, Instant};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::{Cluster, MoveRecord, Problem, ServiceState, Status, Warning};
+use standin_cluster::{Cluster, MoveRecord, Problem, ServiceState, Status, Warning};
 use standin_core::time::{Duration, Instant};
 
 use super::ClusterFile;

@@ -9,10 +9,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use nix::errno::Errno;
 use standin_core::bytes::{DecodeError, FrameBuffer, Framing, Reader, Wire};
-use standin_core::ctdb::types::RequestId;
-use standin_core::ctdb::wire::eventd::{EventPacket, EventReply, EventRequest, EventStatus, ScriptStatus};
-use standin_core::ctdb::wire::{Text, TimeVal};
 use standin_core::host::FileError;
+use standin_ctdb::types::RequestId;
+use standin_ctdb::wire::eventd::{EventPacket, EventReply, EventRequest, EventStatus, ScriptStatus};
+use standin_ctdb::wire::{Text, TimeVal};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::task::JoinSet;
@@ -246,7 +246,7 @@ async fn switch(directory: &Path, script: &str, on: bool) -> Result<(), Errno> {
     on_file(&path, |path| std::fs::set_permissions(path, permissions)).await.flatten().map_err(errno)
 }
 
-/// As [`EventFraming`](standin_core::ctdb::wire::EventFraming), for what we are sent.
+/// As [`EventFraming`](standin_ctdb::wire::EventFraming), for what we are sent.
 #[derive(Clone, Copy, Debug)]
 struct RequestFraming;
 

@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use standin_core::ctdb::{Ctdb, Order};
-use standin_core::leases::timing::Timing;
 use standin_core::machine::Machine as _;
+use standin_ctdb::{Ctdb, Order};
+use standin_leases::timing::Timing;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use serde::Serialize;
-use standin_core::ctdb::{HOST_STATE, MOVES_OF};
 use standin_core::host::FileError;
+use standin_ctdb::{HOST_STATE, MOVES_OF};
 
 use super::moves;
 use crate::net::{Net, OtherHolder};

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::moves::{Reason, Unfit};
-use standin_core::ctdb::types::{NodeFlags, Pnn};
 use standin_core::time::{Duration, Instant};
+use standin_ctdb::Ctdb;
+use standin_ctdb::moves::{Reason, Unfit};
+use standin_ctdb::types::{NodeFlags, Pnn};
 
 use super::fencing::Fencing;
 use crate::runtime::jobs::scripts::Scripts;

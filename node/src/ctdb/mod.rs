@@ -16,12 +16,12 @@ pub(crate) mod startup_checks;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use standin_core::ctdb::notice::{BadFile, FileFault, Notice};
-use standin_core::ctdb::wire::DebugLevel;
-use standin_core::ctdb::{Ctdb, Order, has_script_place_address};
 use standin_core::host::{Done, Fact, Job, Placed, ScriptEnd};
 use standin_core::machine::{Endpoint, JobId, Level, PortId};
 use standin_core::time::{Duration, Instant};
+use standin_ctdb::notice::{BadFile, FileFault, Notice};
+use standin_ctdb::wire::DebugLevel;
+use standin_ctdb::{Ctdb, Order, has_script_place_address};
 use tokio::sync::mpsc::UnboundedSender;
 
 use self::fencing::Fencing;

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use serde_json::json;
-use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::moves::{self, Words};
-use standin_core::ctdb::notice::Notice;
-use standin_core::ctdb::types::Pnn;
 use standin_core::host::FileError;
 use standin_core::time::{Duration, Instant};
+use standin_ctdb::Ctdb;
+use standin_ctdb::moves::{self, Words};
+use standin_ctdb::notice::Notice;
+use standin_ctdb::types::Pnn;
 
 use super::plain_words::node_name;
 use crate::clock::Clock;

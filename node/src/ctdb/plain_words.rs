@@ -1,9 +1,9 @@
 //! Adds to log lines which host a node is, and how many nodes are connected.
 
-use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::notice::Notice;
-use standin_core::ctdb::types::Pnn;
 use standin_core::machine::Noticed as _;
+use standin_ctdb::Ctdb;
+use standin_ctdb::notice::Notice;
+use standin_ctdb::types::Pnn;
 
 use crate::os::log;
 

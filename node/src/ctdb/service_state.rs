@@ -1,9 +1,9 @@
 //! What systemd hears of a node: when it has joined its cluster, and the status line of `systemctl status`.
 
-use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::types::{NodeFlags, Pnn, RunState};
-use standin_core::leases::timing::Timing;
 use standin_core::time::{Duration, Instant};
+use standin_ctdb::Ctdb;
+use standin_ctdb::types::{NodeFlags, Pnn, RunState};
+use standin_leases::timing::Timing;
 
 use super::plain_words::connected_nodes;
 use crate::clock::Clock;

@@ -5,11 +5,11 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use standin_core::ctdb::config::{Config, Fixes, VERSION};
-use standin_core::ctdb::files::ctdb_conf::{self, CtdbConf, LogLevel, LogLocation, Syslog};
-use standin_core::ctdb::files::{script_options, tunables};
-use standin_core::ctdb::wire::DebugLevel;
 use standin_core::text::{Problems, decode};
+use standin_ctdb::config::{Config, Fixes, VERSION};
+use standin_ctdb::files::ctdb_conf::{self, CtdbConf, LogLevel, LogLocation, Syslog};
+use standin_ctdb::files::{script_options, tunables};
+use standin_ctdb::wire::DebugLevel;
 
 use super::log_level;
 use super::paths::Paths;

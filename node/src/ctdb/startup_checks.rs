@@ -11,11 +11,11 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 
 use nix::net::if_::{if_indextoname, if_nametoindex};
-use standin_core::ctdb::config::Config;
-use standin_core::ctdb::files::home_nodes;
-use standin_core::ctdb::files::nodes::Nodes;
-use standin_core::ctdb::files::public_addresses::PublicAddresses;
 use standin_core::text::{Problems, decode};
+use standin_ctdb::config::Config;
+use standin_ctdb::files::home_nodes;
+use standin_ctdb::files::nodes::Nodes;
+use standin_ctdb::files::public_addresses::PublicAddresses;
 
 use super::paths::Paths;
 use crate::net::{local_addresses, try_to_listen};

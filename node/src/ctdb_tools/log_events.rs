@@ -6,13 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_core::cluster::{self, Cluster, Done, Fact, Job, NodeFlags, WithCtdbTools};
-use standin_core::ctdb::notice::{BanCause, By, DropCause, Notice};
-use standin_core::ctdb::types::Pnn;
+use standin_cluster::{self as cluster, Cluster, Done, Fact, Job, NodeFlags};
 use standin_core::host::{self, AddressError};
 use standin_core::machine::{Effect, Input, JobId, Level};
 use standin_core::time::Instant;
+use standin_ctdb::notice::{BanCause, By, DropCause, Notice};
+use standin_ctdb::types::Pnn;
 use standin_ctdb_tools::ToolEvent;
+use standin_ctdb_tools::WithCtdbTools;
 
 /// Derives the events.
 #[derive(Debug, Default)]
@@ -125,7 +126,7 @@ fn of_tool(event: &ToolEvent) -> Option<Notice> {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::{Config, Startup};
+    use standin_cluster::{Config, Startup};
 
     use super::*;
 

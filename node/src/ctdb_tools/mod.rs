@@ -9,10 +9,11 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use standin_core::cluster::{Cluster, WithCtdbTools};
+use standin_cluster::Cluster;
 use standin_core::machine::{Effect, Input};
 use standin_core::time::Instant;
 use standin_ctdb_tools::ToolEvent;
+use standin_ctdb_tools::WithCtdbTools;
 
 use self::log_events::LogEvents;
 use crate::cluster::start::{self, Extension};

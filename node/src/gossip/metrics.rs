@@ -1,8 +1,8 @@
 //! What a witness tells in metrics.
 
-use standin_core::gossip::notice::VoteProblem;
-use standin_core::gossip::types::NodeFlags;
-use standin_core::gossip::{Gossip, Notice};
+use standin_gossip::notice::VoteProblem;
+use standin_gossip::types::NodeFlags;
+use standin_gossip::{Gossip, Notice};
 
 use crate::runtime::metrics::page::Page;
 use crate::runtime::metrics::{Metrics, State};

@@ -22,11 +22,11 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use standin_core::gossip::data_nodes::DataNodes;
-use standin_core::gossip::{BUS, CLIENTS, Config, Gossip, Notice, Order, TLS_CLIENTS};
 use standin_core::host::{AddressError, Done, Fact, FileError, Job, LockNews, ScriptEnd};
 use standin_core::machine::{Endpoint, JobId, Level, Noticed as _, PortId};
 use standin_core::time::Duration;
+use standin_gossip::data_nodes::DataNodes;
+use standin_gossip::{BUS, CLIENTS, Config, Gossip, Notice, Order, TLS_CLIENTS};
 use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::{AbortHandle, spawn_local};

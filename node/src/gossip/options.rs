@@ -5,12 +5,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
-use standin_core::gossip::Config;
-use standin_core::gossip::config::{Preferred, Role, Server};
-use standin_core::gossip::data_nodes::{AddressRange, DataNodes};
-use standin_core::gossip::password::{PASSWORD_MAX, Password};
 use standin_core::text::nearest;
 use standin_core::time::Duration;
+use standin_gossip::Config;
+use standin_gossip::config::{Preferred, Role, Server};
+use standin_gossip::data_nodes::{AddressRange, DataNodes};
+use standin_gossip::password::{PASSWORD_MAX, Password};
 
 use super::tls::{AUTHORITY, Auth, CERTIFICATE, KEY};
 use crate::config::toml_options::OptionSpec;
@@ -156,7 +156,7 @@ pub(super) const CHOICES: &[Spec] = &[
         .read(|value, parsed| {
             let wrong = || value.wrong("is not a valid zone name");
             parsed.config.zone =
-                Some(standin_core::gossip::wire::zone(value.text()?.as_bytes()).ok_or_else(wrong)?.into());
+                Some(standin_gossip::wire::zone(value.text()?.as_bytes()).ok_or_else(wrong)?.into());
             Ok(())
         }),
     Spec::new("requirepass")

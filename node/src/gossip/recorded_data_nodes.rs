@@ -9,9 +9,9 @@ use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use standin_core::gossip::data_nodes::AddressRange;
-use standin_core::gossip::nodes_conf::NodesConf;
-use standin_core::gossip::types::NodeFlags;
+use standin_gossip::data_nodes::AddressRange;
+use standin_gossip::nodes_conf::NodesConf;
+use standin_gossip::types::NodeFlags;
 
 use super::settings;
 

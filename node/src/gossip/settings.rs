@@ -6,10 +6,10 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use standin_core::gossip::Config;
-use standin_core::gossip::config::{BUS_ABOVE, PORT, Role, TlsPort};
-use standin_core::gossip::data_nodes::DataNodes;
 use standin_core::text::{Problem, Problems, decode};
+use standin_gossip::Config;
+use standin_gossip::config::{BUS_ABOVE, PORT, Role, TlsPort};
+use standin_gossip::data_nodes::DataNodes;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 
-use standin_core::cluster::AnnouncementPart;
+use standin_cluster::AnnouncementPart;
 use standin_core::host::Placed;
 
 use super::netlink::Link;

@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{LinkAddr, recvfrom, setsockopt, sockopt};
 use socket2::{Domain, SockFilter, Socket, Type};
-use standin_core::cluster::{BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC};
+use standin_cluster::{BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 

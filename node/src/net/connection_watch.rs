@@ -13,7 +13,7 @@ use std::{io, thread};
 
 use nix::errno::Errno;
 use nix::time::ClockId;
-use standin_core::cluster::Connection;
+use standin_cluster::Connection;
 use standin_core::host::Placed;
 
 use super::conntrack::{self, Translations};

@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use netlink_packet_core::{NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL};
 use nix::errno::Errno;
 use nix::libc::{self, NETLINK_NETFILTER};
-use standin_core::cluster::Connection;
+use standin_cluster::Connection;
 
 use super::link_layers::find;
 use super::netlink::{Message, Netlink, attribute, errno};

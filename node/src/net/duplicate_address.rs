@@ -13,7 +13,7 @@ use nix::libc;
 use nix::sys::socket::{LinkAddr, recvfrom};
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, Socket, Type};
-use standin_core::defence::{self, Defence, Lease, Packet};
+use standin_base::defence::{self, Defence, Lease, Packet};
 use standin_core::host::Placed;
 use standin_core::time;
 use tokio::io::Interest;

@@ -5,8 +5,8 @@ use std::io;
 use std::net::IpAddr;
 
 use nix::errno::Errno;
-use standin_core::leases::timing::Timing;
 use standin_core::time::{Duration, Instant};
+use standin_leases::timing::Timing;
 
 use crate::clock::Clock;
 use crate::net::Net;

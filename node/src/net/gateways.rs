@@ -9,7 +9,7 @@ use std::time::Duration;
 use netlink_packet_core::NLM_F_DUMP;
 use netlink_packet_route::address::AddressFlags;
 use nix::libc::{self, NETLINK_ROUTE};
-use standin_core::cluster::{GatewayProbe, LinkRoutes};
+use standin_cluster::{GatewayProbe, LinkRoutes};
 use tokio::sync::oneshot;
 
 use super::holder_search::Search;

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use socket2::{Domain, Socket, Type};
-use standin_core::defence::{Lease, Packet};
+use standin_base::defence::{Lease, Packet};
 use standin_core::host::{AddressError, Fact, Placed};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{Mutex as AsyncMutex, Notify, oneshot};

@@ -12,7 +12,7 @@ use netlink_packet_route::route::{
     RouteAddress, RouteAttribute, RouteMessage, RouteNextHop, RouteNextHopAttribute, RouteType, RouteVia,
 };
 use nix::libc::{self, NETLINK_ROUTE};
-use standin_core::cluster::LinkRoutes;
+use standin_cluster::LinkRoutes;
 
 use super::link_layers::find;
 use super::netlink::{Message, Netlink, bytes};

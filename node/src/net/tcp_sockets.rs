@@ -6,8 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use netlink_packet_core::NLM_F_DUMP;
 use nix::errno::Errno;
 use nix::libc::{self, NETLINK_SOCK_DIAG};
+use standin_cluster::Connection;
 use standin_core::address_options::is_link_local;
-use standin_core::cluster::Connection;
 use standin_core::host::Placed;
 
 use super::conntrack::Translations;

@@ -9,7 +9,7 @@ use std::{io, thread};
 
 use nix::libc;
 use socket2::{Domain, Protocol, Socket, Type};
-use standin_core::cluster::Connection;
+use standin_cluster::Connection;
 
 use super::{conntrack, tcp_kill, tickle};
 

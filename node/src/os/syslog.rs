@@ -11,7 +11,7 @@ use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-use standin_core::ctdb::files::ctdb_conf::Syslog as Way;
+use standin_ctdb::files::ctdb_conf::Syslog as Way;
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 

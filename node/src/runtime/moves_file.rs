@@ -18,7 +18,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use standin_core::cluster::{MoveRecord, MoveStage};
+use standin_cluster::{MoveRecord, MoveStage};
 
 use super::private_files::{self, private_path, public_reason};
 use crate::os::blocking;

@@ -1,6 +1,6 @@
 //! The manual covers every kind of problem.
 
-use standin_core::cluster::problem_kinds;
+use standin_cluster::problem_kinds;
 
 #[test]
 fn every_kind_of_problem_has_an_alert_rule_and_a_row_in_the_manual() {

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, Protocol, Socket, Type};
-use standin_core::ctdb::types::{Generation, Pnn, RequestId};
-use standin_core::ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
+use standin_ctdb::types::{Generation, Pnn, RequestId};
+use standin_ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
 use standin_testbed::{Cluster, Options, assert_in_time, test_has, usable};
 
 use crate::common::bed::{assert_unless_stalled, log, out_less_than, shows, standind, unique, wait};

@@ -73,7 +73,7 @@ pub(crate) async fn tell() -> Told {
     let world = cluster.world.look();
     let (mut trace, mut hash) = (String::new(), Fnv::default());
     for (at, host, notice) in &world.notices {
-        let kind = standin_core::ctdb::notice::Notice::KINDS[notice.kind()];
+        let kind = standin_ctdb::notice::Notice::KINDS[notice.kind()];
         let _ = writeln!(trace, "{:>11.6} n{host} {kind} {notice}", *at as f64 / 1e6);
         for word in [*at, *host as u64, notice.kind() as u64] {
             hash.put(word);

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::notice::Notice;
 use standin_core::host::{Done, Fact, Job, LockNews, ScriptEnd};
 use standin_core::machine::JobId;
 use standin_core::time::Duration;
+use standin_ctdb::Ctdb;
+use standin_ctdb::notice::Notice;
 use standin_node::driver::{ClockFacts, HostEvent, HostOps};
 use standin_test_cluster::Host;
 use tokio::sync::mpsc::UnboundedSender;

@@ -4,7 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use standin_core::gossip::resp::{Replies, Value};
+use standin_gossip::resp::{Replies, Value};
 
 const PATIENCE: Duration = Duration::from_secs(2);
 

@@ -6,9 +6,9 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_core::gossip::slots::SlotSet;
-use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
-use standin_core::gossip::wire::{self, Header, Kind};
+use standin_gossip::slots::SlotSet;
+use standin_gossip::types::{Epoch, NodeFlags, NodeId};
+use standin_gossip::wire::{self, Header, Kind};
 use standin_testbed::assert_in_time;
 use standin_testbed::test_network::is_hung_up;
 

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
 
-use standin_core::gossip::resp::Value;
+use standin_gossip::resp::Value;
 use standin_testbed::{Error, test_has};
 
 use super::client::{text, values};

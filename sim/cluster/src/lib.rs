@@ -8,7 +8,7 @@
 //! All of that is generic over `daemon`, so that `wrapped` can
 //! run the same seeds on a wrapper of the machine.
 //!
-//! **This crate is internal, and promises no stability.** Depend on `standin-sim`, which re-exports its stable items.
+//! **This crate is internal, and promises no stability.**
 
 mod act;
 mod beacons;

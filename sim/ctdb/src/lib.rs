@@ -6,7 +6,7 @@
 //! and `dense` are what a seed may draw; `check` is what must hold; `figures` are held against those of a real
 //! cluster. `interface_script` is CTDB's own; `problem` is what `allocate` is asked.
 //!
-//! **This crate is internal, and promises no stability.** Depend on `standin-sim`, which re-exports its stable items.
+//! **This crate is internal, and promises no stability.**
 
 mod act;
 mod build;

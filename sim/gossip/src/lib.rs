@@ -6,7 +6,7 @@
 //! `client_requests`, and `operator_log` records it for the checkers. `fault_families` and `dense` list what a
 //! seed may draw. `check` holds the promises that every run is checked against.
 //!
-//! **This crate is internal, and promises no stability.** Depend on `standin-sim`, which re-exports its stable items.
+//! **This crate is internal, and promises no stability.**
 
 pub mod check;
 mod client_requests;

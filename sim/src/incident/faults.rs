@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::Request;
+use standin_cluster::Request;
 use standin_core::text::parse_duration;
 use standin_recording::events::{Event, Outline};
 

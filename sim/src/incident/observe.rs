@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-use standin_core::cluster::Config;
+use standin_cluster::Config;
 use standin_core::machine::Datagram;
 use standin_recording::decisions;
 use standin_recording::events::{Event, Move, Observer, Outline, Reader};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use standin_core::cluster::Cluster;
+use standin_cluster::Cluster;
 use standin_core::machine::{Datagram, Depth, Effect, Machine as _};
 use standin_core::time::Instant;
 use standin_recording::file::Part;

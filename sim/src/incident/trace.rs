@@ -1,6 +1,6 @@
 //! The trace of an incident, and a daemon's state at a moment: as for a seed.
 
-use standin_core::cluster::Notice;
+use standin_cluster::Notice;
 use standin_core::machine::{Datagram, Effect, Noticed as _};
 use standin_recording::events::Event;
 use standin_recording::player::{Daemon, Given};

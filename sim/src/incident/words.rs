@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use standin_core::leases::message::Message;
+use standin_leases::message::Message;
 use standin_recording::printable;
 
 use super::Incident;

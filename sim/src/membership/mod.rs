@@ -9,14 +9,14 @@ use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 
-use standin_core::ctdb::types::Pnn;
-use standin_core::gossip::config::{Role, SPARING_FROM};
-use standin_core::gossip::slots::SLOTS;
-use standin_core::gossip::{Config, Gossip};
 use standin_core::host::{Done, Fact, Job};
 use standin_core::machine::{Endpoint, Machine};
 use standin_core::rng::Rng;
 use standin_core::time::Duration;
+use standin_ctdb::types::Pnn;
+use standin_gossip::config::{Role, SPARING_FROM};
+use standin_gossip::slots::SLOTS;
+use standin_gossip::{Config, Gossip};
 use standin_sim_engine::kit_helpers::{pass, setup};
 
 pub use self::dissemination::{ENTRY, Silent, Spread, Way};

@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{Config, Fence};
-use standin_core::leases::timing::Timing;
+use standin_cluster::{Config, Fence};
 use standin_core::time::Duration;
+use standin_leases::timing::Timing;
 use standin_sim_cluster::compat::leases_only;
 use standin_sim_cluster::options::{is_for_addresses, members_of_group, needs_units};
 use standin_sim_cluster::player::Player;

@@ -1,6 +1,6 @@
 //! What a rehearsal needs to know of a CTDB cluster.
 
-use standin_core::leases::timing::Timing;
+use standin_leases::timing::Timing;
 
 use crate::ctdb::CtdbKit;
 use crate::rehearsal::advice::Suggestion;

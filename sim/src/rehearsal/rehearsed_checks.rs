@@ -1,6 +1,6 @@
 //! Health checks in a rehearsal: which services fail, and which changes to the checks are tried.
 
-use standin_core::cluster::{AddressConfig, CheckConfig, Config, Probe};
+use standin_cluster::{AddressConfig, CheckConfig, Config, Probe};
 use standin_core::time::Duration;
 use standin_sim_cluster::bursts::stage::gateway_check;
 use standin_sim_cluster::compat::leases_only;

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::Notice;
+use standin_cluster::Notice;
 use standin_core::time::Duration;
 
 use super::{Cluster, Profile, play};

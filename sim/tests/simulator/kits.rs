@@ -130,6 +130,6 @@ fn tunables_are_drawn_beside_what_a_seed_draws_anyway() {
 
 #[test]
 fn the_cluster_kit_knows_the_names_of_the_ctdb_machine() {
-    assert_eq!(ctdb_names::TUNABLES, standin_core::ctdb::tunables::TUNABLES.map(|tunable| tunable.name));
-    assert_eq!(ctdb_names::NOTICES, standin_core::ctdb::notice::Notice::KINDS);
+    assert_eq!(ctdb_names::TUNABLES, standin_ctdb::tunables::TUNABLES.map(|tunable| tunable.name));
+    assert_eq!(ctdb_names::NOTICES, standin_ctdb::notice::Notice::KINDS);
 }

@@ -3,8 +3,8 @@
 use std::fs;
 
 use serde_json::Value;
-use standin_core::leases::Member;
-use standin_core::leases::message::{Message, Term};
+use standin_leases::Member;
+use standin_leases::message::{Message, Term};
 use standin_sim_cluster::text::message;
 
 use crate::{output, take, temporary};

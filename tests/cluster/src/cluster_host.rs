@@ -2,10 +2,9 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{
-    AddressConfig, Cluster, CommandEnd, Config, Done, Fact, Job, Startup, WithCtdbTools,
-};
+use standin_cluster::{AddressConfig, Cluster, CommandEnd, Config, Done, Fact, Job, Startup};
 use standin_core::host::{self, FileError};
+use standin_ctdb_tools::WithCtdbTools;
 
 use crate::{Host, address};
 

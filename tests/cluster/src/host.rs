@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_core::cluster::{Beacon, Config, RequestId, Response};
+use standin_cluster::{Beacon, Config, RequestId, Response};
 use standin_core::host::{AddressError, Done, Fact, FileError, Job, LockNews, Placed, Script, ScriptEnd};
 
 /// What a host keeps, whether a machine runs on it or not.

@@ -1,8 +1,9 @@
 //! The machines that a [`TestCluster`](crate::TestCluster) can run.
 
-use standin_core::cluster::{self, WithCtdbTools};
+use standin_cluster::{self as cluster};
 use standin_core::host::{Done, Fact, Job};
 use standin_core::machine::Machine;
+use standin_ctdb_tools::WithCtdbTools;
 
 use crate::Host;
 

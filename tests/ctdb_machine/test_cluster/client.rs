@@ -1,11 +1,11 @@
 //! Local clients: the stock tool and other programs at a control socket.
 
-use standin_core::ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId, SrvId, TunnelId};
-use standin_core::ctdb::wire::{
+use standin_core::machine::PortId;
+use standin_ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId, SrvId, TunnelId};
+use standin_ctdb::wire::{
     Asked, Body, ControlRequest, Header, MessageData, Pdu, ReplyData, RequestData, Tunnel, encode_message,
     encode_request,
 };
-use standin_core::machine::PortId;
 pub(crate) use standin_test_cluster::Client;
 
 use super::{PATIENCE, SECOND, TestCluster, encoded};

@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::{Deref, DerefMut};
 
-use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::config::Config;
-use standin_core::ctdb::notice::Notice;
-use standin_core::ctdb::types::{Generation, NodeFlags, Pnn, RecoveryMode, RunState};
 use standin_core::host::{Fact, Placed};
 use standin_core::machine::PortId;
+use standin_ctdb::Ctdb;
+use standin_ctdb::config::Config;
+use standin_ctdb::notice::Notice;
+use standin_ctdb::types::{Generation, NodeFlags, Pnn, RecoveryMode, RunState};
 pub(crate) use standin_test_cluster::SECOND;
 use standin_test_cluster::address;
 

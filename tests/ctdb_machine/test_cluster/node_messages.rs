@@ -3,13 +3,13 @@
 
 use std::rc::Rc;
 
-use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::notice::Notice;
-use standin_core::ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId};
-use standin_core::ctdb::wire::{
+use standin_core::machine::Depth;
+use standin_ctdb::Ctdb;
+use standin_ctdb::notice::Notice;
+use standin_ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId};
+use standin_ctdb::wire::{
     Body, ControlRequest, Header, MessageData, Pdu, ReplyData, RequestData, encode_reply,
 };
-use standin_core::machine::Depth;
 use standin_test_cluster::Wire;
 
 /// Something one node said to another.

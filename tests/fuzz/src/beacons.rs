@@ -6,8 +6,9 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use standin_core::cluster::{BEACON_BYTES_MAX, Beacon, Fact, Notice, WithCtdbTools};
+use standin_cluster::{BEACON_BYTES_MAX, Beacon, Fact, Notice};
 use standin_core::machine::Depth;
+use standin_ctdb_tools::WithCtdbTools;
 use standin_test_cluster::{Host, SECOND, TestCluster, Wire, address, cluster_config};
 
 use crate::unstructured::Unstructured;

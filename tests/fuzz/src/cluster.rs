@@ -9,11 +9,12 @@ mod lines;
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::{Order, PEER_PORT, PORT, RequestId, WithCtdbTools};
-use standin_core::ctdb::types::{self, Generation, Opcode, Pnn};
-use standin_core::ctdb::wire::{Body, ControlRequest, Header, Pdu};
+use standin_cluster::{Order, PEER_PORT, PORT, RequestId};
 use standin_core::machine::Datagram;
 use standin_core::time::Instant;
+use standin_ctdb::types::{self, Generation, Opcode, Pnn};
+use standin_ctdb::wire::{Body, ControlRequest, Header, Pdu};
+use standin_ctdb_tools::WithCtdbTools;
 use standin_recording::player::{Player, Recordable as _};
 use standin_test_cluster::{Client, Host, SECOND, TestCluster, address, cluster_config};
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use standin_core::leases::node_list::NodeList;
 use standin_core::text::decode;
 use standin_core::time::Duration;
+use standin_leases::node_list::NodeList;
 use standin_node::cluster::{Address, Check, ClusterFile, Test, parse};
 
 use crate::files::told;

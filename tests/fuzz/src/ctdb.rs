@@ -1,9 +1,9 @@
 //! CTDB's bytes: frames, packets, payloads.
 
 use standin_core::bytes::{Wire, Writer};
-use standin_core::ctdb::types::{Generation, Opcode, Pnn, RequestId, SrvId};
-use standin_core::ctdb::wire::eventd::{EventPacket, EventReply, EventRequest};
-use standin_core::ctdb::wire::{
+use standin_ctdb::types::{Generation, Opcode, Pnn, RequestId, SrvId};
+use standin_ctdb::wire::eventd::{EventPacket, EventReply, EventRequest};
+use standin_ctdb::wire::{
     Asked, Body, ClientFraming, EventFraming, Header, MessageData, NodeFraming, Pdu, ReplyData, RequestData,
     encode_message, encode_reply, encode_request,
 };

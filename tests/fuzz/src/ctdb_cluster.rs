@@ -4,17 +4,17 @@
 use std::cell::OnceCell;
 
 use standin_core::bytes::FrameBuffer;
-use standin_core::ctdb::config::{Config, Databases, Fixes};
-use standin_core::ctdb::types::{
+use standin_core::host::{Fact, Placed};
+use standin_core::machine::PortId;
+use standin_ctdb::config::{Config, Databases, Fixes};
+use standin_ctdb::types::{
     ClientId, ControlFlags, DbId, Generation, Opcode, Operation, Pnn, RequestId, RunState, SrvId, TunnelId,
 };
-use standin_core::ctdb::wire::{
+use standin_ctdb::wire::{
     Asked, Body, ClientFraming, ControlReply, ControlRequest, Header, Keepalive, LtdbHeader, Message, Pdu,
     Record, RecordBuffer, RequestData, Text, Tunnel, encode_request,
 };
-use standin_core::ctdb::{Ctdb, Order};
-use standin_core::host::{Fact, Placed};
-use standin_core::machine::PortId;
+use standin_ctdb::{Ctdb, Order};
 use standin_test_cluster::{Client, SECOND, TestCluster, address};
 
 use crate::fuzzed_wire::FuzzedWire;

@@ -5,15 +5,15 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use standin_core::ctdb::Ctdb;
-use standin_core::ctdb::config::Config;
-use standin_core::ctdb::files::nodes::Nodes;
-use standin_core::ctdb::files::public_addresses::PublicAddresses;
-use standin_core::ctdb::files::{ctdb_conf, home_nodes, tunables};
-use standin_core::ctdb::ipalloc::allocate;
-use standin_core::gossip::nodes_conf::NodesConf;
 use standin_core::machine::Machine;
 use standin_core::text::{PROBLEMS_SHOWN_MAX, Problems, decode};
+use standin_ctdb::Ctdb;
+use standin_ctdb::config::Config;
+use standin_ctdb::files::nodes::Nodes;
+use standin_ctdb::files::public_addresses::PublicAddresses;
+use standin_ctdb::files::{ctdb_conf, home_nodes, tunables};
+use standin_ctdb::ipalloc::allocate;
+use standin_gossip::nodes_conf::NodesConf;
 use standin_node::gossip::settings;
 use standin_sim::ctdb::{CtdbKit, problem};
 use standin_sim::gossip::GossipKit;

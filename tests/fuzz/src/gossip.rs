@@ -1,8 +1,8 @@
 //! Redis' bytes: the bus, requests, replies.
 
-use standin_core::gossip::resp::{Replies, Requests, RespError, Value};
-use standin_core::gossip::slots::SlotSet;
-use standin_core::gossip::wire::{self, Body, Bus, Packet};
+use standin_gossip::resp::{Replies, Requests, RespError, Value};
+use standin_gossip::slots::SlotSet;
+use standin_gossip::wire::{self, Body, Bus, Packet};
 
 use crate::unstructured::{Unstructured, frames, pieces};
 

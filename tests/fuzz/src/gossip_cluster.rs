@@ -3,13 +3,13 @@
 
 use std::cell::OnceCell;
 
-use standin_core::gossip::config::Role;
-use standin_core::gossip::resp::{Replies, RespError};
-use standin_core::gossip::slots::SlotSet;
-use standin_core::gossip::types::{Epoch, NodeFlags, NodeId};
-use standin_core::gossip::wire::{self, Header, Kind, NewEntry, Packet};
-use standin_core::gossip::{BUS, CLIENTS, Config, Gossip};
 use standin_core::time::Duration;
+use standin_gossip::config::Role;
+use standin_gossip::resp::{Replies, RespError};
+use standin_gossip::slots::SlotSet;
+use standin_gossip::types::{Epoch, NodeFlags, NodeId};
+use standin_gossip::wire::{self, Header, Kind, NewEntry, Packet};
+use standin_gossip::{BUS, CLIENTS, Config, Gossip};
 use standin_test_cluster::{Client, SECOND, TestCluster, address};
 
 use crate::fuzzed_wire::FuzzedWire;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use standin_core::ctdb::files::node_list;
-use standin_core::leases::Member;
-use standin_core::leases::message::{Envelope, Message, Report, VERSION};
-use standin_core::leases::node_list::{NODES_MAX, NodeList};
+use standin_ctdb::files::node_list;
+use standin_leases::Member;
+use standin_leases::message::{Envelope, Message, Report, VERSION};
+use standin_leases::node_list::{NODES_MAX, NodeList};
 
 /// A datagram that decodes means the same after it is encoded again, and is rejected when it is cut short.
 pub(crate) fn datagram(bytes: &[u8]) {

@@ -6,7 +6,7 @@
 use std::sync::LazyLock;
 
 use miniz_oxide::deflate::compress_to_vec;
-use standin_core::leases::lists::digest;
+use standin_leases::lists::digest;
 use standin_recording::collection::{Catalogue, Message};
 use standin_recording::events::{self, Observer, Reader};
 use standin_recording::file::{Part, begin, parse, parts};

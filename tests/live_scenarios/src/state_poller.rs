@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use standin_core::ctdb::types::{Generation, NodeFlags, RecoveryMode, RunState};
+use standin_ctdb::types::{Generation, NodeFlags, RecoveryMode, RunState};
 use standin_sim::ctdb::facts::{ClusterView, Fact, RUNSTATES};
 use standin_sim::world::ids::HostId;
 use standin_testbed::Client;

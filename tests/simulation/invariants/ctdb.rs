@@ -2,9 +2,9 @@
 
 use std::rc::Rc;
 
-use standin_core::ctdb::notice::{BanCause, Cause, Credit, Notice, Trigger};
-use standin_core::ctdb::types::{Generation, Pnn, RequestId};
-use standin_core::ctdb::wire::{Asked, Header, RequestData, encode_request};
+use standin_ctdb::notice::{BanCause, Cause, Credit, Notice, Trigger};
+use standin_ctdb::types::{Generation, Pnn, RequestId};
+use standin_ctdb::wire::{Asked, Header, RequestData, encode_request};
 use standin_sim_ctdb::CtdbKit;
 use standin_sim_engine::kit::Kit as _;
 use standin_sim_engine::kit_helpers::setup;

@@ -1,7 +1,7 @@
 //! Wrong histories of a Redis Cluster. Of six nodes, n0 to n2 are the masters of n3 to n5.
 
-use standin_core::gossip::notice::{EpochCause, Notice};
-use standin_core::gossip::types::{Epoch, NodeId};
+use standin_gossip::notice::{EpochCause, Notice};
+use standin_gossip::types::{Epoch, NodeId};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_gossip::GossipKit;
 

@@ -2,12 +2,12 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::leases::membership::Membership;
-use standin_core::leases::message::{Envelope, Message, VERSION};
-use standin_core::leases::node_list::NodeList;
-use standin_core::leases::node_list_file::write;
-use standin_core::leases::{Effect, Input, Leases, Member};
 use standin_core::time::Instant;
+use standin_leases::membership::Membership;
+use standin_leases::message::{Envelope, Message, VERSION};
+use standin_leases::node_list::NodeList;
+use standin_leases::node_list_file::write;
+use standin_leases::{Effect, Input, Leases, Member};
 
 use super::world::{Node, World};
 

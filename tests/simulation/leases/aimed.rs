@@ -1,9 +1,9 @@
 //! Bugs that chance would find in millions of runs only: a plan aims at each. Of five nodes the last has an
 //! address and is lost to others, who give it away.
 
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Plant, Plants};
 use standin_core::time::Duration;
+use standin_leases::timing::Timing;
+use standin_leases::{Plant, Plants};
 
 use super::world::{Event, Fault, MS, World};
 

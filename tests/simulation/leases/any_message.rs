@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use standin_core::leases::message::{Addresses, Lists, Message, Report, Term};
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Config, Effect, Input, Leases, Member, Members, Plants};
 use standin_core::rng::Rng;
 use standin_core::time::{Duration, Instant};
+use standin_leases::message::{Addresses, Lists, Message, Report, Term};
+use standin_leases::timing::Timing;
+use standin_leases::{Config, Effect, Input, Leases, Member, Members, Plants};
 
 use crate::world::{MS, addresses};
 

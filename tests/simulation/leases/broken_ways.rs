@@ -3,8 +3,8 @@
 
 use std::sync::Mutex;
 
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Plant, Plants};
+use standin_leases::timing::Timing;
+use standin_leases::{Plant, Plants};
 
 use super::parallel;
 use super::world::{Event, Fault, MS, World};

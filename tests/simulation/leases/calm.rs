@@ -1,7 +1,7 @@
 //! No failover without need: on busy hosts whose network loses and delays packets.
 
-use standin_core::leases::Plants;
-use standin_core::leases::timing::Timing;
+use standin_leases::Plants;
+use standin_leases::timing::Timing;
 
 use super::world::{Event, Fault, MS, World, addresses};
 

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Plant, Plants};
+use standin_leases::timing::Timing;
+use standin_leases::{Plant, Plants};
 
 use super::parallel;
 use super::world::{Delivery, Event, Fault, MS, World};

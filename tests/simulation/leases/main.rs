@@ -17,8 +17,8 @@ mod parallel;
 mod states;
 mod world;
 
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Plant, Plants};
+use standin_leases::timing::Timing;
+use standin_leases::{Plant, Plants};
 
 use self::world::{Event, Fault, MS, World, addresses};
 

@@ -1,8 +1,8 @@
 //! Nodes come and go while the cluster serves, by what their files say: no address has two hosts, and none has no host.
 
-use standin_core::leases::membership::Membership;
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Plant, Plants};
+use standin_leases::membership::Membership;
+use standin_leases::timing::Timing;
+use standin_leases::{Plant, Plants};
 
 use super::agreeing::host;
 use super::world::{Event, Fault, MS, World};

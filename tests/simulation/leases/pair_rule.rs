@@ -8,9 +8,9 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use standin_cluster::pair_rule::{Heard, Mark, PairRule, Rank, Situation, Times};
-use standin_core::leases::message::Lists;
-use standin_core::leases::{Plant, Plants};
 use standin_core::time::{Duration, Instant};
+use standin_leases::message::Lists;
+use standin_leases::{Plant, Plants};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 10));

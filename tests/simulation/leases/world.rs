@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::leases::membership::Membership;
-use standin_core::leases::message::Message;
-use standin_core::leases::node_list::NodeList;
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Config, Effect, Input, Leases, Member, Plant, Plants};
 use standin_core::rng::Rng;
 use standin_core::time::Instant;
+use standin_leases::membership::Membership;
+use standin_leases::message::Message;
+use standin_leases::node_list::NodeList;
+use standin_leases::timing::Timing;
+use standin_leases::{Config, Effect, Input, Leases, Member, Plant, Plants};
 
 pub(super) use super::agreeing::{Agrees, host};
 

@@ -8,7 +8,7 @@ use standin_base::machine::Effect;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_base::timers::Timers;
-use standin_ctdb_tools::statistics::Counters;
+use standin_ctdb_wire::statistics::Counters;
 use standin_leases::addresses::kernel::Kernel;
 use standin_leases::addresses::reconcile::Reconciler;
 

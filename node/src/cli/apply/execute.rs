@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_core::cluster::{PeerKey, Status};
+use standin_cluster::{PeerKey, Status};
 
 use super::copies::Copies;
 use super::extras::Extras;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_core::cluster::{CheckConfig, Config, PlannedWait, Status, planned_waits};
+use standin_cluster::{CheckConfig, Config, PlannedWait, Status, planned_waits};
 
 use super::extras::own_directory;
 use super::protocol::{Findings, HostState, Tried};
@@ -216,7 +216,7 @@ fn lost(status: &Status, now: &Holders, then: &Holders) -> BTreeSet<IpAddr> {
 mod tests {
     use std::path::Path;
 
-    use standin_core::cluster::{AddressStatus, NodeStatus};
+    use standin_cluster::{AddressStatus, NodeStatus};
 
     use super::super::files::Files;
     use super::*;

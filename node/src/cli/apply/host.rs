@@ -13,8 +13,8 @@ use std::{env, fs, iter};
 
 use nix::sys::signal::{SigSet, Signal};
 use serde_json::{Value, json};
-use standin_core::cluster::{self as machine, Response, Status};
-use standin_core::leases::node_list_file;
+use standin_cluster::{self as machine, Response, Status};
+use standin_leases::node_list_file;
 
 use super::disk::{self, Disk};
 use super::extras::{Extras, NOTIFY_SETTINGS};

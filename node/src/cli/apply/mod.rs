@@ -36,7 +36,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_core::cluster::Status;
+use standin_cluster::Status;
 
 use self::copies::Copies;
 use self::execute::Execution;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use standin_core::leases::node_list::NodeList;
+use standin_leases::node_list::NodeList;
 
 use super::files::Files;
 use super::protocol::{HostState, Unfinished};

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use standin_core::cluster::Status;
+use standin_cluster::Status;
 
 use super::extras::{Access, Extras};
 use super::files::Files;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_core::cluster::{NodeStatus, Status};
-use standin_core::leases::node_list::NodeList;
-use standin_core::leases::node_list_file;
+use standin_cluster::{NodeStatus, Status};
+use standin_leases::node_list::NodeList;
+use standin_leases::node_list_file;
 
 use super::protocol::HostState;
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::{env, fs};
 
-use standin_core::cluster::Status;
+use standin_cluster::Status;
 
 use super::disk::Disk;
 use super::extras::{Access, Extras};

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use standin_core::cluster::summarise;
+use standin_cluster::summarise;
 
 use super::failure::{CONFIG, Outcome, WELL};
 use super::preflight::{self, FenceHere, Findings, Scope};

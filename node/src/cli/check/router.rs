@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{RouterState, Status, summarise};
+use standin_cluster::{RouterState, Status, summarise};
 
 use super::router_text;
 use crate::cli::client::Client;

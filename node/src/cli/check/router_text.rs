@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::summarise;
+use standin_cluster::summarise;
 
 use crate::cli::table;
 use crate::cli::terminal::Colour;

@@ -5,7 +5,7 @@ use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use standin_core::cluster::{Request, Response};
+use standin_cluster::{Request, Response};
 
 use super::liveness::{Answers, await_answer};
 use super::{Backend, TIMEOUT, is_timeout, unreachable};

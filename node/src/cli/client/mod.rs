@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use std::{env, fmt};
 
 use socket2::{Domain, SockAddr, Socket, Type};
-use standin_core::cluster::{Request, Response, Status};
+use standin_cluster::{Request, Response, Status};
 
 use super::failure::{Failure, Outcome};
 use crate::cluster;

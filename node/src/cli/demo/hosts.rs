@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, io};
 
-use standin_core::cluster::Status;
+use standin_cluster::Status;
 
 use super::sandbox::DIRECTORY;
 use crate::cli::client::Client;

@@ -11,7 +11,7 @@ mod tour;
 use std::time::Instant;
 
 use nix::unistd::geteuid;
-use standin_core::cluster::Fence;
+use standin_cluster::Fence;
 
 use self::hosts::{Hosts, VIRTUAL_IP};
 use self::tour::Tour;

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, setsid};
 use serde::{Deserialize, Serialize};
-use standin_core::cluster::NodeName;
+use standin_cluster::NodeName;
 
 use super::measurement::Measurement;
 use super::privileged::Caller;
@@ -225,7 +225,7 @@ fn keep_end(mut pipe: PipeReader, kept: &Mutex<Vec<u8>>) {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::NodeStatus;
+    use standin_cluster::NodeStatus;
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use standin_core::cluster::{AddressStatus, Config, NodeStatus, RemarkKind, Status, Warning, summarise};
+use standin_cluster::{AddressStatus, Config, NodeStatus, RemarkKind, Status, Warning, summarise};
 
 use super::measurement::Measurement;
 use crate::cli::failure::{Failure, Outcome};
@@ -297,7 +297,7 @@ fn has_failed_start(group: &[&AddressStatus], node: &NodeStatus) -> bool {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use standin_core::cluster::Problem;
+    use standin_cluster::Problem;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use standin_core::cluster::{Config, Status, Warning};
+use standin_cluster::{Config, Status, Warning};
 
 use super::plan::{Plan, Round, Verdict};
 use super::{Drill, Output};

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use standin_core::cluster::{Status, summarise};
+use standin_cluster::{Status, summarise};
 
 use super::measurement::{Measurement, seconds};
 use super::plan::{Plan, Round, Row, Verdict};

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::unistd::geteuid;
-use standin_core::cluster::{AddressStatus, NodeStatus, Status, Warning, summarise};
+use standin_cluster::{AddressStatus, NodeStatus, Status, Warning, summarise};
 
 use super::Output;
 use super::client_test::ClientTest;

@@ -3,7 +3,7 @@
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use standin_core::cluster::{AddressStatus, NodeStatus, Request, Status, Warning};
+use standin_cluster::{AddressStatus, NodeStatus, Request, Status, Warning};
 
 use super::client_test::{ClientTest, RETRY_AFTER};
 use super::measurement::Measurement;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use standin_core::leases::lists::exceeded_limit;
+use standin_leases::lists::exceeded_limit;
 
 use super::checks::checks;
 use super::commands::{commands, state_hook};

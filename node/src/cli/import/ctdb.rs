@@ -5,10 +5,10 @@ use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use standin_core::ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
-use standin_core::ctdb::files::{ctdb_conf, home_nodes, nodes::Nodes, tunables};
 use standin_core::text::decode;
 use standin_core::time::Duration;
+use standin_ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
+use standin_ctdb::files::{ctdb_conf, home_nodes, nodes::Nodes, tunables};
 
 use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
 use super::notes::{Kind, Notes, Place, quoted as shown};

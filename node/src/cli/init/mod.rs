@@ -9,7 +9,7 @@ use std::path::Path;
 
 use nix::unistd::geteuid;
 use serde_json::json;
-use standin_core::cluster::summarise;
+use standin_cluster::summarise;
 use standin_core::text::decode;
 
 use self::commands::Commands;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::IpAddr;
 
-use standin_core::cluster::{Status, summarise};
+use standin_cluster::{Status, summarise};
 
 use crate::cluster::ClusterFile;
 use crate::cluster::host::Host;

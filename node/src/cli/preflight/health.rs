@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
-use standin_core::cluster::{Alarm, CheckConfig, CheckStatus, Config, Status, summarise};
+use standin_cluster::{Alarm, CheckConfig, CheckStatus, Config, Status, summarise};
 
 use crate::cli::rehearsal::may_need_units;
 use crate::cli::services;

@@ -5,7 +5,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::net::IpAddr;
 
-use standin_core::cluster::summarise;
+use standin_cluster::summarise;
 
 use super::Findings;
 use crate::cluster::ClusterFile;

@@ -32,7 +32,7 @@ use crate::os::instance;
 use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
 use serde::Serialize;
-use standin_core::cluster::{CheckConfig, HostName, Status, summarise};
+use standin_cluster::{CheckConfig, HostName, Status, summarise};
 
 use self::health::CheckResult;
 use super::client::Client;

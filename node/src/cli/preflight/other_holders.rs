@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use standin_core::cluster::{Status, summarise};
+use standin_cluster::{Status, summarise};
 use standin_core::host::Placed;
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::sync::mpsc::unbounded_channel;

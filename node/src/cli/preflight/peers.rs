@@ -8,7 +8,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::thread;
 
-use standin_core::cluster::Status;
+use standin_cluster::Status;
 
 use crate::cluster::{ClusterFile, effective_port};
 use crate::config::words::joined;

@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::libc;
-use standin_core::cluster::{NodeStatus, Status};
+use standin_cluster::{NodeStatus, Status};
 use standin_core::text::parse_duration;
 
 use super::unit_checks::Declared;

@@ -8,10 +8,10 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use standin_core::cluster::{AddressConfig, CheckConfig, Config, HostName, Probe, ScenarioSettings};
-use standin_core::ctdb::files::public_addresses::PublicAddresses;
-use standin_core::ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
+use standin_cluster::{AddressConfig, CheckConfig, Config, HostName, Probe, ScenarioSettings};
 use standin_core::text::decode;
+use standin_ctdb::files::public_addresses::PublicAddresses;
+use standin_ctdb::files::{ctdb_conf, nodes::Nodes, tunables};
 
 use self::unit_checks::Declared;
 pub(super) use self::unit_checks::may_need_units;

@@ -1,6 +1,6 @@
 //! Which ordinary checks test a service in `units`. Such a check never passes, because the units wait for it.
 
-use standin_core::cluster::{AddressConfig, CheckConfig, Config, Probe};
+use standin_cluster::{AddressConfig, CheckConfig, Config, Probe};
 
 use super::ADDRESSES_MAX;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
-use standin_core::cluster::{AddressStatus, MoveStage, Status, rounded_up};
+use standin_cluster::{AddressStatus, MoveStage, Status, rounded_up};
 
 use crate::cli::read_timeout::hangs;
 use crate::cli::{table, terminal};

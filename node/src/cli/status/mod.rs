@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{AddressStatus, CheckStatus, NodeStatus, Status, Warning};
+use standin_cluster::{AddressStatus, CheckStatus, NodeStatus, Status, Warning};
 
 use super::failure::{Outcome, well_if};
 use super::read_timeout::read_within;

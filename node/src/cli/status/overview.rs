@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::Status;
+use standin_cluster::Status;
 
 use super::last_moves::{self, ShownMove};
 use crate::cli::{status, table};
@@ -36,7 +36,7 @@ pub(super) fn print(
     }
     let mut short = now.clone();
     if now.addresses.len() > ADDRESSES_SHOWN {
-        short.addresses.sort_by_key(standin_core::cluster::AddressStatus::is_available);
+        short.addresses.sort_by_key(standin_cluster::AddressStatus::is_available);
         short.addresses.truncate(ADDRESSES_SHOWN);
         short.addresses.sort_by_key(|one| one.address);
     }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize as _, Serialize};
 use serde_json::{Map, Value, json};
-use standin_core::cluster::Request;
+use standin_cluster::Request;
 
 /// The version of the protocol. It changes only if a field is removed or changes its meaning.
 const VERSION: u64 = 1;

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixStream;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
-use standin_core::cluster::{Connection, Maintenance, Status};
+use standin_cluster::{Connection, Maintenance, Status};
 
 use super::lines::Command;
 use super::server::{CLIENTS_MAX, LINE_MAX};

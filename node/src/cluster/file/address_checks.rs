@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::{Alarm, Config};
+use standin_cluster::{Alarm, Config};
 use standin_core::time::Duration;
 
 use super::{Address, ClusterFile};

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use standin_core::address_syntax::address_and_bits;
+use standin_base::address_syntax::address_and_bits;
 
 use super::option_values::{one_line, word};
 use crate::config::toml_value::{InvalidValue, Value};

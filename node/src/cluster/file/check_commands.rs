@@ -1,6 +1,6 @@
 //! The command of a check, and what its words show.
 
-use standin_core::cluster::{Probe, ProgramProbe};
+use standin_cluster::{Probe, ProgramProbe};
 
 pub(in crate::cluster) fn of_shell(text: String) -> ProgramProbe {
     let mut program = ProgramProbe::default();

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::Probe;
+use standin_cluster::Probe;
 
 use super::servers::{Server, Url};
 use super::{AddressChecks, Check, ClusterFile, IfDown, check_commands};

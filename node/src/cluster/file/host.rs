@@ -7,8 +7,8 @@ use std::net::IpAddr;
 
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
+use standin_base::address_syntax::PublicAddress;
 use standin_core::address_options::is_link_local;
-use standin_core::address_syntax::PublicAddress;
 
 use super::{Address, ClusterFile};
 use crate::config::words::joined;

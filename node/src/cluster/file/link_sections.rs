@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use standin_cluster::AddressConfig;
 use standin_core::address_options::is_link_local;
-use standin_core::cluster::AddressConfig;
 use standin_core::text::{Piece, Problem};
 
 use super::options::Parsed;

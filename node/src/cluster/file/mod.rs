@@ -34,8 +34,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
-use standin_core::address_syntax::PublicAddress;
-use standin_core::cluster::{self as machine, AddressConfig, CheckConfig, Config, HostName, Probe};
+use standin_base::address_syntax::PublicAddress;
+use standin_cluster::{self as machine, AddressConfig, CheckConfig, Config, HostName, Probe};
 use standin_core::time::Duration;
 
 use self::address_checks::{AddressChecks, CheckOptions};

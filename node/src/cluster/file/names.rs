@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use serde_json::{Value, json};
-use standin_core::cluster::HostName;
+use standin_cluster::HostName;
 
 use super::ClusterFile;
 

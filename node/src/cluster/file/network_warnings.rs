@@ -5,8 +5,8 @@ use std::fs;
 use std::net::IpAddr;
 
 use nix::ifaddrs::getifaddrs;
+use standin_cluster::{Risk, summarise};
 use standin_core::address_options::is_link_local;
-use standin_core::cluster::{Risk, summarise};
 
 use super::ClusterFile;
 use super::host::{Host, share_network};

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
-use standin_core::address_syntax::{PublicAddress, address_of};
+use standin_base::address_syntax::{PublicAddress, address_of};
 use standin_core::text::{Piece, Problem, parse_duration};
 use standin_core::time::Duration;
 

@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
-use standin_core::address_syntax::PublicAddress;
+use standin_base::address_syntax::PublicAddress;
 use standin_core::time::Duration;
 
 pub(crate) use self::man_page::man_page;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use standin_base::address_syntax::PublicAddress;
+use standin_cluster::Config;
 use standin_core::address_options::is_link_local;
-use standin_core::address_syntax::PublicAddress;
-use standin_core::cluster::Config;
 
 use super::host::{Host, share_network};
 use super::{Address, ClusterFile};

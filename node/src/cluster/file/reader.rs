@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use standin_core::leases::lists::exceeded_limit;
 use standin_core::text::{Piece, Problem, Problems, nearest};
+use standin_leases::lists::exceeded_limit;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 

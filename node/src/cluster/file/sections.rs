@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use standin_core::leases::lists::digest;
+use standin_leases::lists::digest;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use serde::Serialize;
-use standin_core::cluster::{self as machine, TimingProfile};
-use standin_core::leases::timing::Timing;
+use standin_cluster::{self as machine, TimingProfile};
 use standin_core::time::Duration;
+use standin_leases::timing::Timing;
 
 use super::ClusterFile;
 use super::option_values::duration;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use standin_core::cluster::{CommandEnd, ProgramProbe};
+use standin_cluster::{CommandEnd, ProgramProbe};
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout};
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::libc::{O_NOCTTY, O_NONBLOCK};
-use standin_core::cluster::FileProbe;
+use standin_cluster::FileProbe;
 
 use super::{Verdict, failed, not_started};
 use crate::os::blocking::on_file;

@@ -24,7 +24,7 @@ pub(super) mod trial;
 use std::path::Path;
 use std::time::Duration;
 
-use standin_core::cluster::{CommandEnd, Fact, Probe};
+use standin_cluster::{CommandEnd, Fact, Probe};
 use tokio::sync::mpsc::UnboundedSender;
 
 use self::command::CommandRunner;

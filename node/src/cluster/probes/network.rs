@@ -9,7 +9,7 @@ use std::sync::{LazyLock, Mutex, mpsc};
 use std::thread;
 use std::time::Duration;
 
-use standin_core::cluster::{CommandEnd, Probe};
+use standin_cluster::{CommandEnd, Probe};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle};
 use tokio::task::JoinSet;

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc;
-use standin_core::cluster::{CommandEnd, Fact};
+use standin_cluster::{CommandEnd, Fact};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::sync::mpsc::UnboundedSender;

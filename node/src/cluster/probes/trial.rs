@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use standin_core::cluster::{CheckConfig, CommandEnd};
+use standin_cluster::{CheckConfig, CommandEnd};
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::timeout;

@@ -35,10 +35,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ring::rand::{SecureRandom as _, SystemRandom};
-use standin_core::cluster::{Cluster, Done, Redactor, Startup};
-use standin_core::leases::lists::digest;
+use standin_cluster::{Cluster, Done, Redactor, Startup};
 use standin_core::machine::{Datagram, Effect, Input, Level};
 use standin_core::time::Instant;
+use standin_leases::lists::digest;
 use standin_recording::encoder::{EncodedDone, Encoder};
 use standin_recording::player::Recordable;
 use standin_recording::record::{Header, Record};

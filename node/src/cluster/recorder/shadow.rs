@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::{io, thread};
 
-use standin_core::cluster::Fact;
+use standin_cluster::Fact;
 use standin_core::host;
 use standin_core::machine::Input;
 use standin_core::time::{Duration, Instant};

@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{Config, Job, MoveRecord, Notice};
+use standin_cluster::{Config, Job, MoveRecord, Notice};
 use standin_core::machine::{Effect, Level};
 use standin_core::time::{Duration, Instant};
 use standin_recording::player::Recordable;

@@ -1,6 +1,6 @@
 //! What `standin status` says of beacons, and of the pair that they protect.
 
-use standin_core::cluster::{BeaconStatus, NodeStatus, Status};
+use standin_cluster::{BeaconStatus, NodeStatus, Status};
 
 use super::nodes;
 use crate::config::words::joined;
@@ -61,7 +61,7 @@ fn state(status: &Status, link: &BeaconStatus) -> String {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::AddressStatus;
+    use standin_cluster::AddressStatus;
 
     use super::*;
 

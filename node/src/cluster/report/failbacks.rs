@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_core::cluster::{SharedFailure, Status, rounded_up, summarise};
+use standin_cluster::{SharedFailure, Status, rounded_up, summarise};
 
 use super::{is_paused, nodes};
 

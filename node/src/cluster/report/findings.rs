@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use standin_core::cluster::{NodeName, NodeStatus, Risk, Status, Warning};
+use standin_cluster::{NodeName, NodeStatus, Risk, Status, Warning};
 
 use super::{
     OnDisk, Tone, beacons, next_steps, nodes, notes, routers, services, troubles, verdict, versions,

@@ -1,7 +1,7 @@
 //! The fields of `standin status --json`. `/status.json` has some of them.
 
 use serde_json::{Value, json};
-use standin_core::cluster::{AddressStatus, NodeStatus, Problem, Risk, Status, Warning};
+use standin_cluster::{AddressStatus, NodeStatus, Problem, Risk, Status, Warning};
 
 use super::nodes::address_checks;
 use super::{OnDisk, forced_quorum, is_paused, key, next_steps, nodes, times, troubles, versions};

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{KeyStatus, NodeStatus, PeerKey, Status};
+use standin_cluster::{KeyStatus, NodeStatus, PeerKey, Status};
 
 use crate::config::words::joined;
 use crate::runtime::cluster_key::peers::{Has, Peers};

@@ -20,7 +20,7 @@ pub(crate) mod verdict;
 pub(crate) mod versions;
 
 use serde::Serialize;
-use standin_core::cluster::{Renumbering, Status, Warning};
+use standin_cluster::{Renumbering, Status, Warning};
 
 use crate::os::instance;
 

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{NodeStatus, Problem, ServiceOutage, Status};
+use standin_cluster::{NodeStatus, Problem, ServiceOutage, Status};
 
 use super::verdict::activity;
 use super::{OnDisk, nodes, troubles};
@@ -59,7 +59,7 @@ fn others_have_quorum(status: &Status) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::AddressStatus;
+    use standin_cluster::AddressStatus;
 
     use super::*;
 

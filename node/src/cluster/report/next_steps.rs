@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use standin_core::cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
+use standin_cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
 
 use super::{beacons, key, may_be_served_by_another, nodes, routers, services};
 use crate::config::words::joined;

@@ -1,6 +1,6 @@
 //! What `standin status` says when hosts use different node lists or the quorum is lost, and the remedy.
 
-use standin_core::cluster::{HostList, NodeName, NodeStatus, Problem, Status, Warning};
+use standin_cluster::{HostList, NodeName, NodeStatus, Problem, Status, Warning};
 
 use crate::config::words::joined;
 

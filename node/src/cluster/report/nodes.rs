@@ -1,7 +1,7 @@
 //! The names and states of nodes in words.
 
 use serde_json::{Value, json};
-use standin_core::cluster::{CheckStatus, NodeStatus, Problem, Status};
+use standin_cluster::{CheckStatus, NodeStatus, Problem, Status};
 
 use super::{beacons, key, times};
 

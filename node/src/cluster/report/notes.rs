@@ -1,6 +1,6 @@
 //! Sentences about the quorum, the fence, the timing and the log.
 
-use standin_core::cluster::{Status, Warning};
+use standin_cluster::{Status, Warning};
 
 use super::{beacons, forced_quorum, node_lists};
 

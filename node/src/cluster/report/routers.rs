@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::{Risk, RouterState, Status, summarise};
+use standin_cluster::{Risk, RouterState, Status, summarise};
 
 use super::nodes;
 use crate::config::words::joined;

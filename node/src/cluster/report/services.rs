@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::{AddressStatus, RemarkKind, ServiceState, ServiceStatus, Status};
+use standin_cluster::{AddressStatus, RemarkKind, ServiceState, ServiceStatus, Status};
 
 use super::nodes;
 

@@ -1,7 +1,7 @@
 //! The verdict on a cluster: how urgent its state is, and why in one sentence.
 
 use serde::Serialize;
-use standin_core::cluster::{NodeStatus, Problem, Risk, Status, Warning, summarise};
+use standin_cluster::{NodeStatus, Problem, Risk, Status, Warning, summarise};
 
 use super::{OnDisk, Tone, is_paused, may_be_served_by_another, routers, services};
 use crate::config::words::{counted, joined};
@@ -218,7 +218,7 @@ pub(crate) fn summary(status: &Status, on_disk: &OnDisk) -> String {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::AddressStatus;
+    use standin_cluster::AddressStatus;
 
     use super::*;
 

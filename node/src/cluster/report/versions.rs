@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use standin_core::cluster::{NodeStatus, Status};
+use standin_cluster::{NodeStatus, Status};
 
 use super::nodes;
 use crate::config::words::joined;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use standin_core::cluster::{MoveRecord, MoveStage};
+use standin_cluster::{MoveRecord, MoveStage};
 use standin_core::time::{Duration, Instant};
 
 use super::redaction;

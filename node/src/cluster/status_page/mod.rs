@@ -26,7 +26,7 @@ mod timeline;
 
 use std::net::{IpAddr, SocketAddr};
 
-use standin_core::cluster::{Cluster, Renumbering, Status};
+use standin_cluster::{Cluster, Renumbering, Status};
 use standin_core::time::Instant;
 use tokio::sync::{mpsc, oneshot};
 

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use standin_core::cluster::{MoveStage, NodeStatus, Status, summarise};
+use standin_cluster::{MoveStage, NodeStatus, Status, summarise};
 
 use super::history::Event;
 use super::rows::{self, Row, brief_state};

@@ -1,6 +1,6 @@
 //! Removes the output of programs, commands and paths from a status, before anything is worded from it.
 
-use standin_core::cluster::{PrivateText, Status};
+use standin_cluster::{PrivateText, Status};
 
 use crate::runtime::private_files::{WITHHELD, public_failure, public_reason};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_core::cluster::{AddressStatus, NodeStatus, Problem, RouterState, ServiceState, Status};
+use standin_cluster::{AddressStatus, NodeStatus, Problem, RouterState, ServiceState, Status};
 
 use super::Snapshot;
 use super::history::identity;

@@ -1,7 +1,7 @@
 //! Timelines, rows and redaction, from made-up histories.
 
 use serde_json::json;
-use standin_core::cluster::{AddressStatus, MoveStage, NodeStatus};
+use standin_cluster::{AddressStatus, MoveStage, NodeStatus};
 
 use super::timeline::{Kind, Present, Timeline};
 use super::*;
@@ -186,7 +186,7 @@ fn a_secret_in_any_private_text_reaches_no_route_and_changes_no_verdict() {
     for is_lost in [false, true] {
         let mut status: Status = serde_json::from_value(value.clone()).unwrap();
         status.nodes[2].up = !is_lost;
-        status.nodes[2].problems.extend(is_lost.then_some(standin_core::cluster::Problem::Lost));
+        status.nodes[2].problems.extend(is_lost.then_some(standin_cluster::Problem::Lost));
         let bodies = |status: &Status| {
             [page_json::build, stable_json::build].map(|build| build(&snapshot(status.clone(), &history)))
         };

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use serde::Serialize;
-use standin_core::cluster::MoveStage;
+use standin_cluster::MoveStage;
 
 use super::history::{Event, Past, RECORDED_AFTER};
 

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde::Serialize;
-use standin_core::cluster::dead_service::{Answers, BlindSpot, Related, Service, Unit};
-use standin_core::cluster::{Config, UnitState};
+use standin_cluster::dead_service::{Answers, BlindSpot, Related, Service, Unit};
+use standin_cluster::{Config, UnitState};
 
 use super::leftovers::{Listed, socket_services};
 use super::properties::{self, SHOW};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::dead_service::{Answers, Related, Service, Unit};
+use standin_cluster::dead_service::{Answers, Related, Service, Unit};
 
 use super::{is_socket, related};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use standin_core::cluster::dead_service::Unit;
+use standin_cluster::dead_service::Unit;
 
 pub(super) const SHOW: [&str; 2] = [
     "show",

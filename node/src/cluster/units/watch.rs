@@ -14,8 +14,8 @@ use std::time::{Duration, Instant, SystemTime};
 use nix::errno::Errno;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
-use standin_core::cluster::dead_service::{Answers, Related, Service, Unit};
-use standin_core::cluster::{Done, UnitState};
+use standin_cluster::dead_service::{Answers, Related, Service, Unit};
+use standin_cluster::{Done, UnitState};
 
 use super::{related, show, unknown_parts};
 use crate::os::blocking::on_file;

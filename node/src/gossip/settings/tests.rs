@@ -1,8 +1,8 @@
 use super::*;
 use crate::config::toml_options::DefaultValue;
 use crate::gossip::options::{CHOICES, template};
-use standin_core::gossip::config::Preferred;
 use standin_core::time::Duration;
+use standin_gossip::config::Preferred;
 use tempfile::TempDir;
 
 fn here() -> &'static Path {

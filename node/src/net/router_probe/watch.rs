@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use nix::libc::NETLINK_ROUTE;
-use standin_core::cluster::{RouteFinding, RouteQuery};
+use standin_cluster::{RouteFinding, RouteQuery};
 
 use super::pings::{Fate, Ping, Pinger};
 use super::routes::{Source, has_neighbours, vrf_of};

@@ -12,7 +12,7 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{MsgFlags, recv};
-use standin_core::cluster::RouteFailure;
+use standin_cluster::RouteFailure;
 use tokio::sync::oneshot;
 
 use super::super::connection_watch::processor_time;

@@ -29,7 +29,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{MsgFlags, Shutdown, recv, shutdown};
 use nix::unistd::Pid;
 use serde::Deserialize as _;
-use standin_core::cluster::CommandEnd;
+use standin_cluster::CommandEnd;
 use tokio::io::Interest;
 use tokio::net::UnixStream;
 use tokio::sync::{Notify, mpsc, oneshot};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use nix::sys::socket::{MsgFlags, recv, send};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use standin_core::cluster::CommandEnd;
+use standin_cluster::CommandEnd;
 
 /// The most characters that are kept of a program's last line.
 const LINE_MAX: usize = 400;

@@ -13,7 +13,7 @@ use nix::libc;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, read};
-use standin_core::cluster::CommandEnd;
+use standin_cluster::CommandEnd;
 
 use super::deadlines::NEVER;
 use super::program::{Ended, Kind, Program, last_line};

@@ -17,8 +17,8 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
-use standin_core::cluster::{CommandEnd, HookConfig};
-use standin_core::leases::lists::digest;
+use standin_cluster::{CommandEnd, HookConfig};
+use standin_leases::lists::digest;
 
 use super::control::{self, Files, Policy};
 use super::deadlines::{Deadlines, NEVER};

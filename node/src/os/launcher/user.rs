@@ -5,7 +5,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
-use standin_core::cluster::CommandEnd;
+use standin_cluster::CommandEnd;
 
 use super::program::{Program, UserIds};
 

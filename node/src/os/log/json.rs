@@ -100,8 +100,8 @@ impl Visit for Fields {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::gossip::Notice;
-    use standin_core::gossip::types::Epoch;
+    use standin_gossip::Notice;
+    use standin_gossip::types::Epoch;
 
     use super::*;
 

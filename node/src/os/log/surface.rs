@@ -11,8 +11,10 @@ use std::fs;
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
+use standin_cluster as cluster;
 use standin_core::machine::{Level, Noticed as _};
-use standin_core::{cluster, ctdb, gossip};
+use standin_ctdb as ctdb;
+use standin_gossip as gossip;
 
 use self::frozen::{Entries, List, verify};
 use self::samples::{Cursor, Samples as _};

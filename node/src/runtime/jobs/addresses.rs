@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use nix::libc;
-use standin_core::cluster::Connection;
+use standin_cluster::Connection;
 use standin_core::host::{AddressError, Placed};
 
 use crate::net::{Net, Which};

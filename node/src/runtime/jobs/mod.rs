@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use standin_core::ctdb::{CHECK_OUTPUT, MOVES_OF};
 use standin_core::host::{Done, FileError, Job, LockNews};
 use standin_core::machine::JobId;
+use standin_ctdb::{CHECK_OUTPUT, MOVES_OF};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::task::{AbortHandle, spawn_local};
 

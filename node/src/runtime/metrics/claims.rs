@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use standin_core::cluster::{ClaimAction, ClaimResult, ClaimState};
+use standin_cluster::{ClaimAction, ClaimResult, ClaimState};
 
 use super::page::Page;
 

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use hyper::StatusCode;
 use hyper::body::Bytes;
-use standin_core::cluster::HostName;
+use standin_cluster::HostName;
 use tokio::sync::watch;
 
 use self::page::Page;

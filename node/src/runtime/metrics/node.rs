@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use standin_core::cluster::{ConnectionCounts, MoveRecord, TimingStatus};
+use standin_cluster::{ConnectionCounts, MoveRecord, TimingStatus};
 use standin_core::time::{Duration, Instant};
 
 use super::claims::{self, CallCounts, ClaimCalls};
@@ -107,7 +107,7 @@ pub(crate) struct Snapshot {
     /// Whether each address is served, and its service works; empty by CTDB's rules.
     pub(crate) available: Vec<(IpAddr, bool)>,
     /// The addresses that have a claim.
-    pub(crate) claims: Vec<(IpAddr, standin_core::cluster::ClaimState)>,
+    pub(crate) claims: Vec<(IpAddr, standin_cluster::ClaimState)>,
     /// The time left of this node's lease, zero without one; none by CTDB's rules.
     pub(crate) lease_left: Option<Duration>,
     /// The fence that this node relies on, and why that is not the packet fence; none without leases.
@@ -401,7 +401,7 @@ impl Delays {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::cluster::ClaimState;
+    use standin_cluster::ClaimState;
 
     use super::*;
     use crate::reference_pages::{compare, metrics_table};

@@ -5,7 +5,7 @@ use std::fmt::{Display, Write as _};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use standin_core::cluster::HostName;
+use standin_cluster::HostName;
 
 /// A page that is being written.
 #[derive(Debug, Default)]

@@ -14,9 +14,9 @@ use crate::{STANDIN, STANDIND};
 /// The tables of notices that each kind of daemon logs from. A new table is one more row. In place of ctdbd, the event
 /// `moved` is in no table.
 const NOTICES: &[(&str, &[&str])] = &[
-    ("addresses", standin_core::ctdb::notice::Notice::KINDS),
-    ("cluster", standin_core::cluster::Notice::KINDS),
-    ("witness", standin_core::gossip::Notice::KINDS),
+    ("addresses", standin_ctdb::notice::Notice::KINDS),
+    ("cluster", standin_cluster::Notice::KINDS),
+    ("witness", standin_gossip::Notice::KINDS),
 ];
 
 #[test]

@@ -3,8 +3,8 @@
 
 use std::process::Command;
 
-use standin_core::ctdb::files::{ctdb_conf, tunables};
-use standin_core::ctdb::tunables::TUNABLES;
+use standin_ctdb::files::{ctdb_conf, tunables};
+use standin_ctdb::tunables::TUNABLES;
 use standin_testbed::CommandOutput;
 
 use crate::common::folder::Folder;

@@ -8,8 +8,8 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
-use standin_core::ctdb::types::{Generation, Opcode, Pnn, RequestId};
-use standin_core::ctdb::wire::{Body, ControlRequest, Header, Keepalive, Pdu};
+use standin_ctdb::types::{Generation, Opcode, Pnn, RequestId};
+use standin_ctdb::wire::{Body, ControlRequest, Header, Keepalive, Pdu};
 use standin_testbed::test_network::{LONG, is_hung_up, wait_until};
 
 use super::test_daemon::{Daemon, TestDir, on_loopback};

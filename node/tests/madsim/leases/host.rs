@@ -5,10 +5,11 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use standin_core::cluster::{Config, Done, Fact, FenceInstructor, Job, Notice, WithCtdbTools};
+use standin_cluster::{Config, Done, Fact, FenceInstructor, Job, Notice};
 use standin_core::host;
 use standin_core::machine::JobId;
 use standin_core::time::Duration;
+use standin_ctdb_tools::WithCtdbTools;
 use standin_node::clock::Clock;
 use standin_node::driver::{ClockFacts, Driver, HostEvent, HostOps};
 use standin_test_cluster::{Host, address};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use madsim::net::NetSim;
 use madsim::rand::{Rng as _, thread_rng};
 use madsim::runtime::Handle;
-use standin_core::cluster::{Maintenance, Order, Request, RequestId, Response};
+use standin_cluster::{Maintenance, Order, Request, RequestId, Response};
 use standin_node::driver::HostEvent;
 use standin_test_cluster::{address, cluster_config};
 use tokio::time::{Instant, sleep};

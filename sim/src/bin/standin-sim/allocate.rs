@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use standin_core::ctdb::ipalloc::{Plan, Problem, allocate};
-use standin_core::ctdb::types::Pnn;
+use standin_ctdb::ipalloc::{Plan, Problem, allocate};
+use standin_ctdb::types::Pnn;
 use standin_sim::cli::{Refusal, print};
 use standin_sim::ctdb::problem;
 
@@ -76,7 +76,7 @@ fn answer(plan: &Plan) -> String {
 #[cfg(test)]
 mod tests {
     use serde_json::Value;
-    use standin_core::ctdb::ipalloc::NodeView;
+    use standin_ctdb::ipalloc::NodeView;
 
     use super::*;
 

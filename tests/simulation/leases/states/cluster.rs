@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::leases::message::Message;
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Config, Effect, Input, Leases, Member, Plant, Plants};
 use standin_core::time::{Duration, Instant};
+use standin_leases::message::Message;
+use standin_leases::timing::Timing;
+use standin_leases::{Config, Effect, Input, Leases, Member, Plant, Plants};
 
 /// What all states of a search share.
 #[derive(Clone, Debug)]

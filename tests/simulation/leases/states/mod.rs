@@ -18,9 +18,9 @@ mod normal_form;
 use std::collections::HashSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Plant, Plants};
 use standin_core::time::Duration;
+use standin_leases::timing::Timing;
+use standin_leases::{Plant, Plants};
 use stateright::{Checker, HasDiscoveries, Model};
 
 use self::actions::{Action, Budget, Search, State};

@@ -1,7 +1,7 @@
 //! Clusters that go on in the same way are equal: of two such states a search looks at one.
 
-use standin_core::leases::relative::Count;
-use standin_core::leases::{Leases, Member};
+use standin_leases::relative::Count;
+use standin_leases::{Leases, Member};
 
 use super::cluster::{Cluster, Event};
 

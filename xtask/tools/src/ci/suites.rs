@@ -15,12 +15,13 @@ const OFFLINE: &[&str] = &["cli", "ctdb_machine", "gossip", "machines", "program
 /// Those among them that `cargo xtask test` leaves to the gate.
 const GATE_PROGRAMS: &[&str] = &["ctdb_machine", "gossip"];
 
-/// The packages whose tests it leaves to the gate: tools, examples, the two CTDB crates, and the simulator's internals.
+/// The packages whose tests it leaves to the gate: tools, examples, the CTDB crates, and the simulator's internals.
 const GATE_PACKAGES: &[&str] = &[
     "foca-example",
     "standin-bench",
     "standin-ctdb",
     "standin-ctdb-tools",
+    "standin-ctdb-wire",
     "standin-frozen",
     "standin-fuzz",
     "standin-live-scenarios",

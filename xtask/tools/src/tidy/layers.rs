@@ -226,9 +226,10 @@ const TABLE: &[Row] = &[
     Row { module: "cluster::*", may: &[] },
     Row { module: "recording", may: &[] },
     Row { module: "ctdb-tools", may: &[] },
-    Row { module: "ctdb-tools::tunables", may: &[] },
-    Row { module: "ctdb-tools::types", may: &[] },
-    Row { module: "ctdb-tools::wire", may: &[&["ctdb-tools::types"]] },
+    Row { module: "ctdb-wire::statistics", may: &[&["ctdb-wire::types", "ctdb-wire::wire"]] },
+    Row { module: "ctdb-wire::tunables", may: &[] },
+    Row { module: "ctdb-wire::types", may: &[] },
+    Row { module: "ctdb-wire::wire", may: &[&["ctdb-wire::types"]] },
     // The rooms of the machine, where the parts meet: they see the whole folder.
     Row { module: "ctdb::machine", may: &[&["ctdb"]] },
     // Pure arithmetic over what a leader has gathered.
@@ -473,11 +474,11 @@ mod tests {
 
     #[test]
     fn files_and_codecs_know_less_than_parts() {
-        assert_eq!(refused("core/ctdb-tools/src/wire/header.rs", "use crate::types::Pnn;"), [""; 0]);
-        assert_eq!(refused("core/ctdb-tools/src/wire/header.rs", "use crate::state::State;").len(), 1);
+        assert_eq!(refused("core/ctdb-wire/src/wire/header.rs", "use crate::types::Pnn;"), [""; 0]);
+        assert_eq!(refused("core/ctdb-wire/src/wire/header.rs", "use crate::state::State;").len(), 1);
         assert_eq!(refused("core/ctdb/src/files/nodes.rs", "use standin_base::text::Span;"), [""; 0]);
         assert_eq!(refused("core/ctdb/src/files/tunables.rs", "use crate::tunables::TABLE;"), [""; 0]);
-        assert_eq!(refused("core/ctdb-tools/src/tunables.rs", "use crate::files::nodes;").len(), 1);
+        assert_eq!(refused("core/ctdb-wire/src/tunables.rs", "use crate::files::nodes;").len(), 1);
         assert_eq!(refused("core/ctdb/src/files/nodes.rs", "use crate::types::Pnn;").len(), 1);
     }
 

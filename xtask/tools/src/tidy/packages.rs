@@ -7,10 +7,15 @@ const CHECK: &str = "packages";
 /// All that the machines may depend on besides each other, sorted.
 const CORE: &[&str] = &["bitflags", "fixedbitset", "rand_chacha", "serde", "sha1_smol"];
 
+const NO_OTHER_MACHINE: &str = "no machine depends on another";
+
 /// The packages in which directory must not depend on which, tests included. A name also stands for those that begin with it.
 const NEVER: &[(&str, &[&str], &str)] = &[
     ("sim/", &["tokio", "standin-node"], "the world has no other clock and no real I/O"),
     ("core/", &["standin-sim", "standin-node"], "a machine does not know what drives it"),
+    ("core/ctdb/", &["standin-cluster", "standin-ctdb-tools", "standin-gossip"], NO_OTHER_MACHINE),
+    ("core/cluster/", &["standin-ctdb", "standin-gossip"], NO_OTHER_MACHINE),
+    ("core/gossip/", &["standin-cluster", "standin-ctdb"], NO_OTHER_MACHINE),
     ("node/", &["standin-sim"], "a daemon carries no simulator"),
     (
         "tests/testbed/",

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use standin_core::cluster::{AddressStatus, KeyStatus, NodeStatus, Status};
+use standin_cluster::{AddressStatus, KeyStatus, NodeStatus, Status};
 
 use super::*;
 

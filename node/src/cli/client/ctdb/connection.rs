@@ -5,8 +5,8 @@ use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use standin_core::ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId};
-use standin_core::ctdb::wire::{
+use standin_ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId};
+use standin_ctdb::wire::{
     Asked, Body, Header, MessageData, PACKET_CEILING, Pdu, ReplyData, RequestData, encode_message,
     encode_request,
 };

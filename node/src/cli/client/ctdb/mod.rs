@@ -11,10 +11,10 @@ use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::Duration;
 
+use standin_cluster::{Maintenance, Request, Response, Status};
 use standin_core::bytes::Wire as _;
-use standin_core::cluster::{Maintenance, Request, Response, Status};
-use standin_core::ctdb::types::{Opcode, Pnn, SrvId};
-use standin_core::ctdb::wire::{MessageData, PublicIp, RequestData, Seconds, SrvIdMessage, WireAddr};
+use standin_ctdb::types::{Opcode, Pnn, SrvId};
+use standin_ctdb::wire::{MessageData, PublicIp, RequestData, Seconds, SrvIdMessage, WireAddr};
 
 use self::connection::Connection;
 use super::Backend;

@@ -11,9 +11,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::Deserialize;
-use standin_core::cluster::{
-    Config, Fence, KeyStatus, NodeStatus, PeerKey, Problem, Response, Status, Warning,
-};
+use standin_cluster::{Config, Fence, KeyStatus, NodeStatus, PeerKey, Problem, Response, Status, Warning};
 
 use super::status::NodeReplies;
 use crate::cli::failure::{Failure, Outcome};

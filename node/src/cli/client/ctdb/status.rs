@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use serde::Deserialize;
+use standin_cluster::{AddressStatus, NodeStatus, OtherHolder, Problem, Status, Warning};
 use standin_core::bytes::Wire as _;
-use standin_core::cluster::{AddressStatus, NodeStatus, OtherHolder, Problem, Status, Warning};
-use standin_core::ctdb::types::{ControlFlags, NodeFlags, Opcode, Pnn, RunState};
-use standin_core::ctdb::wire::{NodeReport, PublicIp, ReplyData, RequestData};
+use standin_ctdb::types::{ControlFlags, NodeFlags, Opcode, Pnn, RunState};
+use standin_ctdb::wire::{NodeReport, PublicIp, ReplyData, RequestData};
 
 use super::connection::Connection;
 use super::previous_release::{self, ReloadRecord};
@@ -175,7 +175,7 @@ fn warnings(status: &Status, replies: &BTreeMap<u32, NodeReplies>) -> Vec<Warnin
     {
         let unheard = reply.report.iter().flat_map(|report| &report.unheard);
         let unheard = unheard.filter_map(|other| status.node(other.0));
-        let port = crate::os::services::service_port().unwrap_or(standin_core::cluster::PORT);
+        let port = crate::os::services::service_port().unwrap_or(standin_cluster::PORT);
         warnings.extend(unheard.map(|other| Warning::UdpBlocked { from: other.name(), to: node, port }));
         let other_holder =
             |one: &OtherHolder| Warning::OtherHolder { address: one.address, mac: one.mac.clone(), node };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use standin_core::cluster::HookConfig;
+use standin_cluster::HookConfig;
 
 use super::super::notes::{Notes, Place};
 use super::super::probe::word;

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
+use standin_base::address_syntax::PublicAddress;
 use standin_core::address_options::is_link_local;
-use standin_core::address_syntax::PublicAddress;
 
 use super::super::address_ranges::{ADDRESSES_MAX, AddressRange};
 use super::super::ip_words;

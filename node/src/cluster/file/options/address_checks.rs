@@ -2,8 +2,8 @@
 
 use std::fmt::Display;
 
+use standin_cluster::SCORES;
 use standin_core::address_options::is_link_local;
-use standin_core::cluster::SCORES;
 use standin_core::text::nearest;
 
 use super::super::{Address, AddressChecks};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use standin_base::address_syntax;
 use standin_core::address_options::is_link_local;
-use standin_core::address_syntax;
 
 use super::super::option_values::{one_line, word};
 use super::address_checks::entries;

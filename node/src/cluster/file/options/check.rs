@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use standin_core::cluster::Alarm;
+use standin_cluster::Alarm;
 use standin_core::time::Duration;
 
 use super::super::IfDown;

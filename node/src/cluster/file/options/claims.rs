@@ -1,6 +1,6 @@
 //! The option `claim` of `[[address]]`, and the options of `[claims]`.
 
-use standin_core::cluster::ProgramProbe;
+use standin_cluster::ProgramProbe;
 use standin_core::time::Duration;
 
 use super::super::option_values::{command, duration};

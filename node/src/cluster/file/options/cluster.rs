@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use standin_core::cluster::PORT;
+use standin_cluster::PORT;
 use standin_core::time::Duration;
 
 use super::super::option_values::{duration, name, path};

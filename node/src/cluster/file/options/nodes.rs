@@ -4,7 +4,7 @@
 
 use std::net::IpAddr;
 
-use standin_core::cluster::{HostName, PATHS_MAX};
+use standin_cluster::{HostName, PATHS_MAX};
 use standin_core::text::nearest;
 
 use super::super::option_values::{node, node_address, one_line};

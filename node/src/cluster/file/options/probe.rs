@@ -1,6 +1,6 @@
 //! The options of `[[check]]` that say what it tests.
 
-use standin_core::cluster::{FileProbe, HttpProbe, Probe, ProgramProbe};
+use standin_cluster::{FileProbe, HttpProbe, Probe, ProgramProbe};
 
 use super::super::Test;
 use super::super::option_values::{command, name, one_line, path, process};

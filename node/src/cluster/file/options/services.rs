@@ -1,6 +1,6 @@
 //! The options that make a service follow its address.
 
-use standin_core::cluster::Config;
+use standin_cluster::Config;
 use standin_core::time::Duration;
 
 use super::super::option_values::duration;

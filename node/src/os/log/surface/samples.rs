@@ -2,7 +2,10 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use standin_core::{bytes, cluster, ctdb, gossip, host, machine, text, time};
+use standin_cluster as cluster;
+use standin_core::{bytes, host, machine, text, time};
+use standin_ctdb as ctdb;
+use standin_gossip as gossip;
 
 use crate::cluster::recorder::log_event::LogEvent;
 

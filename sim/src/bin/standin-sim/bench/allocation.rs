@@ -4,8 +4,8 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use serde::Serialize;
-use standin_core::ctdb::ipalloc::{Algorithm, NodeView, Plan, Problem, allocate};
-use standin_core::ctdb::types::Pnn;
+use standin_ctdb::ipalloc::{Algorithm, NodeView, Plan, Problem, allocate};
+use standin_ctdb::types::Pnn;
 use standin_sim::cli::report::Paint;
 use standin_sim::cli::{print, wall_clock};
 

@@ -2,13 +2,13 @@
 //! a packet costs, and a thousand nodes. Beside them what was measured of Redis 7.0.15.
 
 use serde::Serialize;
-use standin_core::gossip::table::Node;
-use standin_core::gossip::types::NodeFlags;
-use standin_core::gossip::wire::{self, Header, Kind as Message, NewEntry};
-use standin_core::gossip::{Gossip, Notice};
 use standin_core::machine::{Input, LinkInput, Machine as _, Outbox};
 use standin_core::rng::Rng;
 use standin_core::time::{Duration, Instant};
+use standin_gossip::table::Node;
+use standin_gossip::types::NodeFlags;
+use standin_gossip::wire::{self, Header, Kind as Message, NewEntry};
+use standin_gossip::{Gossip, Notice};
 use standin_sim::cli::report::{Paint, grouped, section};
 use standin_sim::cli::{print, wall_clock};
 use standin_sim::gossip::GossipKit;

@@ -6,7 +6,7 @@
 
 use std::net::IpAddr;
 
-use standin_core::leases::node_list::ListVersion;
+use standin_leases::node_list::ListVersion;
 
 use super::hosts::{ADDRESSES, Daemon, Hosts};
 

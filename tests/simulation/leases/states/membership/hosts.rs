@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
-use standin_core::leases::membership::{Advertisement, Membership, Refusal};
-use standin_core::leases::message::{Envelope, Message, Term, VERSION};
-use standin_core::leases::node_list::{Entry, ListVersion, NodeList};
-use standin_core::leases::timing::Timing;
-use standin_core::leases::{Effect, Input, Leases, Member, Plants, node_list_file};
 use standin_core::time::{Duration, Instant};
+use standin_leases::membership::{Advertisement, Membership, Refusal};
+use standin_leases::message::{Envelope, Message, Term, VERSION};
+use standin_leases::node_list::{Entry, ListVersion, NodeList};
+use standin_leases::timing::Timing;
+use standin_leases::{Effect, Input, Leases, Member, Plants, node_list_file};
 
 use super::beacons::Beacon;
 

@@ -3,9 +3,9 @@
 use std::fmt::Debug;
 use std::hash::{DefaultHasher, Hasher};
 
-use standin_core::leases::node_list::{Entry, ListVersion, NodeList};
-use standin_core::leases::node_list_file::write;
 use standin_core::time::{Duration, Instant};
+use standin_leases::node_list::{Entry, ListVersion, NodeList};
+use standin_leases::node_list_file::write;
 
 use super::hosts::{Event, Hosts, Set, Stored, host_at, list_message, members};
 

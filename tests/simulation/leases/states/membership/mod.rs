@@ -18,7 +18,7 @@ mod lists;
 mod lost_disks;
 mod search;
 
-use standin_core::leases::{Plant, Plants};
+use standin_leases::{Plant, Plants};
 
 use self::hosts::Set;
 use self::search::Violation::{DisjointMajorities, Outage, Stuck, TwoHosts};

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::rc::Rc;
 
-use standin_core::leases::Plants;
 use standin_core::time::{Duration, Instant};
+use standin_leases::Plants;
 
 use super::hosts::{Event, Host, Hosts, Set, Stored, has, list_message, members};
 use super::lists::View;

@@ -26,7 +26,7 @@ mod state;
 
 use std::fmt;
 
-use standin_core::leases::{Plant, Plants};
+use standin_leases::{Plant, Plants};
 
 use self::search::{Counts, Violation, search};
 use super::hosts::{Set, members};

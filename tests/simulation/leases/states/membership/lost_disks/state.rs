@@ -1,7 +1,7 @@
 //! A state of the search, and the steps from one to the next.
 
-use standin_core::leases::node_list::ListVersion;
 use standin_core::time::{Duration, Instant};
+use standin_leases::node_list::ListVersion;
 
 use super::super::hosts::{Host, Hosts, Set, Stored, has, members};
 use super::super::lists::nodes;
