@@ -13,7 +13,6 @@ License: MIT OR Apache-2.0
 AutoReqProv: no
 Requires: glibc >= %{standin_glibc}
 Requires: util-linux
-Requires(pre): coreutils
 Requires(post): coreutils, /usr/sbin/useradd
 
 %description
@@ -23,19 +22,11 @@ Requires(post): coreutils, /usr/sbin/useradd
 cp -al "%{_topdir}/etc" "%{_topdir}/usr" "%{buildroot}"
 
 # The argument of each script is the number of versions that are installed once rpm has finished this step.
-%pre
-# rpm does not pass the previous version to a script. The template's first line names it.
-if [ "$1" -gt 1 ]; then
-    head -n 1 /usr/share/standin/standin.toml | cut -d ' ' -f 6 >/usr/lib/standin/previous-version || true
-fi
-
 %post
 if [ "$1" -eq 1 ]; then
     /usr/lib/standin/lifecycle installed
 else
-    previous=$(cat /usr/lib/standin/previous-version)
-    rm -f /usr/lib/standin/previous-version
-    /usr/lib/standin/lifecycle upgraded "${previous%%.}"
+    /usr/lib/standin/lifecycle upgraded
 fi
 
 %preun

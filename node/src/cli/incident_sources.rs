@@ -69,9 +69,7 @@ pub(super) fn sources(socket: Option<&Path>) -> Outcome<Vec<Source>> {
     }
     let relay = client.socket.with_file_name(SOCKET);
     if status.config_file.is_none() || !relay.exists() {
-        return Err(Failure::refused(
-            "this daemon has no flight recorder (expected a standin.toml cluster of this release)",
-        ));
+        return Err(Failure::refused("this daemon has no flight recorder (expected a standin.toml cluster)"));
     }
     let source = |node: &standin_cluster::NodeStatus| Source {
         node: Some(node.address),
@@ -121,9 +119,7 @@ fn fetch(socket: &Path, node: IpAddr, query: Query) -> io::Result<(i64, Vec<u8>)
     loop {
         stream.set_read_timeout(Some(if ahead.is_some() { ANSWER_TIMEOUT } else { CONFIRM_TIMEOUT }))?;
         let reply = receive(&mut stream).map_err(|error| match (error.kind(), ahead) {
-            (ErrorKind::WouldBlock, None) => {
-                io::Error::other("it does not answer, and may run an earlier release")
-            }
+            (ErrorKind::WouldBlock, None) => io::Error::other("it does not answer"),
             (ErrorKind::WouldBlock, Some(_)) => io::Error::other("it has stopped answering"),
             _ => error,
         })?;

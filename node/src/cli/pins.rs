@@ -7,7 +7,6 @@ use standin_cluster::{NodeStatus, Request, Status};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome};
-use crate::cluster::report::versions;
 
 /// How long the status may take to show a change that a node has confirmed.
 pub(super) const SHOWN_WITHIN: Duration = Duration::from_secs(5);
@@ -36,20 +35,10 @@ pub(super) fn is_pinned(status: &Status, address: IpAddr) -> bool {
     status.address(address).is_some_and(|one| one.moved_by_hand)
 }
 
-/// Fails unless this host's daemon can forward an `unpin`, and that of each of these nodes can carry it out.
-pub(super) fn require_unpin(status: &Status, nodes: impl IntoIterator<Item = u32>) -> Outcome<()> {
+/// Fails unless this host's daemon knows pins, which only a `standin.toml` cluster has.
+pub(super) fn require_support(status: &Status) -> Outcome<()> {
     if status.config_file.is_none() {
         return Err(Failure::refused("the daemon on this host does not use a standin.toml"));
-    }
-    for node in [status.this_node].into_iter().chain(nodes).filter_map(|node| status.node(node)) {
-        let problem = match versions::of(status, node) {
-            Some(NodeStatus::EARLIER_VERSION) => {
-                "runs 0.6.0 or earlier, which cannot remove a pin; upgrade it first"
-            }
-            None => "has not reported its version, so it may be unable to remove a pin; see `standin status`",
-            Some(_) => continue,
-        };
-        return Err(Failure::refused(format!("node {} {problem}", node.name())));
     }
     Ok(())
 }
@@ -74,22 +63,5 @@ mod tests {
         let addresses = vec![IpAddr::from([0xffff; 8]); PER_REQUEST];
         let line = Command::Request(Request::Unpin { addresses, node: u32::MAX }).encode();
         assert!(line.len() < 4_096, "{} bytes", line.len());
-    }
-
-    #[test]
-    fn only_the_nodes_that_are_concerned_must_be_able_to_unpin() {
-        let mut status = Status::default();
-        status.config_file = Some("standin.toml".into());
-        status.nodes.extend((0..4).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
-        for (node, version) in status.nodes.iter_mut().zip(["0.7.0", "0.8.0", NodeStatus::EARLIER_VERSION]) {
-            node.version = Some(version.into());
-        }
-        let refusal = |status: &Status, node| require_unpin(status, [node]).unwrap_err().what;
-        assert!(require_unpin(&status, [0, 1]).is_ok());
-        assert!(refusal(&status, 2).starts_with("node 2 (10.0.0.3) runs 0.6.0 or earlier"));
-        assert!(refusal(&status, 3).starts_with("node 3 (10.0.0.4) has not reported"));
-        // The status of an earlier daemon has no versions at all.
-        status.nodes[0].version = None;
-        assert!(refusal(&status, 1).starts_with("node 0 (10.0.0.1) runs 0.6.0 or earlier"));
     }
 }

@@ -20,9 +20,7 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome {
     let before = client.status()?;
     let Some(path) = &before.config_file else {
-        return Err(Failure::no_daemon(
-            "the daemon on this host does not use a standin.toml, or is too old to reload it",
-        ));
+        return Err(Failure::no_daemon("the daemon on this host does not use a standin.toml"));
     };
     let file = read_config(Path::new(path))?;
     let address_warnings = super::preflight::address_warnings(Path::new(path), &file, &before);

@@ -151,10 +151,6 @@ struct Arguments {
     #[arg(long, exclusive = true, help_heading = REDIS)]
     gossip_template: bool,
 
-    /// For an upgrade from before 0.3.0: record this witness's current members as its default of `data-nodes`
-    #[arg(long, value_name = "FILE.toml", exclusive = true, hide = true)]
-    record_data_nodes: Option<PathBuf>,
-
     /// Write manual pages and completions into a directory
     #[arg(long, value_name = "DIR", exclusive = true, hide = true)]
     write_manual: Option<PathBuf>,
@@ -203,11 +199,6 @@ fn begin() -> Result<u8, StartupError> {
         manual::write(command(), &folder)
             .and_then(|()| std::fs::write(folder.join("standin.toml.5"), cluster::man_page()))
             .map_err(system("cannot write the manual"))?;
-        return Ok(0);
-    }
-    if let Some(file) = &arguments.record_data_nodes {
-        let report = gossip::recorded_data_nodes::record(file).map_err(StartupError::config)?;
-        let _ = io::stdout().write_all(report.as_bytes());
         return Ok(0);
     }
     if arguments.clear_fence {

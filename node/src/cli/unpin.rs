@@ -38,7 +38,7 @@ pub(crate) fn unpin(client: &mut Client, arguments: &Unpin, as_json: bool) -> Ou
     let pinned: Vec<_> = meant.iter().copied().filter(|address| pins::is_pinned(&before, *address)).collect();
     let holders: Vec<_> = pinned.iter().filter_map(|address| before.holder(*address)).collect();
     let refused = |what| Failure::refused(format!("nothing was unpinned: {what}"));
-    pins::require_unpin(&before, holders.iter().copied()).map_err(|failure| refused(failure.what))?;
+    pins::require_support(&before).map_err(|failure| refused(failure.what))?;
     if !before.knows_holders() {
         return Err(refused("this node cannot know who serves the addresses; see `standin status`".into()));
     }

@@ -39,7 +39,7 @@ pub struct LastReload {
     /// `port`, as the file had it at the start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     port: Option<u16>,
-    /// The size of the recorder's ring, or 0 if the recorder does not run. Earlier releases do not write it.
+    /// The size of the recorder's ring, or 0 if the recorder does not run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     ring_size: Option<u64>,
     /// The change of this host's node address that waits for a restart.

@@ -72,7 +72,7 @@ pub(super) fn unusable_file(path: &Path, what: String) -> StartupError {
     }
 }
 
-/// The exit status for that of the machine. Outside a service every refused start has the same, as in earlier releases.
+/// The exit status for that of the machine. Outside a service every refused start has the same.
 pub(super) fn exit_status(status: u8) -> u8 {
     if status == Status::System as u8 && !Service::heard().is_heard() { Status::Config as u8 } else { status }
 }

@@ -69,25 +69,17 @@ impl Log {
     }
 }
 
-/// The `facts` of the JSON log, including the names that earlier releases used.
-#[expect(clippy::wildcard_enum_match_arm, reason = "most notices have kept their fields")]
+/// The `facts` of the JSON log. `cause` and `what` never vary, but the manual of 0.8.0 promises them.
+#[expect(clippy::wildcard_enum_match_arm, reason = "most notices are logged with exactly their own fields")]
 fn facts(notice: &Notice) -> Value {
     let mut facts = facts_of(notice);
     let Some(fields) = facts.as_object_mut() else { return facts };
-    if let Some(node) = fields.get("node").cloned() {
-        fields.insert("pnn".into(), node);
-    }
     match notice {
         Notice::Moved { .. }
         | Notice::Outage { .. }
         | Notice::HolderUnknown { .. }
         | Notice::HolderKnown { .. } => drop(fields.remove("text")),
         Notice::NodeDown { .. } => drop(fields.insert("cause".into(), json!("Silence"))),
-        // With leases a node never knows the next holder when it releases an address.
-        Notice::Released { .. } => drop(fields.insert("holder".into(), Value::Null)),
-        // Only CTDB's scripts had other statuses; -1 is the kernel's refusal.
-        Notice::AcquireFailed { .. } => drop(fields.insert("status".into(), json!(-1))),
-        Notice::AddressMissing { .. } => drop(fields.insert("fault".into(), json!("Missing"))),
         Notice::Stopping => drop(fields.insert("what".into(), json!("Ordered"))),
         _ => {}
     }
@@ -123,10 +115,10 @@ mod tests {
     }
 
     #[test]
-    fn json_facts_keep_the_released_field_names() {
+    fn json_facts_have_the_documented_fields() {
         let at = IpAddr::from([10, 0, 0, 3]);
         let dead = facts(&Notice::NodeDown { node: 2, at, up: 2, all: 3 });
-        assert_eq!((&dead["pnn"], &dead["node"], &dead["cause"]), (&json!(2), &json!(2), &json!("Silence")));
+        assert_eq!(dead, json!({ "node": 2, "at": at, "up": 2, "all": 3, "cause": "Silence" }));
         assert_eq!(facts(&Notice::Stopping), json!({ "what": "Ordered" }));
         let (why, text, unserved) = ("moved by hand".into(), "text".into(), Duration::from_millis(3));
         let moved = Notice::Moved {

@@ -1,7 +1,7 @@
 //! The daemon in a Redis Cluster: its configuration file, its state file, and what its machine asks of the
 //! host.
 //!
-//! Reading order: `options` (the table of all options), [`settings`] (the file), `recorded_data_nodes` (its addition after an upgrade),
+//! Reading order: `options` (the table of all options), [`settings`] (the file), `recorded_data_nodes` (a list beside it),
 //! [`tls`] (certificates), `config_rewrite` (CONFIG REWRITE), `metrics`, [`state_file`] (locked while the daemon runs),
 //! then this file; `process_usage` has the figures for INFO.
 
@@ -9,7 +9,7 @@ mod config_rewrite;
 mod metrics;
 mod options;
 mod process_usage;
-pub(crate) mod recorded_data_nodes;
+mod recorded_data_nodes;
 pub mod settings;
 pub mod state_file;
 pub mod tls;

@@ -144,7 +144,7 @@ pub(super) fn restore_options(
         if differs && !kernel.settings.are_new {
             tracing::warn!(%address, "another program changed the lifetime or flags of an address; restoring them");
         }
-        // An earlier release may have left it without a metric.
+        // Another program may have added it without a metric, or reset that.
         if differs || kernel.settings.missing_metric(there).is_some() {
             let mut message = there.clone();
             kernel.settings.apply(&mut message, wanted);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::libc;
 use socket2::{Domain, Socket, Type};
 
-/// The datagram that a daemon answers. Earlier releases take it for a truncated sealed one, which they ignore.
+/// The datagram that a daemon answers.
 pub(crate) const REQUEST: &[u8] = b"KEY1?";
 /// The answer. It is no longer than the request, so it amplifies nothing.
 pub(crate) const RESPONSE: &[u8] = b"KEY1!";

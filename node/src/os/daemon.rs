@@ -39,7 +39,8 @@ impl PidFile {
             fs::create_dir_all(folder)?;
         }
         let held = match Self::lock(path) {
-            Err(error) if error.kind() == io::ErrorKind::AddrInUse && !is_of_a_daemon(path) => {
+            // Any user can lock a pid file for reading, but a daemon locks it for writing.
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse && !lockfile::has_writer(path) => {
                 fs::remove_file(path).and_then(|()| Self::lock(path))?
             }
             locked => locked?,
@@ -100,15 +101,6 @@ impl PidFile {
         self.held.write_all(text.as_bytes())?;
         self.held.set_len(text.len() as u64)
     }
-}
-
-/// Any user can lock a pid file for reading. A daemon locks it for writing, or in the first release is named in it.
-fn is_of_a_daemon(pid_file: &Path) -> bool {
-    let pid = fs::read_to_string(pid_file).ok().and_then(|text| text.trim().parse::<u32>().ok());
-    let runs = |pid: u32| {
-        pid != std::process::id() && Path::new(&format!("/proc/{pid}/exe")).try_exists().unwrap_or(true)
-    };
-    lockfile::has_writer(pid_file) || pid.is_some_and(runs)
 }
 
 impl Drop for PidFile {

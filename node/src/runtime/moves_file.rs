@@ -276,7 +276,7 @@ fn shorten(file: &Path) -> io::Result<usize> {
     replace(file, kept).map(|()| kept.len())
 }
 
-/// Moves the output that an earlier release has written to the public file into the private one.
+/// Files of 0.3.0 and earlier have the output of checks in the public file. This moves it into the private one.
 fn withhold_old_output(file: &Path) -> io::Result<()> {
     let _ = fs::remove_file(file.with_extension("new"));
     let text = fs::read(file).unwrap_or_default();

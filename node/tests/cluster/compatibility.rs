@@ -261,7 +261,7 @@ fn the_node_list_and_the_moves_of_earlier_releases_open_whole() {
 }
 
 #[test]
-fn the_json_log_has_the_fields_of_earlier_releases() {
+fn the_json_log_names_causes_and_addresses() {
     let Some(mut bed) = hosts("toml-json", NODES) else { return };
     let address =
         |address: &str| format!("[[address]]\naddress = '{address}'\ninterface = 'eth1'\n{}", prefer(0));
@@ -274,12 +274,12 @@ fn the_json_log_has_the_fields_of_earlier_releases() {
     bed.start_all().unwrap();
     let expect = |node, kind, field, value| wait_for_event(&bed, node, kind, field, &value);
     expect(0, "flags-changed", "/facts/cause", json!("Monitor"));
-    expect(0, "take-failed", "/facts/status", json!(-1));
+    expect(0, "take-failed", "/facts/address", json!("fd89:1::10"));
     expect(0, "hook-failed", "/address", json!("10.78.1.1"));
     shell(&bed, 0, "until ip address del 10.78.1.1/16 dev eth1; do sleep 0.1; done");
-    expect(0, "address-wrong", "/facts/fault", json!("Missing"));
+    expect(0, "address-wrong", "/facts/address", json!("10.78.1.1"));
     shell(&bed, 1, &format!("until {STANDIN} drain 0; do sleep 0.1; done"));
-    expect(0, "released", "/facts/holder", Value::Null);
+    expect(0, "released", "/facts/address", json!("10.78.1.1"));
     expect(0, "flags-changed", "/facts/cause", json!({ "Told": { "Node": 1 } }));
     expect(1, "flags-changed", "/facts/cause", json!("Itself"));
     shell(&bed, 0, &format!("{STANDIN} undrain 0"));
@@ -287,7 +287,7 @@ fn the_json_log_has_the_fields_of_earlier_releases() {
 }
 
 #[test]
-fn the_json_log_has_the_events_of_earlier_releases_and_follows_setdebug() {
+fn the_json_log_has_the_events_of_the_ctdb_tool_and_follows_setdebug() {
     let Some(mut bed) = hosts("toml-events", NODES).filter(|_| test_has(has_ctdb())) else { return };
     let rest = format!(
         "{}[[address]]\naddress = '10.78.1.1/16'\ninterface = 'eth1'\n{}",

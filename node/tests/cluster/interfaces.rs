@@ -76,7 +76,7 @@ fn files_log_metrics_and_systemd_show_the_daemons_state() {
     systemd_hears("STATUS=serves 1 of 1 addresses");
     has_metric(&bed, &format!("standin_address_able{{address=\"{address}\"}} 1"));
     has_metric(&bed, "standin_address_moves_total{cause=\"node_ready\"} 1");
-    assert_eq!(logged(&bed, "listening")["facts"]["pnn"], 0);
+    assert_eq!(logged(&bed, "listening")["facts"]["node"], 0);
     assert_eq!(logged(&bed, "check-up")["check"], "web");
     assert_eq!(logged(&bed, "moved")["facts"]["addresses"], json!([address]));
     shows(&bed, "cat /run/standin/base/public_addresses", &format!("{address}/16 eth1\n"));

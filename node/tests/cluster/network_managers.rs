@@ -111,7 +111,7 @@ fn addresses_get_their_metric_and_preference_with_each_fence() {
             )
         };
         write(&bed, &file(false));
-        // As a killed daemon of 0.6.0 leaves it.
+        // The daemon must adopt it, and give it a metric.
         shell(&bed, 0, "ip address add 192.0.2.9/24 dev eth1");
         bed.start(0).unwrap();
         shows(|| shell(&bed, 0, "ip route show proto kernel"), "src 192.0.2.9 metric 1");

@@ -27,23 +27,13 @@ standin_using_key: "{{ standin_running | selectattr('status.key.file', 'defined'
 
 # The output of `standin status --json`, from the last task that has registered `standin_poll`, unless a task overrides it.
 standin_status: "{{ standin_poll.stdout | default('{}', true) | from_json }}"
-# 0.3.0 and earlier report no kinds, so their sentences are mapped to those that matter here.
-standin_old_sentences:
-  starting: ^still starting
-  fewer_addresses: ^its file lacks addresses
-  not_voting: has no vote yet
-  nodes_pending: are not active yet
 # The problems in `standin_status`. Files differ while a change is on its way through the cluster, so that is accepted.
 standin_problems: >-
   {%- set all = [] -%}
   {%- set cluster = {'number': none, 'problems': standin_status.troubles | default([]), 'problem_kinds': standin_status.trouble_kinds | default([])} -%}
   {%- for node in standin_status.nodes | default([]) + [cluster] -%}
     {%- for text in node.problems -%}
-      {%- set kinds = (node.problem_kinds | default([]))[loop.index0:loop.index] | list -%}
-      {%- for kind, pattern in standin_old_sentences.items() if text is search(pattern) -%}
-        {%- set _ = kinds.append(kind) -%}
-      {%- endfor -%}
-      {%- set kind = (kinds + ['other']) | first -%}
+      {%- set kind = (node.problem_kinds | default([]))[loop.index0] | default('other') -%}
       {%- set accepted = [kind, text] | select('match', (standin_accepted_problems + ['fewer_addresses']) | join('|')) | list -%}
       {%- set _ = all.append({'node': node.number, 'kind': kind, 'blocks': kind == 'not_voting' or node.number is not none and accepted == []}) -%}
     {%- endfor -%}

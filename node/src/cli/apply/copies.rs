@@ -52,8 +52,6 @@ pub(super) enum Difference {
         mode: u32,
         wanted: u32,
     },
-    /// The host gets no scripts, because it runs 0.5.0.
-    EarlierRelease,
 }
 
 impl Difference {
@@ -69,7 +67,7 @@ impl Difference {
 pub(super) struct Copies {
     /// What goes to each host with the text.
     pub(super) extras: BTreeMap<IpAddr, Extras>,
-    /// Whether 0.5.0, which knows no modes, is to hide all files.
+    /// Whether a file whose mode is not in `extras` is to be hidden from other users.
     pub(super) is_private: bool,
     pub(super) differences: BTreeMap<Difference, Vec<IpAddr>>,
     /// The scripts that a host has already, and has yet to record.
@@ -87,12 +85,7 @@ impl Copies {
     ) -> Self {
         let mut copies = Self { is_private: wanted.is_private(), ..Self::default() };
         for (node, host) in &survey.hosts {
-            let Some(existing) = &host.extras else {
-                if scripts.get(&survey.local).is_some_and(|own| !own.found.is_empty()) {
-                    copies.note(*node, Difference::EarlierRelease);
-                }
-                continue;
-            };
+            let existing = &host.extras;
             let access = for_host(&wanted.access, &existing.access);
             copies.compare_modes(*node, &access, &existing.access);
             copies.extras.insert(*node, Extras { access, ..wanted.clone() });
@@ -134,10 +127,7 @@ impl Copies {
 
     /// Has a host that has the wanted bytes record their history, unless it has.
     fn record(&mut self, node: IpAddr, name: &str, script: &Script, history: &History) {
-        let is_recorded = script.record == Record::Unchanged;
-        if script.history.is_empty() {
-            self.unrecorded.extend((!is_recorded).then(|| (node, Request::RecordScripts(vec![name.into()]))));
-        } else if !is_recorded || script.history != *history {
+        if script.record != Record::Unchanged || script.history != *history {
             self.unrecorded.push((node, Request::RecordHistories([(name.into(), history.clone())].into())));
         }
     }
@@ -183,11 +173,15 @@ impl Copies {
         // Another host with the same bytes may know more, for example that they are a revert.
         let identical =
             scripts.values().filter_map(|host| host.found.get(name)).filter(|it| it.bytes == own.bytes);
-        let history = identical.chain([own]).map(Script::versions).max_by_key(Vec::len).unwrap_or_default();
+        let history = identical
+            .chain([own])
+            .map(|script| script.history.clone())
+            .max_by_key(Vec::len)
+            .unwrap_or_default();
         let mut is_shared = false;
         for (node, host) in scripts.iter().filter(|(node, _)| **node != local) {
             let theirs = host.found.get(name);
-            let order = theirs.and_then(|theirs| compare(&theirs.versions(), &history));
+            let order = theirs.and_then(|theirs| compare(&theirs.history, &history));
             let name = name.clone();
             let Some(ours) = own.bytes.clone() else {
                 if theirs.is_none() {
@@ -216,7 +210,7 @@ impl Copies {
             };
             is_shared = true;
             let mut existing = host.access.clone();
-            existing.extend(survey.hosts.get(node).and_then(|it| it.extras.as_ref()).and_then(top));
+            existing.extend(survey.hosts.get(node).and_then(|host| top(&host.extras)));
             let mut access = for_host(&access, &existing);
             if difference.is_none()
                 && let Some((wanted, existing)) = access.get_mut(&name).zip(host.access.get(&name))
@@ -258,7 +252,7 @@ mod tests {
     /// Whether the second host gets the first one's script, and whether it keeps another.
     fn decide(own: Script, theirs: Option<Script>, forced: &[String]) -> (bool, bool) {
         let nodes = [1, 2].map(|number| IpAddr::from([10, 0, 0, number]));
-        let host = HostState { extras: Some(Extras::default()), ..HostState::default() };
+        let host = HostState::default();
         let survey = Survey { local: nodes[0], hosts: nodes.map(|node| (node, host.clone())).into() };
         let scripts = |script: Option<Script>| Scripts {
             found: script.into_iter().map(|script| (NAME.into(), script)).collect(),
@@ -274,7 +268,7 @@ mod tests {
     #[test]
     fn an_unchanged_script_loses_no_right() {
         let nodes = [1, 2].map(|number| IpAddr::from([10, 0, 0, number]));
-        let host = HostState { extras: Some(Extras::default()), ..HostState::default() };
+        let host = HostState::default();
         let survey = Survey { local: nodes[0], hosts: nodes.map(|node| (node, host.clone())).into() };
         let scripts = |mode| Scripts {
             found: [(
@@ -302,7 +296,7 @@ mod tests {
             access: [(TOP.into(), Access { is_directory: true, ..Access::with_mode(mode) })].into(),
             ..Extras::default()
         };
-        let host = |mode| HostState { extras: Some(extras(mode)), ..HostState::default() };
+        let host = |mode| HostState { extras: extras(mode), ..HostState::default() };
         let survey =
             Survey { local: nodes[0], hosts: [(nodes[0], host(0o700)), (nodes[1], host(0o755))].into() };
         let own = Scripts {
@@ -321,7 +315,6 @@ mod tests {
 
     #[test]
     fn only_an_earlier_version_is_replaced_unless_the_operator_asks() {
-        let of_0_6_0 = |record| Script { history: Vec::new(), ..script("a", record) };
         for (theirs, is_replaced) in [
             (None, true),
             (Some(script("a", Record::Unchanged)), true),
@@ -329,8 +322,6 @@ mod tests {
             (Some(script("ac", Record::Edited)), false),
             (Some(script("c", Record::None)), false),
             (Some(script("aba", Record::Edited)), false),
-            (Some(of_0_6_0(Record::Unchanged)), true),
-            (Some(of_0_6_0(Record::Edited)), false),
         ] {
             let own = script("ab", Record::Unchanged);
             assert_eq!(decide(own.clone(), theirs.clone(), &[]), (is_replaced, !is_replaced));

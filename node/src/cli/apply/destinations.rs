@@ -15,9 +15,10 @@ use crate::runtime::jobs::files::read_json;
 /// A name that no entry is meant for.
 const UNKNOWN_HOST: &str = "standin.invalid";
 
-/// The destinations of each cluster. 0.6.0 has one list for all clusters, in another file.
+/// The destinations of each cluster.
 const LOGINS: &str = "logins.json";
-const OF_0_6_0: &str = "destinations.json";
+/// The format of 0.6.0, which is only read: one list for all clusters.
+const SHARED_LOGINS: &str = "destinations.json";
 
 pub(super) type Destinations = BTreeMap<IpAddr, String>;
 
@@ -56,7 +57,7 @@ impl Remembered {
         let own =
             [&self.cluster, &self.unfounded].into_iter().find_map(|key| all.get(key)?.get(&node).cloned());
         let is_of_any_cluster = own.is_none();
-        let found = own.or_else(|| read::<Destinations>(OF_0_6_0).remove(&node));
+        let found = own.or_else(|| read::<Destinations>(SHARED_LOGINS).remove(&node));
         Some((found.filter(|destination| parse_destination(destination).is_ok())?, is_of_any_cluster))
     }
 
@@ -67,9 +68,9 @@ impl Remembered {
         let mut own = all.remove(&self.unfounded).unwrap_or_default();
         own.extend(all.remove(&self.cluster).unwrap_or_default());
         own.extend(used.clone());
-        // A node's own address needs an entry only to override one of 0.6.0.
-        let earlier: Destinations = read(OF_0_6_0);
-        own.retain(|node, destination| *destination != node.to_string() || earlier.contains_key(node));
+        // A node's own address needs an entry only to override one of the shared list.
+        let shared: Destinations = read(SHARED_LOGINS);
+        own.retain(|node, destination| *destination != node.to_string() || shared.contains_key(node));
         if !own.is_empty() {
             all.insert(self.cluster.clone(), own);
         }

@@ -45,8 +45,7 @@ pub(super) fn record_scripts(copies: &Copies, hosts: &mut Hosts) -> Result<(), S
 
 /// All hosts have all files: removes what was needed only until now.
 pub(super) fn finish(hosts: &mut Hosts, has_changed_key: bool) -> Result<(), String> {
-    let current = hosts.survey.hosts.iter().filter(|(_, host)| host.extras.is_some());
-    for node in Vec::from_iter(current.map(|(node, _)| *node)) {
+    for node in Vec::from_iter(hosts.survey.hosts.keys().copied()) {
         hosts.ask::<()>(node, &Request::Finish { has_changed_key })?;
     }
     hosts.ask(hosts.survey.local, &Request::Store(None))
@@ -100,7 +99,7 @@ impl Execution<'_> {
         reload: Reload,
     ) -> Result<Option<String>, String> {
         let secrets = self.hosts.secrets_for(node, &content.keys)?;
-        let labels = Some(content.keys.clone());
+        let labels = content.keys.clone();
         self.hosts.ask(
             node,
             &Request::Install { files: content.files.clone(), is_private, secrets, labels, extras, reload },
@@ -198,12 +197,10 @@ impl Execution<'_> {
                 // The disk may have had an edit that was not loaded.
                 for (files, reload) in active.into_iter().chain([(host.on_disk, Reload::No)]) {
                     let content = Content { files, keys: host.keys.clone() };
-                    let extras = (host.extras.clone().unwrap_or_default(), host.is_private);
+                    let extras = (host.extras.clone(), host.is_private);
                     self.install(*node, &content, extras, reload)?.map_or(Ok(()), Err)?;
                 }
-                if host.extras.is_some() {
-                    self.hosts.ask::<()>(*node, &Request::RestoreScripts)?;
-                }
+                self.hosts.ask::<()>(*node, &Request::RestoreScripts)?;
                 reloaded.extend(has_reloaded.then_some(*node));
             }
         }

@@ -30,8 +30,7 @@ pub(super) struct Extras {
     pub(super) access: BTreeMap<String, Access>,
     /// The scripts to be written.
     pub(super) scripts: BTreeMap<String, Vec<u8>>,
-    /// Their histories. 0.6.0 neither sends nor stores them.
-    #[serde(default)]
+    /// Their histories.
     pub(super) histories: BTreeMap<String, History>,
 }
 
@@ -134,9 +133,8 @@ impl Extras {
     }
 
     /// With the access to the directory that the daemon's files are in, also if these come from elsewhere.
-    pub(super) fn in_directory_of(mut self, own: Option<&Self>) -> Self {
-        self.access
-            .extend(own.and_then(|own| own.access.get(TOP)).map(|access| (TOP.into(), access.clone())));
+    pub(super) fn in_directory_of(mut self, own: &Self) -> Self {
+        self.access.extend(own.access.get(TOP).map(|access| (TOP.into(), access.clone())));
         self
     }
 

@@ -82,11 +82,7 @@ pub(super) fn changed_checks(config: &Config, host: &HostState, scripts: &BTreeS
 impl Report {
     /// The results of its changed checks.
     fn results(&self) -> Vec<Tried> {
-        let of_plan =
-            self.findings.plan.as_ref().and_then(|plan| serde_json::from_value(plan["checks"].clone()).ok());
-        let mut all: Vec<Tried> = of_plan.unwrap_or_else(|| self.findings.checks.clone());
-        all.retain(|check| self.changed.contains(&check.name));
-        all
+        self.findings.checks.iter().filter(|check| self.changed.contains(&check.name)).cloned().collect()
     }
 }
 

@@ -17,7 +17,7 @@ use standin_cluster::{self as machine, Response, Status};
 use standin_leases::node_list_file;
 
 use super::disk::{self, Disk};
-use super::extras::{Extras, NOTIFY_SETTINGS};
+use super::extras::Extras;
 use super::files::Files;
 use super::protocol::{GREETING, HostState, Reload, Request, SILENCE_MAX, Unfinished, label};
 use super::staging::{Staging, at};
@@ -48,7 +48,6 @@ pub(crate) fn serve() -> Outcome {
     privileges::forbid_core_dumps();
     let _ = SigSet::from_iter([Signal::SIGHUP, Signal::SIGINT]).thread_block();
     let mut disk = None;
-    let mut is_for_0_5_0 = false;
     // A login script may have left its last line unfinished.
     let _ = writeln!(io::stdout(), "\n{GREETING}");
     let (sender, lines) = sync_channel(1);
@@ -58,46 +57,28 @@ pub(crate) fn serve() -> Outcome {
     for line in iter::from_fn(|| lines.recv_timeout(SILENCE_MAX).ok()).filter(|line| !line.is_empty()) {
         // The parser's message could quote a key.
         let request = serde_json::from_str(&line).map_err(|_| "it runs another release".to_owned());
-        is_for_0_5_0 |= matches!(request, Ok(Request::Open { hides_keys: false, .. }));
-        let mut reply = request.and_then(|request| carry_out(request, &mut disk));
-        if is_for_0_5_0 {
-            reply.iter_mut().for_each(omit_later_warnings);
-        }
+        let reply = request.and_then(|request| carry_out(request, &mut disk));
         let _ = writeln!(io::stdout(), "{}", json!(reply));
     }
     Ok(WELL)
 }
 
-/// 0.5.0 cannot read a status with a kind of warning that it does not know.
-fn omit_later_warnings(reply: &mut Value) {
-    const LATER: [&str; 4] = ["apply-unfinished", "awaits-contact", "check-cannot-run", "role-conflict"];
-    for place in ["/warnings", "/status/warnings"] {
-        if let Some(warnings) = reply.pointer_mut(place).and_then(Value::as_array_mut) {
-            warnings.retain(|warning| warning["kind"].as_str().is_none_or(|kind| !LATER.contains(&kind)));
-        }
-    }
-}
-
 fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String> {
     match (request, disk) {
-        (Request::Open { addresses, instance, port, hides_keys }, disk @ None) => {
+        (Request::Open { addresses, instance, port, .. }, disk @ None) => {
             require_address(&addresses)?;
             select_instance(instance.as_deref(), port)?;
-            let (opened, state) = open(hides_keys)?;
+            let (opened, state) = open()?;
             *disk = Some(opened);
             serde_json::to_value(state).map_err(|error| error.to_string())
         }
         (Request::Open { .. }, Some(_)) | (_, None) => Err("the requests are out of order".into()),
-        (Request::Check { files, with_moves, trial }, Some(disk)) => Ok(json!(trial::check(
-            disk,
-            &files,
-            (with_moves, trial.as_ref()),
-            (&socket(), status()?.as_ref())
-        )?)),
+        (Request::Check { files, with_moves, trial }, Some(disk)) => {
+            Ok(json!(trial::check(disk, &files, with_moves, &trial, &socket(), status()?.as_ref())?))
+        }
         (Request::Install { files, is_private, secrets, labels, extras, reload: how }, Some(disk)) => {
             disk.learn(&secrets);
-            let keys = labels.unwrap_or_else(|| secrets.iter().map(label).collect());
-            disk.install(&files, &extras, is_private, &keys)?;
+            disk.install(&files, &extras, is_private, &labels)?;
             Ok(json!(reload(how)?))
         }
         (Request::Start { forget_list }, Some(disk)) => {
@@ -112,10 +93,6 @@ fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String>
         (Request::Store(unfinished), Some(_)) => store(unfinished.as_ref()).map(|()| Value::Null),
         (Request::ReadKey(key), Some(disk)) => Ok(json!(disk.secret(key)?)),
         (Request::ReadScripts(paths), Some(disk)) => Ok(json!(disk.scripts.read(&paths))),
-        (Request::RecordScripts(paths), Some(disk)) => {
-            let histories = paths.into_iter().map(|path| (path, Vec::new())).collect();
-            disk.scripts.record(&histories).map(|()| Value::Null)
-        }
         (Request::RecordHistories(histories), Some(disk)) => {
             disk.scripts.record(&histories).map(|()| Value::Null)
         }
@@ -199,7 +176,7 @@ fn await_status(
     }
 }
 
-fn open(hides_keys: bool) -> Result<(Disk, HostState), String> {
+fn open() -> Result<(Disk, HostState), String> {
     let lock = disk::lock()?;
     let status = await_status(SETTLE_TIMEOUT, |now| now.is_none_or(|now| now.majority == Some(true)))?;
     let config_file = status.as_ref().and_then(|now| now.config_file.as_ref()).map(PathBuf::from);
@@ -217,15 +194,14 @@ fn open(hides_keys: bool) -> Result<(Disk, HostState), String> {
         status,
         node_list: committed_list()?,
         keys: disk.secrets().iter().map(label).collect(),
-        secrets: if hides_keys { Vec::new() } else { disk.secrets().into() },
+        secrets: [],
         is_key_usable: disk.is_key_usable(),
         has_systemctl: env::split_paths(&paths).any(|directory| directory.join("systemctl").exists()),
         unfinished: read_json(&unfinished_apply::path()).ok(),
-        extras: Some(extras),
+        extras,
         modified: disk.modified(),
         directory_modified: disk.directory_modified(),
         is_instance: instance::name().is_some(),
-        has_notify_settings: fs::symlink_metadata(NOTIFY_SETTINGS).is_ok(),
     };
     trial::adopt_environment(state.runs());
     Ok((disk, state))
@@ -248,18 +224,13 @@ fn committed_list() -> Result<Option<String>, String> {
 
 /// Returns why the daemon has refused, if it has. An error leaves that open.
 fn reload(how: Reload) -> Result<Option<String>, String> {
-    let (force, earlier_request) = match how {
-        Reload::No => return Ok(None),
-        Reload::Yes => (false, machine::Request::Reload),
-        Reload::Forced => (true, machine::Request::ForceReload),
-    };
-    let mut client = Client::open(Some(&socket())).map_err(|failure| failure.what)?;
-    let mut result = client.request(&machine::Request::ReloadEdited { force }, "the reload was refused");
-    // The daemon may be older than the installed package.
-    if result.as_ref().is_err_and(|failure| failure.what.contains("unknown variant `reload-edited`")) {
-        result = client.request(&earlier_request, "the reload was refused");
+    if how == Reload::No {
+        return Ok(None);
     }
-    match result {
+
+    let mut client = Client::open(Some(&socket())).map_err(|failure| failure.what)?;
+    let request = machine::Request::ReloadEdited { force: how == Reload::Forced };
+    match client.request(&request, "the reload was refused") {
         Ok(Response::Reloaded { errors, .. }) if !errors.is_empty() => {
             Ok(Some(format!("the reload was refused: {}", errors.join("\n"))))
         }

@@ -286,7 +286,8 @@ impl Hosts {
                 Ok((state, _))
                     if doubtful.as_ref() == Some(destination) && self.survey.is_unrelated(&state) => {}
                 Ok((state, session)) => {
-                    self.add(node, state, session);
+                    self.survey.hosts.insert(node, state);
+                    self.sessions.insert(node, session);
                     self.destinations.insert(node, destination.clone());
                     let Err(why) = self.check_identity(node, file) else { return Ok(None) };
                     wrong_host.get_or_insert(why);
@@ -300,22 +301,12 @@ impl Hosts {
         Ok(failure.map(|why| format!("{}: {why}", self.name(node))))
     }
 
-    fn add(&mut self, node: IpAddr, mut state: HostState, session: Session) {
-        // 0.5.0 reports the keys themselves.
-        for secret in std::mem::take(&mut state.secrets) {
-            state.keys.push(label(&secret));
-            self.secrets.insert(label(&secret), secret);
-        }
-        self.survey.hosts.insert(node, state);
-        self.sessions.insert(node, session);
-    }
-
-    /// What a host has to be sent to write these keys: those that it lacks, or all if it runs 0.5.0.
+    /// Those of these keys that a host lacks.
     pub(super) fn secrets_for(&mut self, node: IpAddr, keys: &[Label]) -> Result<Vec<Secret>, String> {
         let mut secrets = Vec::new();
         for key in keys {
             let host = &self.survey.hosts[&node];
-            if host.extras.is_none() || !host.keys.contains(key) && self.sent.insert((node, *key)) {
+            if !host.keys.contains(key) && self.sent.insert((node, *key)) {
                 secrets.push(self.secret(*key)?);
             }
         }

@@ -184,10 +184,9 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
     given.take_if(|(path, ..)| {
         path.canonicalize().is_ok_and(|path| own.config_file.canonicalize().is_ok_and(|own| own == path))
     });
-    let (path, extras, files) = given.unwrap_or_else(|| {
-        (own.config_file.clone(), own.extras.clone().unwrap_or_default(), own.on_disk.clone())
-    });
-    let extras = extras.in_directory_of(own.extras.as_ref());
+    let (path, extras, files) =
+        given.unwrap_or_else(|| (own.config_file.clone(), own.extras.clone(), own.on_disk.clone()));
+    let extras = extras.in_directory_of(&own.extras);
     let files = files.without_temporary();
     let file = files.parse(&path).map_err(Failure::config)?;
     let fresh_key = key_file::generate().map_err(Failure::refused)?;
@@ -228,9 +227,7 @@ fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr
     let mut all = BTreeMap::new();
     let local = hosts.survey.local;
     // Beside an instance, `/etc/standin` has the scripts of another cluster.
-    let takes_part = |node: &IpAddr| {
-        hosts.survey.hosts.get(node).is_some_and(|host| host.extras.is_some() && !host.is_instance)
-    };
+    let takes_part = |node: &IpAddr| hosts.survey.hosts.get(node).is_some_and(|host| !host.is_instance);
     if !takes_part(&local) {
         return Ok(all);
     }

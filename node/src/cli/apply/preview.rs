@@ -52,7 +52,7 @@ pub(super) fn check(
         let extras = copies.extras.get(&node).cloned().unwrap_or_default();
         let changed = changed_checks(&config, host, &scripts);
         let commands = if runs_commands && host.runs() { changed.clone() } else { Vec::new() };
-        let trial = Some(Trial { extras, commands, stays_stopped: !goal.starts_daemons && !host.runs() });
+        let trial = Trial { extras, commands, stays_stopped: !goal.starts_daemons && !host.runs() };
         hosts.session(node).send(&Request::Check {
             files: goal.files.clone(),
             with_moves: !plan.founds,
@@ -215,9 +215,6 @@ pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
                 "Note: {} keeps the mode {mode:o} on {on}. If you want {wanted:o}, run `chmod` there.",
                 shown(name)
             )),
-            Difference::EarlierRelease => {
-                warn(format!("scripts are not copied to {on}: that takes a later release than 0.5.0."));
-            }
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Everything that an operator has typed travels here, and never in a command line. Types with a key do not implement `Debug`.
 //!
-//! Either side may be 0.5.0, which ignores unknown fields. It gets only the requests that it knows.
+//! Either side may be 0.8.0. It ignores unknown fields, but fails if one that it requires is missing.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,7 +14,7 @@ use standin_cluster::Status;
 
 use super::extras::{Access, Extras};
 use super::files::Files;
-use super::versions::{History, hash};
+use super::versions::History;
 use crate::runtime::cluster_key::{Key, Label};
 
 /// The first line that a host prints. It changes if this protocol does so incompatibly.
@@ -41,28 +41,21 @@ pub(super) enum Request {
         instance: Option<String>,
         /// Otherwise selects the instance that has this port, if there is one.
         port: Option<u16>,
-        /// Labels suffice, instead of the keys themselves.
-        #[serde(default)]
+        /// Always true. Without it, a host with 0.8.0 would answer with its keys.
         hides_keys: bool,
     },
     /// Answers with the [`Findings`] about these files.
-    Check {
-        files: Files,
-        with_moves: bool,
-        #[serde(default)]
-        trial: Option<Trial>,
-    },
+    Check { files: Files, with_moves: bool, trial: Trial },
     /// Writes the files and the keys, if there are any, and answers with why a reload was refused, or with none.
     Install {
         files: Files,
         /// For the files whose mode `extras` does not have.
         is_private: bool,
-        /// With `labels`, only the keys that the host lacks. Otherwise the whole key file.
+        /// The keys that the host lacks.
         #[serde(rename = "keys")]
         secrets: Vec<Secret>,
-        #[serde(default)]
-        labels: Option<Vec<Label>>,
-        #[serde(default)]
+        /// All keys that the key file is to have.
+        labels: Vec<Label>,
         extras: Extras,
         reload: Reload,
     },
@@ -76,21 +69,15 @@ pub(super) enum Request {
     Status,
     /// Stores what a later run has to finish, or removes that.
     Store(Option<Unfinished>),
-
-    // The rest is unknown to 0.5.0.
     /// Answers with a key that the host has had during this run.
     ReadKey(Label),
     /// Answers with the [`Scripts`] among these paths. Each comes with whether a command is known to run it.
     ReadScripts(BTreeMap<String, bool>),
-    /// Records that these scripts, as they were read, are shared with other hosts.
-    RecordScripts(Vec<String>),
     /// Puts back the scripts that were read, and removes those that were installed since.
     RestoreScripts,
     /// All hosts have all files.
     Finish { has_changed_key: bool },
-
-    // The rest is unknown to 0.6.0 too.
-    /// Like `RecordScripts`, and replaces their histories.
+    /// Records that these scripts, as they were read, are shared with other hosts, and replaces their histories.
     RecordHistories(BTreeMap<String, History>),
     /// Answers with the text of the committed node list, or with none.
     ReadNodeList,
@@ -117,29 +104,22 @@ pub(super) struct HostState {
     /// The text of the stored node list, if a cluster has committed it.
     pub(super) node_list: Option<String>,
     /// The keys on disk.
-    #[serde(rename = "labels", default)]
+    #[serde(rename = "labels")]
     pub(super) keys: Vec<Label>,
-    /// The keys themselves, if either side is 0.5.0.
+    /// Always empty, but 0.8.0 requires the field.
     #[serde(rename = "keys")]
-    pub(super) secrets: Vec<Secret>,
+    pub(super) secrets: [Secret; 0],
     /// Whether a daemon would accept that file.
     pub(super) is_key_usable: bool,
     pub(super) has_systemctl: bool,
     pub(super) unfinished: Option<Unfinished>,
-    /// The bytes and modes of `on_disk`. None if the host runs 0.5.0.
-    #[serde(default)]
-    pub(super) extras: Option<Extras>,
+    /// The bytes and modes of `on_disk`.
+    pub(super) extras: Extras,
     /// When one of its files was last written, in seconds since 1970.
-    #[serde(default)]
     pub(super) modified: Option<i64>,
     /// The same for the directory `standin.d`, which dates a deletion or a new name.
-    #[serde(default)]
     pub(super) directory_modified: Option<i64>,
-    #[serde(default)]
     pub(super) is_instance: bool,
-    /// Whether it has `notify.conf`. 0.7.0 asks, and leaves such a file alone.
-    #[serde(default)]
-    pub(super) has_notify_settings: bool,
 }
 
 /// The scripts that a host has, by their paths.
@@ -154,21 +134,9 @@ pub(super) struct Scripts {
 pub(super) struct Script {
     /// None for a symbolic link, or a file that is too large.
     pub(super) bytes: Option<Vec<u8>>,
-    /// What 0.6.0 has instead of a history.
     pub(super) record: Record,
-    /// It ends with these bytes. Empty if the host runs 0.6.0.
-    #[serde(default)]
+    /// It ends with these bytes, and is empty if there are none.
     pub(super) history: History,
-}
-
-impl Script {
-    /// Its history, as far as that is known. 0.6.0 does not say what an edit was made from.
-    pub(super) fn versions(&self) -> History {
-        match &self.bytes {
-            Some(bytes) if self.history.is_empty() && self.record != Record::Edited => vec![hash(bytes)],
-            _ => self.history.clone(),
-        }
-    }
 }
 
 /// What a host has recorded of a script.
@@ -190,7 +158,6 @@ pub(super) struct Trial {
     /// The checks that run although they are commands.
     pub(super) commands: Vec<String>,
     /// No daemon runs on the host, or will be started.
-    #[serde(default)]
     pub(super) stays_stopped: bool,
 }
 
@@ -214,20 +181,16 @@ pub(super) struct Findings {
     pub(super) restarts: Vec<String>,
     /// The units that run already, and that the files hand to the daemon.
     pub(super) running_units: Vec<String>,
-    /// The output of `standin plan --json`, unless there was a [`Trial`].
-    pub(super) plan: Option<serde_json::Value>,
     /// The results of the [`Trial`].
-    #[serde(default)]
     pub(super) checks: Vec<Tried>,
 }
 
-/// One run of a check. An element of `checks` in `standin plan --json` has the same form.
+/// One run of a check.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Tried {
     pub(super) name: String,
     /// None if it has not run.
     pub(super) up: Option<bool>,
     /// Why it has failed, if the host says so.
-    #[serde(default)]
     pub(super) failure: Option<String>,
 }

@@ -24,7 +24,7 @@ pub(super) const SIZE_MAX: u64 = 1 << 20;
 struct Records {
     /// The SHA-256 of each script that `apply` has installed or found identical.
     sha256: BTreeMap<String, String>,
-    /// 0.6.0 writes only `sha256`, which continues these.
+    /// The versions of each script. Files of 0.6.0 lack them, so `sha256` continues them.
     #[serde(default)]
     history: BTreeMap<String, History>,
 }
@@ -119,8 +119,7 @@ impl ScriptStore {
 
     /// The history that ends with these bytes: the `given` one, or else this host's own.
     fn history_with(&self, name: &str, bytes: &[u8], given: Option<&History>) -> History {
-        let given = given.filter(|history| !history.is_empty()).cloned();
-        continued(given.unwrap_or_else(|| self.records.history_of(name)), hash(bytes))
+        continued(given.cloned().unwrap_or_else(|| self.records.history_of(name)), hash(bytes))
     }
 
     /// Records scripts as they were read.

@@ -113,7 +113,7 @@ impl Session {
                 "ssh cannot log in at {place} (`--ssh NODE=DESTINATION` or `--user NAME` chooses another login)"
             ),
             Some(127) if last.is_empty() => "Standin is not installed there".into(),
-            Some(64) => "it has an earlier release, without `standin apply`: upgrade it first".into(),
+            Some(64) => "its Standin has no `standin apply`: upgrade it first".into(),
             _ if last.contains("tty") || last.contains("terminal") => format!(
                 "sudo wants a terminal there ({last}): add `Defaults!/usr/bin/standin !requiretty` to its sudoers, or \
                  log in with `--user root`"

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::{env, fs};
 
 use standin_cluster::Status;
@@ -44,21 +43,23 @@ pub(super) fn adopt_environment(runs: bool) {
     }
 }
 
-/// Runs `standin check` on a copy. Without a `trial` it is for 0.5.0, which wants `standin plan` too.
+/// Runs `standin check` on a copy.
 pub(super) fn check(
     disk: &Disk,
     files: &Files,
-    (with_moves, trial): (bool, Option<&Trial>),
-    (socket, status): (&Path, Option<&Status>),
+    with_moves: bool,
+    trial: &Trial,
+    socket: &Path,
+    status: Option<&Status>,
 ) -> Result<Findings, String> {
     let file = files.parse(disk.config_file())?;
     file.key_file.iter().try_for_each(|path| disk.check_key_file(path))?;
-    let copy = Copy::new(files, trial.map_or(&Extras::default(), |trial| &trial.extras))?;
+    let copy = Copy::new(files, &trial.extras)?;
     // The key arrives with the files.
     let mut expected = vec![Kind::UnusableKey];
     // The other nodes may serve the addresses already.
     expected.extend((with_moves && status.is_none()).then_some(Kind::OtherHolder));
-    if trial.is_some_and(|trial| trial.stays_stopped) {
+    if trial.stays_stopped {
         expected.extend([Kind::OtherHolder, Kind::OtherProgram]);
     }
     let is_stopped_member =
@@ -78,7 +79,7 @@ pub(super) fn check(
             },
         )
     };
-    let found = examine(&copy.main, trial.map_or(&[], |trial| &trial.commands), &expected);
+    let found = examine(&copy.main, &trial.commands, &expected);
     let in_place = |text: String| copy.in_message(&text, disk.config_file());
     let mut findings = Findings {
         errors: found.wrong.into_iter().map(in_place).collect(),
@@ -100,12 +101,6 @@ pub(super) fn check(
     }
     findings.restarts = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
     findings.running_units = services::running_new_units(status, &file.to_config());
-    if with_moves && trial.is_none() {
-        let mut plan = Command::new("/proc/self/exe");
-        plan.args(instance::name().map(|name| format!("--instance={name}"))).arg("--socket").arg(socket);
-        let output = plan.args(["--json", "plan"]).arg(&copy.main).stdin(Stdio::null()).output();
-        findings.plan = output.ok().and_then(|output| serde_json::from_slice(&output.stdout).ok());
-    }
     Ok(findings)
 }
 

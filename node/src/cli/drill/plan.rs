@@ -1,6 +1,6 @@
 //! What a drill can try in a cluster, and the row of each host.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -87,7 +87,7 @@ pub(super) const LOOK_THERE: &str = "run `standin check` and `standin status` th
 impl Plan {
     pub(super) fn new(before: Status, address: Option<IpAddr>) -> Outcome<Self> {
         let named = address.map(|address| move_address::find(&before, address)).transpose()?;
-        pins::require_unpin(&before, [])?;
+        pins::require_support(&before)?;
         require_calm(&before).map_err(Failure::refused)?;
         let mut groups: BTreeMap<_, Vec<&AddressStatus>> = BTreeMap::new();
         for one in &before.addresses {
@@ -112,13 +112,7 @@ impl Plan {
                 round.hook_time = HOOK_TIME_MAX.min(Duration::from_micros(hooks.timeout.as_micros()));
             }
         }
-        let plan = Self { config, before, rounds };
-        if plan.has_moves() {
-            let holders = plan.before.addresses.iter().filter_map(|one| one.node);
-            let pinning: BTreeSet<_> = holders.chain(plan.rounds.iter().flat_map(Round::targets)).collect();
-            pins::require_unpin(&plan.before, pinning)?;
-        }
-        Ok(plan)
+        Ok(Self { config, before, rounds })
     }
 
     pub(super) fn has_moves(&self) -> bool {
@@ -306,7 +300,7 @@ mod tests {
         let mut status = Status::default();
         (status.majority, status.config_file) = (Some(true), Some("standin.toml".into()));
         status.nodes.extend((0..3).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
-        status.nodes.iter_mut().for_each(|node| (node.up, node.version) = (true, Some("0.7.0".into())));
+        status.nodes.iter_mut().for_each(|node| node.up = true);
         status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
         (status.addresses[0].node, status.addresses[0].eligible) = (Some(1), vec![0, 1, 2]);
         status
@@ -365,12 +359,10 @@ mod tests {
         );
         let pause = Warning::Paused { by: None, seconds_since: 1, seconds_left: None };
         assert!(planned(|it| it.warnings.push(pause)).starts_with("moves are paused"));
-        let downgrade = |it: &mut Status| it.nodes[2].version = Some(NodeStatus::EARLIER_VERSION.into());
-        assert!(planned(downgrade).contains("runs 0.6.0 or earlier"));
-        let rows = planned(|it| {
-            downgrade(it);
-            it.nodes[2].witness = true;
-        });
-        assert_eq!(rows, "0 planned, 1 planned", "a witness gets no pin");
+        assert_eq!(
+            planned(|it| it.nodes[2].witness = true),
+            "0 planned, 1 planned",
+            "a witness gets no address"
+        );
     }
 }

@@ -7,21 +7,9 @@ use std::path::Path;
 
 use crate::cluster::sources;
 use crate::config::toml_value::text_of;
-use crate::config::words::joined;
 use crate::os::{instance, lockfile};
 use crate::runtime::cluster_key::key_file::{self, Existing};
 use crate::runtime::jobs::files::read_now;
-
-/// The [`settings`] of the templates that 0.3.0, 908dc854 and 46ad6a15 installed. Later ones have none.
-const RELEASED_TEMPLATES: [&str; 3] = [
-    "accept-without-key = false; timing = \"normal\"; reset-clients = true; \
-     [placement]; return-home = false; return-home-after = \"40s\"; [commands]; timeout = \"10s\"; \
-     [claims]; timeout = \"30s\"; verify-every = \"30s\"; at-once = 8; \
-     [recorder]; enabled = true; ring-size = \"8MiB\"; disk-size = \"64MiB\"",
-    "accept-without-key = false; timing = \"normal\"; \
-     [placement]; return-home = false; return-home-after = \"40s\"; [commands]; timeout = \"10s\"",
-    "timing = \"normal\"; fence = \"guard\"; [placement]; return-home = false; [commands]; timeout = \"10s\"",
-];
 
 /// Which files were written. The others already had the right content.
 pub(super) struct Written {
@@ -73,29 +61,25 @@ fn needs_config(path: &Path, text: &str) -> Result<bool, String> {
         _ if path.is_symlink() => {
             return Err(format!("{} is a symbolic link: edit its target, or remove it", path.display()));
         }
-        Ok(existing) if is_template(&existing) => {}
+        Ok(existing) if sets_nothing(&existing) => {}
         Ok(_) => return Err(in_use(path)),
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         Err(error) => return Err(at(path)(error)),
     }
     let directory = sources::directory(path);
     for fragment in sources::fragments(&directory).map_err(at(&directory))? {
-        if settings(&read(&fragment).map_err(at(&fragment))?).is_none_or(|lines| !lines.is_empty()) {
+        if !sets_nothing(&read(&fragment).map_err(at(&fragment))?) {
             return Err(in_use(&fragment));
         }
     }
     Ok(true)
 }
 
-fn is_template(bytes: &[u8]) -> bool {
-    settings(bytes).is_some_and(|lines| lines.is_empty() || RELEASED_TEMPLATES.contains(&lines.as_str()))
-}
-
-/// The lines that are neither empty nor comments; none if this is not text.
-fn settings(bytes: &[u8]) -> Option<String> {
-    let text = text_of(bytes).ok()?;
-    let lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']).map(str::trim);
-    Some(joined(lines.filter(|line| !line.is_empty() && !line.starts_with('#')), "; "))
+/// Whether this is text with only comments and empty lines.
+fn sets_nothing(bytes: &[u8]) -> bool {
+    let Ok(text) = text_of(bytes) else { return false };
+    let mut lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']).map(str::trim);
+    lines.all(|line| line.is_empty() || line.starts_with('#'))
 }
 
 fn needs_key(path: &Path, secrets: Option<&[[u8; 32]]>) -> Result<bool, String> {

@@ -10,10 +10,8 @@ use crate::runtime::http::{SERVER_NAME, bind};
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn warnings(file: &ClusterFile, own: IpAddr, has_daemon: bool) -> Vec<String> {
-    // The daemon of an earlier release serves metrics too, but does not name itself in its answers.
-    let metrics = file.metrics.filter(|_| !has_daemon);
     let ports = [
-        ("metrics", metrics),
+        ("metrics", file.metrics),
         ("`status-page`", file.status_page),
         ("`holder-endpoint`", file.holder_endpoint),
     ];

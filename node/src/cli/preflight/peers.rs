@@ -2,7 +2,7 @@
 //!
 //! | the other host | TCP passes if | UDP passes if |
 //! |---|---|---|
-//! | runs a daemon | it answers the handshake | the daemon answers a probe. Releases up to 0.3.0 do not, which causes a warning |
+//! | runs a daemon | it answers the handshake | the daemon answers a probe |
 //! | runs none | it sends a reset | it sends ICMP "port unreachable", so filtered ICMP causes a warning |
 
 use std::net::{IpAddr, SocketAddr};
@@ -61,13 +61,12 @@ pub(super) fn examine(
             [Reply::Closed, Reply::Open | Reply::Closed] => {
                 format!("refuses TCP port {port}, although its daemon runs")
             }
-            [Reply::Closed, Reply::Failed(why)] => format!("does not answer at UDP port {port} ({why})"),
+            [Reply::Open | Reply::Closed, Reply::Failed(why)] => {
+                format!("does not answer at UDP port {port} ({why})")
+            }
             [Reply::Open, Reply::Closed] => {
                 format!("refuses UDP port {port}, which is normal only while it runs ctdbd")
             }
-            [Reply::Open, Reply::Failed(why)] => format!(
-                "does not answer at UDP port {port} ({why}), which is normal only for release 0.3.0 or older"
-            ),
         };
         peers
             .warnings

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use standin_cluster::{AddressStatus, NodeStatus, Problem, Risk, Status, Warning};
 
 use super::nodes::address_checks;
-use super::{OnDisk, forced_quorum, is_paused, key, next_steps, nodes, times, troubles, versions};
+use super::{OnDisk, forced_quorum, is_paused, key, next_steps, nodes, times, troubles};
 
 /// All but each address's `last_move`, which may have to be read from the stored history.
 pub(crate) fn status(status: &Status, on_disk: &OnDisk, advice: &[String]) -> Value {
@@ -93,7 +93,7 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
         object["name"] = json!(name);
     }
     if status.config_file.is_some() {
-        object["version"] = json!(versions::of(status, node));
+        object["version"] = json!(node.version);
         object["problem_kinds"] = node.problems.iter().map(Problem::kind).collect();
     }
     if let Some(at) = node.shut_down_unix_micros {

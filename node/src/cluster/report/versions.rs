@@ -2,22 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use standin_cluster::{NodeStatus, Status};
+use standin_cluster::Status;
 
 use super::nodes;
 use crate::config::words::joined;
 
-/// A node's version, if it is known.
-pub(crate) fn of<'a>(status: &Status, node: &'a NodeStatus) -> Option<&'a str> {
-    // An earlier daemon's status has no versions, not even its own.
-    let is_own = node.number == status.this_node && status.config_file.is_some();
-    node.version.as_deref().or(is_own.then_some(NodeStatus::EARLIER_VERSION))
-}
-
 fn by_version(status: &Status) -> BTreeMap<&str, Vec<u32>> {
     let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for node in &status.nodes {
-        of(status, node).into_iter().for_each(|version| all.entry(version).or_default().push(node.number));
+        if let Some(version) = node.version.as_deref() {
+            all.entry(version).or_default().push(node.number);
+        }
     }
     all
 }
@@ -42,19 +37,21 @@ pub(crate) fn agreement(status: &Status) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use standin_cluster::NodeStatus;
+
     use super::*;
 
     #[test]
     fn a_node_of_unknown_version_is_no_difference() {
         let mut status = Status::default();
         status.nodes.extend((0..3).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
-        status.nodes[..2].iter_mut().for_each(|node| node.version = Some("0.7.0".into()));
+        status.nodes[..2].iter_mut().for_each(|node| node.version = Some("0.9.0".into()));
         assert_eq!(
             (agreement(&status).unwrap(), difference(&status)),
-            ("Version: 0.7.0 on nodes 0, 1.".into(), None)
+            ("Version: 0.9.0 on nodes 0, 1.".into(), None)
         );
-        status.nodes[2].version = Some(NodeStatus::EARLIER_VERSION.into());
-        let expected = "The versions differ: 0.6.0 or earlier on node 2; 0.7.0 on nodes 0, 1.";
+        status.nodes[2].version = Some("0.8.0".into());
+        let expected = "The versions differ: 0.8.0 on node 2; 0.9.0 on nodes 0, 1.";
         assert_eq!((agreement(&status), difference(&status).unwrap()), (None, expected.into()));
     }
 }

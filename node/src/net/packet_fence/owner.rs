@@ -23,7 +23,7 @@ use socket2::{Domain, SockAddr, Socket, Type};
 use crate::net::{orphaned_guards, unix_sockets};
 use crate::os::lockfile::{self, LockError};
 
-/// An abstract socket name. Earlier releases know only this, and daemons in containers may share nothing else.
+/// An abstract socket name. Daemons in containers may share nothing else.
 const NAME: &[u8] = b"\0standin-addresses";
 /// While its last owner is dying it is not free yet.
 const DYING: Duration = Duration::from_millis(500);
@@ -78,7 +78,7 @@ impl Owner {
                 }
             }
             if begin.elapsed() >= DYING {
-                // The backlog of a stalled daemon, or of an earlier release, may be full.
+                // The backlog of a stalled daemon may be full.
                 let user = listener().ok().map(|it| it.uid()).or_else(|| unix_sockets::listening_user(NAME));
                 return Ok(!user.is_some_and(is_trusted));
             }

@@ -413,7 +413,6 @@ fn a_closed_fence_passes_what_is_routed_to_another_holder() {
     });
 }
 
-/// By cls_bpf this is what release 908dc854 leaves: there the programs and their filters have the same names and handles.
 #[test]
 fn what_a_killed_daemon_left_is_removed_with_its_addresses() {
     with_each_hook(|hook| {

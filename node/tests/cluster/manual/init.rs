@@ -7,11 +7,7 @@ use crate::frozen::{Entries, List, json, verify};
 
 const INIT: &str = "standin init --nodes 10.0.0.1,10.0.0.2 --address 192.0.2.10/24";
 
-/// What the template of 0.3.0 sets.
-const OLD_TEMPLATE: &str = "# The options of standin 0.3.0.\n\n#nodes = []\naccept-without-key = false\n\
-    timing = \"normal\"\nreset-clients = true\n[placement]\nreturn-home = false\nreturn-home-after = \"40s\"\n\
-    [commands]\ntimeout = \"10s\"\n[claims]\ntimeout = \"30s\"\nverify-every = \"30s\"\nat-once = 8\n\
-    [recorder]\nenabled = true\nring-size = \"8MiB\"\ndisk-size = \"64MiB\"\n";
+const TEMPLATE: &str = "# The options of standin.\n\n#nodes = []\n#timing = \"normal\"\n";
 
 #[test]
 fn the_readme_sets_up_a_cluster_without_a_warning() {
@@ -97,7 +93,7 @@ fn a_refusal_changes_nothing() {
     }
     refuses(&reader, 0, &INIT.replace("10.0.0.1", "10.0.0.3"), 78, "this host is not listed");
 
-    let edited = format!("echo '{}' >standin.toml", OLD_TEMPLATE.replace("normal", "fast"));
+    let edited = format!("echo '{}' >standin.toml", TEMPLATE.replace("normal", "fast"));
     for (prepare, message) in [
         (edited.as_str(), "standin.toml already has a configuration"),
         ("echo 'not TOML' >standin.toml", "standin.toml already has a configuration"),
@@ -113,9 +109,9 @@ fn a_refusal_changes_nothing() {
 }
 
 #[test]
-fn an_old_template_is_replaced_and_a_key_is_reused() {
+fn a_template_is_replaced_and_a_key_is_reused() {
     let Some(reader) = Reader::new("init-old", 2) else { return };
-    fs::write(reader.bed.root(0).unwrap().join(&FILE[1..]), OLD_TEMPLATE).unwrap();
+    fs::write(reader.bed.root(0).unwrap().join(&FILE[1..]), TEMPLATE).unwrap();
     let key = reader.on(0, "standin key >/dev/null; cat /etc/standin/key");
     let taken = reader.bed.inside(0, || std::net::TcpListener::bind("10.0.0.1:4379")).unwrap().unwrap();
     let output = reader.execute(0, &format!("{INIT} --json"));
@@ -125,7 +121,7 @@ fn an_old_template_is_replaced_and_a_key_is_reused() {
     drop(taken);
     assert!(reader.on(0, INIT).contains("note: node 10.0.0.2 is reachable, but no daemon runs on it yet"));
     assert_eq!(reader.on(0, "cat /etc/standin/key"), key);
-    assert_eq!(reader.on(0, &format!("cat {FILE}.orig")).trim(), OLD_TEMPLATE.trim());
+    assert_eq!(reader.on(0, &format!("cat {FILE}.orig")).trim(), TEMPLATE.trim());
 
     let mut fields = Entries::new();
     json::add_fields(&mut fields, "init", &json, &["interfaces"]);

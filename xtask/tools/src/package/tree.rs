@@ -94,7 +94,7 @@ impl Tree {
         Ok(tree)
     }
 
-    /// Sets the version, which the configuration template also names. Upgrades of the RPM and the tarball read it there.
+    /// Sets the version, which the configuration template also names. A downgrade to the RPM or tarball of 0.8.0 reads it there.
     pub(super) fn set_version(&mut self, version: &str) -> io::Result<()> {
         version.clone_into(&mut self.version);
         let place = "usr/share/standin/standin.toml";

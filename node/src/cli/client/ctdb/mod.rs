@@ -1,8 +1,6 @@
-//! The client of CTDB's protocol, for ctdbd, for `standind` in CTDB mode, and for a `standind` of the previous release
-//! that still runs during a package upgrade.
+//! The client of CTDB's protocol, for ctdbd and for `standind` in CTDB mode.
 
 mod connection;
-mod previous_release;
 mod status;
 
 use std::net::IpAddr;
@@ -37,14 +35,13 @@ impl Backend for Ctdb {
     fn request(&mut self, request: &Request) -> Outcome<Response> {
         let refusal = match *request {
             Request::Status => return Ok(Response::Status { status: Box::new(self.status()?) }),
-            _ if request.is_reload() => return previous_release::reload(),
             Request::Drain { node, state: Maintenance::Drained, seconds: None, .. } => {
                 self.change_flags(node, &RequestData::DisableNode)?
             }
             Request::Drain { node, state: Maintenance::Drained, seconds: Some(seconds), .. } => {
                 let control =
                     RequestData::Raw { opcode: Opcode::DISABLE_NODE_FOR, data: Seconds(seconds).to_bytes() };
-                let hint = "`--for` requires root on this host, and a recent standind on that node";
+                let hint = "`--for` requires root on this host, and standind on that node";
                 self.change_flags(node, &control)?.map(|reason| format!("{reason} ({hint})"))
             }
             Request::Undrain { node, state: Maintenance::Drained } => {
@@ -55,9 +52,7 @@ impl Backend for Ctdb {
             | Request::Resume
             | Request::DrainPersistently { .. }
             | Request::Pin { .. }
-            | Request::Unpin { .. } => {
-                Some("that needs a standind of this release, with a standin.toml".to_owned())
-            }
+            | Request::Unpin { .. } => Some("that needs a standind with a standin.toml".to_owned()),
             Request::Drain { .. }
             | Request::Undrain { .. }
             | Request::AddConnection(_)

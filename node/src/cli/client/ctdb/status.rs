@@ -10,32 +10,29 @@ use standin_ctdb::types::{ControlFlags, NodeFlags, Opcode, Pnn, RunState};
 use standin_ctdb::wire::{NodeReport, PublicIp, ReplyData, RequestData};
 
 use super::connection::Connection;
-use super::previous_release::{self, ReloadRecord};
 use crate::cli::failure::{Failure, Outcome};
-use crate::cluster::RUN;
 use crate::config::words::joined;
 
-/// The event script that stood for the checks of `standin.toml` in the previous release. Its output names the check.
+/// The event script that stands for all checks when a `standin.toml` cluster answers in CTDB's protocol. Its output names the check.
 const BUILT_IN_SCRIPT: &[u8] = b"50.standin";
 
 /// What a node says of itself.
-pub(super) struct NodeReplies {
+struct NodeReplies {
     running: bool,
     flags: NodeFlags,
     /// The addresses of its configuration.
-    pub(super) known: Vec<PublicIp>,
+    known: Vec<PublicIp>,
     /// Those that it has an interface with a link for.
     available: Vec<PublicIp>,
     /// None from ctdbd.
     report: Option<NodeReport>,
-    pub(super) host: HostState,
+    host: HostState,
 }
 
 /// The reply to [`Opcode::HOST_STATE`].
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(super) struct HostState {
-    pub(super) file: Option<ReloadRecord>,
+struct HostState {
     other_holders: Vec<OtherHolder>,
     hanging_lock: Option<String>,
 }
@@ -79,9 +76,6 @@ pub(super) fn read(connection: &mut Connection) -> Outcome<Status> {
     status.leader = leader.filter(|leader| status.node(*leader).is_some_and(|node| node.up));
     status.addresses = addresses(&replies);
     status.warnings = warnings(&status, &replies);
-    if connection.socket.starts_with(RUN) {
-        previous_release::complete(&mut status, &replies);
-    }
     Ok(status)
 }
 
