@@ -1,6 +1,8 @@
 //! How nodes reach each other: wire formats, heartbeat paths and TCP streams, and what is known of each peer.
 
 mod blocked_streams;
+#[cfg(test)]
+mod captures;
 mod clock_lead;
 pub(crate) mod clones;
 pub(crate) mod datagram;
