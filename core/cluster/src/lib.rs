@@ -481,25 +481,6 @@ impl Cluster {
             Stage::Running(node) => node.take_tunneled(),
         }
     }
-
-    /// Whether datagrams for a node must go by TCP too, and if so whether this node misses that node's datagrams.
-    #[doc(hidden, alias = "internal")]
-    pub fn stream_needed(&self, now: Instant, peer: IpAddr) -> Option<bool> {
-        self.node()?.stream_needed(now, peer)
-    }
-
-    /// Handles a lease datagram that has arrived by TCP.
-    #[doc(hidden, alias = "internal")]
-    pub fn receive_by_stream(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        misses_udp: bool,
-        bytes: &[u8],
-        out: &mut Outbox<Self>,
-    ) {
-        self.turn(now, out, |node, cx| node.lease_by_stream(cx, from, misses_udp, bytes));
-    }
 }
 
 impl AsRef<Self> for Cluster {

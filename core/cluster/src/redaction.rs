@@ -29,7 +29,7 @@ pub struct Redactor {
     key: [u8; 16],
     /// The incomplete frame of each stream from another node.
     streams: BTreeMap<LinkId, Vec<u8>>,
-    /// The streams that have turned out to carry something else: an earlier release's protocol, or garbage.
+    /// The streams that have turned out to carry something else: CTDB's protocol, or garbage.
     other_streams: BTreeMap<LinkId, CtdbPackets>,
 }
 
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn of_an_earlier_release_only_replies_are_blanked() {
+    fn of_ctdb_packets_only_replies_are_blanked() {
         let stream = |reply: &[u8]| {
             [ctdb_packet(5, b"lease"), ctdb_packet(8, reply), ctdb_packet(7, b"drain")].concat()
         };

@@ -1,8 +1,8 @@
-//! CTDB's protocol in front of a [`Cluster`], for the stock `ctdb` tool and for nodes of the previous release.
+//! CTDB's protocol in front of a [`Cluster`], for the stock `ctdb` tool.
 //!
 //! The adapter decides nothing: it answers from the machine's [`Status`], and turns commands into its
-//! [`Request`](standin_cluster::Request)s. `clients` and `previous_release` own the links, `router` passes packets between
-//! them, and `reports`, `commands`, `settings` and `events` make the answers.
+//! [`Request`](standin_cluster::Request)s. `clients` owns the links, `router` passes packets between them and to
+//! other nodes, and `reports`, `commands`, `settings` and `events` make the answers.
 //!
 //! **This crate is internal, and promises no stability.**
 #![no_std]
@@ -15,7 +15,6 @@ extern crate std;
 mod clients;
 mod commands;
 mod events;
-mod previous_release;
 mod reports;
 mod router;
 mod settings;
@@ -36,7 +35,6 @@ use standin_cluster::{Cluster, Done, Fact, Job, Notice, Order, Status};
 
 use self::clients::Clients;
 use self::commands::Commands;
-use self::previous_release::PeerLinks;
 use self::router::Waiting;
 use self::settings::Settings;
 use standin_ctdb_wire::statistics::Counters;
@@ -49,8 +47,9 @@ const FIRST_ID: u64 = 1 << 63;
 type CachedStatus = Option<((u64, u64), Arc<Status>)>;
 type Out<'a> = &'a mut Outbox<WithCtdbTools>;
 
-/// A [`Cluster`] that also speaks CTDB's protocol: to the stock `ctdb` tool on unix sockets, and to nodes of the previous
-/// release during a rolling upgrade. Its jobs, facts, orders and notices are the cluster's.
+/// A [`Cluster`] that also speaks CTDB's protocol to the stock `ctdb` tool, on unix sockets.
+///
+/// Its jobs, facts, orders and notices are the cluster's.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct WithCtdbTools {
@@ -59,7 +58,6 @@ pub struct WithCtdbTools {
     #[cfg_attr(feature = "serde", serde(skip))]
     effects: Outbox<Cluster>,
     clients: Clients,
-    peers: PeerLinks,
     commands: Commands,
     waiting: Waiting,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -102,7 +100,6 @@ impl WithCtdbTools {
             cluster,
             effects: Outbox::new(),
             clients: Clients::new(socket, status_socket),
-            peers: PeerLinks::default(),
             commands: Commands::default(),
             waiting: Waiting::default(),
             settings: Settings::default(),
@@ -142,11 +139,7 @@ impl WithCtdbTools {
             frames.iter().for_each(|frame| self.client_frame(now, link, frame, out));
             return self.forget_connections(now);
         }
-        let received = self.peers.link_input(link, &input);
         self.pass(now, Input::Link(link, input));
-        if let Some((peer, frames)) = received {
-            frames.iter().for_each(|frame| self.peer_frame(now, peer, frame, out));
-        }
     }
 
     /// Passes the cluster's effects on, and does what follows from them.
@@ -159,12 +152,10 @@ impl WithCtdbTools {
                 break;
             }
             for effect in self.effects.take() {
-                self.peers.observe(&effect);
                 self.forward_effect(now, effect, out);
             }
             let mut datagrams = self.effects.take_datagrams();
             for Datagram { peer, bytes } in datagrams.drain(..) {
-                self.copy_to_stream(now, peer.ip(), &bytes, out);
                 self.counters.keepalive_sent();
                 out.send_datagram(peer, bytes);
             }
@@ -172,7 +163,6 @@ impl WithCtdbTools {
                 self.effects.restore_datagrams(datagrams);
             }
         }
-        self.send_keepalives(now, out);
         self.poll_waiting(now, out);
     }
 

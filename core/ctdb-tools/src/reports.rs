@@ -147,7 +147,7 @@ fn public_ip(status: &Status, address: IpAddr) -> PublicIp {
     PublicIp { pnn: status.holder(address).map_or(Pnn::UNKNOWN, Pnn), address: WireAddr::public(address) }
 }
 
-/// What the previous release's `standin` asks each node for.
+/// What `standin` asks each node for if it is given the socket of the `ctdb` tool.
 fn node_report(status: &Status, own: &NodeStatus) -> NodeReport {
     let check_output = own.problems.iter().find_map(|problem| {
         let Problem::Unhealthy { reason } = problem else { return None };

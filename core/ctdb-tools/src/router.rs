@@ -114,7 +114,7 @@ impl WithCtdbTools {
                 delivered = true;
             } else {
                 let id = reply_to.map_or(RequestId(0), |_| self.clients.forward(link, id, node.address));
-                delivered = self.send_to_node(now, node.address, id, Body::ControlRequest(request), out);
+                delivered = self.send_to_node(now, node.address, id, Body::ControlRequest(request));
             }
         }
         if !delivered {
@@ -122,15 +122,13 @@ impl WithCtdbTools {
         }
     }
 
-    /// A packet from another node's adapter, or from a node of the previous release.
+    /// A packet from another node's adapter.
     pub(super) fn peer_frame(&mut self, now: Instant, peer: IpAddr, frame: &[u8], out: Out<'_>) {
         let Ok(Pdu { header, body }) = Pdu::decode(frame) else { return };
         self.counters.node_heard(&body);
         match body {
-            Body::Message(Message { srvid: SrvId::LEASES, data }) => self.leases_received(now, peer, data),
             Body::Message(_) | Body::Keepalive(_) | Body::Tunnel(_) | Body::Other { .. } => {}
-            // Node numbers mean something else to a peer with another node list, and a peer of an obsolete release would
-            // send the orders of CTDB's takeover runs.
+            // Node numbers mean something else to a peer with another node list.
             _ if !self.status(now).nodes.iter().any(|node| node.address == peer && node.up) => {}
             Body::ControlRequest(request) => {
                 let reply_to = (!request.wants_no_reply()).then_some((Sender::Node(peer), header.reqid));
@@ -230,26 +228,15 @@ impl WithCtdbTools {
                 self.counters.sent_to_client();
                 out.send(link, self.encode(self.cluster.address(), id, body));
             }
-            Sender::Node(peer) => drop(self.send_to_node(now, peer, id, body, out)),
+            Sender::Node(peer) => _ = self.send_to_node(now, peer, id, body),
         }
     }
 
     /// Sends a packet to another node. Returns false if there is no link to it.
-    pub(super) fn send_to_node(
-        &mut self,
-        now: Instant,
-        peer: IpAddr,
-        id: RequestId,
-        body: Body<'_>,
-        out: Out<'_>,
-    ) -> bool {
+    fn send_to_node(&mut self, now: Instant, peer: IpAddr, id: RequestId, body: Body<'_>) -> bool {
         self.counters.sent_to_node();
         let bytes = self.encode(peer, id, body);
-        let Some(link) = self.peers.ctdb_link(peer) else {
-            return self.cluster.send_tunnel(now, peer, bytes, &mut self.effects);
-        };
-        out.send(link, bytes);
-        true
+        self.cluster.send_tunnel(now, peer, bytes, &mut self.effects)
     }
 
     fn encode(&self, to: IpAddr, reqid: RequestId, body: Body<'_>) -> Vec<u8> {

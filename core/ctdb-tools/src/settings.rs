@@ -68,7 +68,7 @@ impl WithCtdbTools {
 
     fn value_of(&self, tunable: Tunable) -> u32 {
         match tunable.name {
-            // As in earlier releases. Each check has its own interval.
+            // A placeholder: each check has its own interval.
             "MonitorInterval" => 1,
             "NoIPFailback" => (!self.cluster.config().return_home).into(),
             "EnableBans" => self.settings.allows_bans().into(),

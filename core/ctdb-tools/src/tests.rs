@@ -17,8 +17,8 @@ use standin_test_codecs::{any_bytes, few};
 
 use super::clients::{CLIENTS_MAX, Socket};
 use super::*;
-use standin_ctdb_wire::types::{Generation, Opcode, Pnn, RequestId, SrvId};
-use standin_ctdb_wire::wire::{self, Body, ControlRequest, Header, Pdu};
+use standin_ctdb_wire::types::{Generation, Opcode, Pnn, RequestId};
+use standin_ctdb_wire::wire::{Body, ControlRequest, Header, Pdu};
 
 const OWN: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
@@ -31,7 +31,6 @@ const FROM_PEER: LinkId = LinkId(3);
 struct Host {
     machine: WithCtdbTools,
     now: Instant,
-    to_peer: Option<LinkId>,
     sent: Vec<(LinkId, Vec<u8>)>,
     closed: Vec<LinkId>,
     datagrams: Vec<Datagram>,
@@ -46,8 +45,7 @@ impl Host {
         (config.nodes, config.fence, config.addresses) = (nodes.into(), Some(Fence::Guard), addresses);
         let machine = WithCtdbTools::new(Cluster::new(Startup::new(OWN, config)), "/run/c", "/run/s", 7);
         let (sent, closed, datagrams, log) = Default::default();
-        let mut host =
-            Self { machine, now: Instant(0), to_peer: None, sent, closed, datagrams, log, has_added: false };
+        let mut host = Self { machine, now: Instant(0), sent, closed, datagrams, log, has_added: false };
         host.input(Input::Fact(Fact::Host(host::Fact::Interface {
             name: "eth0".into(),
             index: 2,
@@ -71,7 +69,6 @@ impl Host {
             match effect {
                 Effect::Listen { port, on } => results.push_back(Input::Port(port, Ok(on))),
                 Effect::Dial { link, to, .. } => {
-                    self.to_peer = Some(link);
                     results.push_back(Input::Link(link, LinkInput::Opened { local: Endpoint::Tcp(to) }));
                 }
                 Effect::Send { link, bytes } => self.sent.push((link, bytes)),
@@ -186,20 +183,11 @@ fn a_node_grants_nothing_to_heartbeats_of_the_obsolete_release() {
 }
 
 #[test]
-fn a_peer_that_speaks_ctdb_gets_keepalives_and_leases_but_gives_no_orders_until_it_is_up() {
+fn a_peer_that_speaks_ctdb_gives_no_orders() {
     let mut host = Host::start(&[OWN, PEER]);
     host.accept(FROM_PEER, PEER_PORT);
     host.receive(FROM_PEER, Body::ControlRequest(ControlRequest::new(Opcode::DISABLE_NODE, &[])));
     host.run(9, |_| None);
-    let to = |srvid: SrvId| {
-        let bodies = host.sent.iter().map(|(_, bytes)| Pdu::decode(bytes).unwrap().body);
-        bodies
-            .filter(|body| matches!(body, Body::Message(wire::Message { srvid: id, .. }) if *id == srvid))
-            .count()
-    };
-    assert!(host.sent.iter().all(|(link, _)| Some(*link) == host.to_peer));
-    assert_eq!(to(SrvId::KNOWS_LEASES), 5);
-    assert!(to(SrvId::LEASES) > 50, "no datagram has arrived, so UDP may be blocked");
     assert_eq!(host.status().nodes[0].drained(), None);
 }
 

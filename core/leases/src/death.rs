@@ -1,7 +1,7 @@
 //! Proof of death: once a daemon has died and its addresses are silent, nobody has to wait for its lease.
 //!
-//! The notice is a revocation with the zero term, which no leader has and earlier releases therefore ignore. It only ends
-//! the receiver's grant early. Elections and expiry queries then run as usual.
+//! The notice is a revocation with the zero term, which no leader has. It only ends the receiver's grant early.
+//! Elections and expiry queries then run as usual.
 //!
 //! This applies only with `standin.toml`.
 //!
@@ -12,8 +12,7 @@
 //! 3. It ends its grant, answers later heartbeats of that incarnation with *revoked*, and relays the notice to all.
 //!    With more than 16 voters only the leader relays it.
 //! 4. Election and expiry query follow as after any expiry, except that voters without a grant lose their turn to
-//!    campaign. In a pair the notice replaces the peer timeout. Earlier releases ignore it, and confirm when their own
-//!    grants expire.
+//!    campaign. In a pair the notice replaces the peer timeout.
 
 use alloc::vec::Vec;
 

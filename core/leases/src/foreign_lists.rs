@@ -10,7 +10,7 @@
 //!    without a lease that is warned, or sees addresses held under a foreign list, stays silent for half a lease or
 //!    restarts its start-up silence. It passes the warning on to the nodes that share its list. With `standin.toml` a
 //!    warning names an address of its sender's cluster, and a node with a committed list ignores it unless its own file
-//!    has that address. Earlier releases name none, and are obeyed.
+//!    has that address. A first-hand warning that names none is obeyed.
 //! 3. If two nodes hold one address under different lists, the one of the younger cluster, or else with the smaller
 //!    name, releases everything. The node that receives the heartbeat decides, and sends a revocation if it prevails.
 //!    The sender obeys, unless it receives heartbeats in return and they show that it prevails. Where permits

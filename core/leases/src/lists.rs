@@ -51,9 +51,9 @@ pub struct Lists {
     pub failed: Addresses,
     /// Addresses that an operator has moved to it.
     pub wants: Addresses,
-    /// The results of the checks that placement depends on. Earlier releases ignore them.
+    /// The results of the checks that placement depends on.
     pub checks: CheckResults,
-    /// The addresses for which it knows that it would serve nobody. Releases up to 0.7.0 find them in `refused`.
+    /// The addresses for which it knows that it would serve nobody.
     #[cfg_attr(feature = "serde", serde(default))]
     pub useless: Addresses,
 }

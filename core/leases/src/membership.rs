@@ -113,8 +113,6 @@ pub struct Membership {
 pub struct Advertisement {
     /// The [`nodes_digest`] of its configuration; 0 if its release has no node lists.
     pub configured: u32,
-    /// Whether its release follows the rules of this module. No list changes while a node runs that does not.
-    pub upgraded: bool,
     /// Whether its last attempt to store the list has failed.
     pub storage_failed: bool,
     /// When its cluster was founded, in the unit of incarnations; 0 if its list has no identity.
@@ -272,7 +270,6 @@ impl Membership {
     pub fn advertisement(&self) -> Advertisement {
         Advertisement {
             configured: self.configured_digest,
-            upgraded: true,
             storage_failed: self.storage.has_failed(),
             founded: self.list.identity.map_or(0, |identity| identity.founded),
             silent: false,
@@ -345,7 +342,7 @@ impl Membership {
             } else if name == self.name && leases.leads() && self.is_non_voter(from) {
                 // The leases ignore it, but it accepts no proposal of an earlier term than it has stored.
                 leases.observe_term(*term);
-            } else if name != self.name && says.upgraded {
+            } else if name != self.name {
                 self.answer_rival(now, (from, name, says.founded), report, leases, out);
             }
         }

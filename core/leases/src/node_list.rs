@@ -43,7 +43,7 @@ impl Identity {
     }
 }
 
-/// Precedes the identity on the wire. Release 908dc854 ignores both.
+/// Precedes the identity on the wire.
 const IDENTITY_TAG: [u8; 4] = *b"CLID";
 
 /// The bits of a term's number that count elections. Those above them are the [generation](NodeList::generation).
@@ -63,7 +63,7 @@ pub(super) struct Forced {
 /// Precedes that on the wire, after the identity.
 const FORCED_TAG: [u8; 4] = *b"FRCD";
 
-/// Precedes the quorum of two voters on the wire, after the forced quorum. Release 0.4.0 ignores both.
+/// Precedes the quorum of two voters on the wire, after the forced quorum.
 const QUORUM_TAG: [u8; 4] = *b"QRUM";
 
 /// A node in the list.
@@ -85,7 +85,7 @@ pub struct NodeList {
     /// The list's version.
     pub made: ListVersion,
     nodes: SortedMap<Member, Entry>,
-    /// The cluster's identity; none in an initial list, and in those of earlier releases.
+    /// The cluster's identity; none in an initial list, and in one that was stored in format 1.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) identity: Option<Identity>,
     /// Only in a stored list: the later version that its node has accepted, if any.
@@ -93,8 +93,8 @@ pub struct NodeList {
     pub(super) promised: ListVersion,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) forced: Option<Forced>,
-    /// Whether either of its two voters is a quorum. None with any other number of voters, in an initial list, and in those
-    /// of earlier releases.
+    /// Whether either of its two voters is a quorum. None with any other number of voters, in an initial list, and in one
+    /// that was stored in format 1 or 2.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) two_node_rule: Option<bool>,
 }
@@ -277,7 +277,7 @@ impl NodeList {
         self.iter().all(|(member, entry)| other.find(entry.address).is_none_or(|number| number == member))
     }
 
-    /// The digest that identifies this list in datagram headers. It omits the identity, which earlier releases drop.
+    /// The digest that identifies this list in datagram headers. It omits the identity.
     #[must_use]
     pub fn name(&self) -> u64 {
         let mut bytes = Vec::with_capacity(64);

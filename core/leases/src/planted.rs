@@ -208,7 +208,7 @@ plants! {
     StartCountsAsAvailable "start-counts-as-available",
     /// The standby of a pair does not wait for its partner's beacons after a stall that is shorter than its lease.
     StallCountsAsSilence "stall-counts-as-silence",
-    /// As in 0.5.0, a failed start counts only during its back-off, and no node gets another turn before that has ended.
+    /// A failed start counts only during its back-off, and no node gets another turn before that has ended.
     FailedStartIsForgotten "failed-start-is-forgotten",
     /// A unit that has failed on its holder is never started again.
     ServiceIsNeverRetried "service-is-never-retried",

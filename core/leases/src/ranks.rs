@@ -18,7 +18,7 @@ pub enum Rank {
     #[cfg_attr(feature = "serde", serde(alias = "No"))]
     None,
     /// It knows that it would serve nobody: it has no uplink or a dead port, or the next attempt to add the address or to start
-    /// its service is not due. Releases up to 0.7.0 take it for impaired.
+    /// its service is not due.
     Useless,
     /// It may be cut off from the clients, or has lately failed to serve the address.
     Impaired,

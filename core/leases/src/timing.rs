@@ -59,7 +59,7 @@ pub(super) const CONFIRMATION_VALIDITY: Duration = Duration::from_millis(100);
 /// shortest start-up silence must cover them.
 pub(super) const CONFIRMATION_VALIDITY_MAX: Duration = LONGEST;
 
-/// The longest validity that a voter honours. Leaders of releases up to 0.3.0 rely on this much.
+/// The longest validity that a voter honours.
 pub(super) const SUSPENSION_MAX: Duration = Duration::from_millis(800);
 
 /// How long a node delays its heartbeat for the one that it aligns with.

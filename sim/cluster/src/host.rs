@@ -325,7 +325,7 @@ impl Translator<Cluster> for Layout {
         startup.failed_starts = Some(files.failed_starts.clone());
         if self.forget_failed_starts.contains(&host) {
             startup.plants = Plants::with(Plant::FailedStartIsForgotten);
-            // A planted bug would turn them off, but 0.5.0 has permits.
+            // A planted bug would turn them off, but this setting concerns only services.
             startup.keeps_permits = true;
         }
         startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));

@@ -53,7 +53,10 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
     ),
     ("omit-interface", "true or false, with `interfaces 1`: the addresses have no `interface`"),
     ("no-packet-fence", "hosts, as `n1` or `n1,n3`, or `none`"),
-    ("forget-failed-starts", "hosts that treat failed services as 0.5.0 does, as `n1` or `n1,n3`, or `none`"),
+    (
+        "forget-failed-starts",
+        "hosts that forget a failed start after its back-off, as `n1` or `n1,n3`, or `none`",
+    ),
     ("first-leader", "a host: `n1`"),
     ("accept_dad", "true or false: the hosts' kernels look for duplicates of new IPv6 addresses"),
     ("ip_nonlocal_bind", "true or false: the hosts' kernels let every address be bound"),
@@ -94,7 +97,7 @@ pub struct Layout {
     pub provider_latency: Option<Duration>,
     /// The hosts whose kernel cannot drop packets.
     pub(super) no_packet_fence: Vec<HostId>,
-    /// The hosts that treat failed services as 0.5.0 does.
+    /// The hosts that forget a failed start after its back-off.
     pub(super) forget_failed_starts: Vec<HostId>,
     /// They also share its interface.
     pub(super) one_network: bool,

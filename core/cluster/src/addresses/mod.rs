@@ -339,7 +339,7 @@ impl Addresses {
         self.claims.abandon(cx);
     }
 
-    /// Takes in the counter of a datagram, before anything is answered. Earlier releases send none.
+    /// Takes in the counter of a datagram, before anything is answered. A death notice has none.
     #[inline]
     pub(crate) fn counter_received(&mut self, now: Instant, counter: Option<Counter>) {
         self.serials.received(now, counter);

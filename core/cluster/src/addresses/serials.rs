@@ -210,7 +210,7 @@ impl Serials {
         Record { serial: self.highest, alone: self.partner == Partner::Outlived }
     }
 
-    /// Takes in the counter of a datagram, before anything is answered. Earlier releases send none.
+    /// Takes in the counter of a datagram, before anything is answered. A death notice has none.
     pub(super) fn received(&mut self, now: Instant, counter: Option<Counter>) {
         self.highest = self.highest.max(counter.map_or(0, |counter| counter.highest));
         self.poll_recovery(now);

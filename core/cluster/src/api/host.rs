@@ -430,7 +430,7 @@ pub enum Order {
     /// A request of the control protocol. It is answered by exactly one [`Job::Respond`], unless the daemon exits first.
     Request(RequestId, Request),
     /// Send bytes to another node's driver, which gets them as [`Job::Relayed`]. They are dropped if there is no stream to
-    /// that node, or if it runs an earlier release.
+    /// that node.
     Relay {
         /// The node.
         to: IpAddr,

@@ -3,7 +3,7 @@
 use super::control::Maintenance;
 
 bitflags::bitflags! {
-    /// Why a node is ineligible for addresses. Values and names are those of earlier releases.
+    /// Why a node is ineligible for addresses. Heartbeats carry the values, and the JSON log has the names.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     pub struct NodeFlags: u32 {
@@ -42,7 +42,7 @@ impl NodeFlags {
     }
 }
 
-/// Why a node's [`NodeFlags`] have changed. The JSON log has the variants' names, which are those of earlier releases.
+/// Why a node's [`NodeFlags`] have changed. The JSON log has the variants' names, so they must not change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]

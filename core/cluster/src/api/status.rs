@@ -160,15 +160,12 @@ pub struct NodeStatus {
     /// What it reports of its units and checks, apart from their states.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub remarks: Vec<Remark>,
-    /// The version of its daemon, or [`EARLIER_VERSION`](Self::EARLIER_VERSION); none if it has not reported yet.
+    /// The version of its daemon; none if it has not reported one.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub version: Option<String>,
 }
 
 impl NodeStatus {
-    /// The [`version`](Self::version) of a daemon that is too old to report one. It cannot end a pin either.
-    pub const EARLIER_VERSION: &'static str = "0.6.0 or earlier";
-
     /// A node that is down, for no stated reason.
     #[must_use]
     pub const fn new(number: u32, address: IpAddr) -> Self {

@@ -58,9 +58,9 @@ pub enum Mark<Time> {
     Standby,
     /// The same, and none of the group's `serve-last` checks is down.
     Ready,
-    /// The same, but the sender is impaired. Releases up to 0.7.0 ignore it.
+    /// The same, but the sender is impaired.
     Impaired,
-    /// As `Ready`, but failed weighted checks would cost the sender the group. Releases up to 0.7.0 take it for that.
+    /// As `Ready`, but failed weighted checks would cost the sender the group.
     Outweighed,
 }
 
@@ -141,7 +141,7 @@ pub(super) struct Sender {
     pub(super) version: (u64, u32),
     /// It follows the rule of a pair.
     pub(super) is_paired: bool,
-    /// It is no quorum alone. Release 0.4.0 leaves this and the following fields unset.
+    /// It is no quorum alone.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) needs_majority: bool,
     /// It is in a pair, and has lately received heartbeats or beacons from a partner of its own cluster.
@@ -156,14 +156,8 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// Release 0.4.0 tells only whether it is in a pair.
     pub(super) const fn is_quorum_alone(&self) -> bool {
-        self.is_paired || self.names_daemon() && !self.needs_majority
-    }
-
-    /// Whether its beacons say which daemon has sent them. Those of release 0.4.0 do not.
-    pub(super) const fn names_daemon(&self) -> bool {
-        self.daemon != 0
+        self.is_paired || !self.needs_majority
     }
 
     /// Whether it knows when its cluster was founded. It learns that when the first node list is committed.
@@ -264,7 +258,6 @@ pub(super) fn encode(now: Instant, header: &Header<'_>, sections: &[(Mark<Instan
             Mark::Wanted => (2, 0),
             Mark::Asked => (3, 0),
             Mark::Standby => (4, 0),
-            // Release 0.4.0 reads this as a standby.
             Mark::Ready => (4, 1),
             Mark::Outweighed => (4, 2),
             Mark::Impaired => (5, 0),
@@ -312,6 +305,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<(Header<'_>, Sections<Duration>)> {
         };
         sections.push((mark, addresses));
     }
+    // Whoever has sent a frame that ends here may serve its addresses, so the marks count all the same.
     let (daemon, pair, sent, echoes) = decode_trailer(&mut from).unwrap_or_default();
     let gateways = from.u8().and_then(|length| from.bytes(length.into())).unwrap_or_default();
     let of_sender = [Flags::PAIRED, Flags::MAJORITY, Flags::HAS_PARTNER];
@@ -324,7 +318,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<(Header<'_>, Sections<Duration>)> {
     ))
 }
 
-/// None for a frame of release 0.4.0.
+/// The daemon, its pair, the time of sending and the echoes; none if the frame ends early.
 fn decode_trailer(from: &mut Reader<'_>) -> Option<(u64, u32, Stamp, Echoes)> {
     let (daemon, pair, sent) = (from.u64_le().ok()?, from.u32_le().ok()?, Stamp(from.u32_le().ok()?));
     let mut echoes = Echoes::default();

@@ -142,7 +142,7 @@ impl Partner {
         if both_know_cluster && founded == own.founded {
             it.present_until = now + PRESENT_FOR;
         }
-        if holds && from.sender.names_daemon() {
+        if holds {
             if it.holders[0].daemon != daemon {
                 it.holders.swap(0, 1);
             }

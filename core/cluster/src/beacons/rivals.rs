@@ -171,7 +171,7 @@ impl Rivals {
         *known = Some(Answer { holder, until, log_at, weight: weight.max(before), grant, has_joined: false });
     }
 
-    /// The node of a pair that has held an address lists it as wanted. Up to 0.5.0 it does so until its units have stopped.
+    /// The node of a pair that has held an address lists it as wanted, as it does while it releases it.
     pub(super) fn hear_wanted(&mut self, now: Instant, address: IpAddr, from: &Sender, grant: Duration) {
         if let Some(Some(answer)) = self.open.get_mut(&address)
             && (answer.holder.address, answer.holder.daemon) == (from.address, from.daemon)

@@ -51,11 +51,8 @@ impl Senders<'_> {
 
     /// Whether another daemon with this node's address can be ignored.
     fn is_harmless_clone(&self, sender: &Sender) -> bool {
-        if !self.uses_same_list(sender) && !is_same_cluster(self.own, sender) {
-            return false;
-        }
-        // The voters grant a lease to only one of the two. A frame that names no daemon may be a late one of this host.
-        self.own.needs_majority || !sender.names_daemon()
+        // The voters grant a lease to only one of the two.
+        self.own.needs_majority && (self.uses_same_list(sender) || is_same_cluster(self.own, sender))
     }
 
     const fn uses_same_list(&self, sender: &Sender) -> bool {

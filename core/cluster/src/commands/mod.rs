@@ -28,7 +28,6 @@ use crate::settings::Settings;
 use crate::transport::Transport;
 use crate::transport::peers::Peers;
 use crate::transport::replies::{Requester, WAITING_MAX};
-use crate::transport::streams::Release;
 use crate::transport::wire::{Command, Message};
 
 /// How long another node may take to answer.
@@ -88,27 +87,26 @@ impl Commands {
                 Duration::ZERO
             };
         let is_ready = transport.streams().is_ready(to);
-        let is_about_pins = matches!(command, Command::Pin { .. } | Command::Unpin { .. });
-        let is_too_old = peer.details.as_ref().is_some_and(|(details, _)| details.version.is_empty());
-        let problem = match transport.streams().release(to) {
-            _ if !peer.up => "is lost",
-            _ if is_about_pins && is_too_old => "runs 0.6.0 or earlier, which cannot end a pin: upgrade it",
-            Release::Previous => "runs the previous release: run the command there",
-            _ if self.forwarded.len() >= WAITING_MAX => "has too many requests waiting",
-            _ if !is_ready && transport.blocked_streams().iter().any(|stream| stream.to == to) => NO_STREAM,
-            Release::Current | Release::Unknown => {
-                if is_ready {
-                    let expires = Some((cx.now + timeout).0);
-                    transport.send(cx, to, &Message::Command { id, command, expires });
-                } else {
-                    self.unsent.insert(id, command);
-                }
-                self.last_id = id;
-                self.forwarded.insert(id, (client, to, timeout, cx.now + timeout));
-                return Ok(());
-            }
-        };
-        Err(format!("node {node} ({to}) {problem}"))
+        let refuse = |problem: &str| Err(format!("node {node} ({to}) {problem}"));
+        if !peer.up {
+            return refuse("is lost");
+        }
+        if self.forwarded.len() >= WAITING_MAX {
+            return refuse("has too many requests waiting");
+        }
+        if !is_ready && transport.blocked_streams().iter().any(|stream| stream.to == to) {
+            return refuse(NO_STREAM);
+        }
+
+        let deadline = cx.now + timeout;
+        if is_ready {
+            transport.send(cx, to, &Message::Command { id, command, expires: deadline.0 });
+        } else {
+            self.unsent.insert(id, command);
+        }
+        self.last_id = id;
+        self.forwarded.insert(id, (client, to, timeout, deadline));
+        Ok(())
     }
 
     /// Keeps another node's command until its result can be sent, or it `expires`.
@@ -131,7 +129,7 @@ impl Commands {
             self.forwarded.iter().filter(|(_, (_, to, _, deadline))| *to == peer && now < *deadline)
         {
             if let Some(command) = self.unsent.remove(&id) {
-                transport.send(cx, peer, &Message::Command { id, command, expires: Some(deadline.0) });
+                transport.send(cx, peer, &Message::Command { id, command, expires: deadline.0 });
             }
         }
         self.deferred.retain(|(.., deadline)| now < *deadline);

@@ -30,7 +30,7 @@ use crate::transport::Transport;
 use crate::transport::peers::Peer;
 use crate::transport::wire::Message;
 
-/// After this, heartbeats stand in for the replies of peers that have no stream or run an earlier release.
+/// After this, heartbeats stand in for the replies of peers that have no stream.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// Each node waits this much longer than the one before it, and so sees what that one has decided.
 const STAGGER: Duration = Duration::from_millis(500);
@@ -201,7 +201,7 @@ pub(super) fn servable(overview: &Overview<'_>) -> Addresses {
     .collect()
 }
 
-/// Whether a peer offers an address, and has no check on its way down: earlier releases wait for `down-after`.
+/// Whether a peer offers an address, and has no check on its way down, which its offers show only after `down-after`.
 fn seems_able(peer: &Peer, address: IpAddr) -> bool {
     let mut checks = peer.details.iter().flat_map(|(details, _)| &details.checks);
     peer.lists.rank(address) >= Rank::LastResort

@@ -28,7 +28,6 @@ use crate::shutdown::Shutdown;
 use crate::stored::Stored;
 use crate::transport::peers::Peers;
 use crate::transport::replies::{Requester, WAITING_MAX};
-use crate::transport::streams::Release;
 use crate::transport::{Transport, datagram};
 
 /// The tag of the pause in a heartbeat's trailer.
@@ -91,7 +90,7 @@ impl MaintenanceState {
         transport: &mut Transport,
         quorum: &mut Quorum,
     ) -> Changed {
-        if let Err(reason) = self.check_can_pause(phase, seconds, peers, transport, quorum) {
+        if let Err(reason) = self.check_can_pause(seconds, peers, quorum) {
             transport.reply(cx, Requester::Client(client), Err(reason));
             return Changed::NOTHING;
         }
@@ -103,26 +102,15 @@ impl MaintenanceState {
         self.adopt_pause(cx, pause, quorum)
     }
 
-    fn check_can_pause(
-        &self,
-        phase: Phase,
-        seconds: Option<u32>,
-        peers: &Peers,
-        transport: &Transport,
-        quorum: &Quorum,
-    ) -> Result<(), String> {
+    fn check_can_pause(&self, seconds: Option<u32>, peers: &Peers, quorum: &Quorum) -> Result<(), String> {
         if seconds.is_some_and(|seconds| !(1..=SECONDS_MAX).contains(&seconds)) {
             return Err(format!("`seconds` is out of range (expected 1 to {SECONDS_MAX})"));
         }
         quorum.check_has_quorum(peers)?;
-        let mut up = peers.iter().filter(|(_, peer)| peer.up);
-        match up.find(|(at, _)| transport.streams().release(*at) == Release::Previous) {
-            Some((at, _)) if phase == Phase::Paused => {
-                Err(format!("node {at} runs an older release, which cannot pause: upgrade it first"))
-            }
-            _ if self.pausing.unconfirmed.len() >= WAITING_MAX => Err("too many requests are waiting".into()),
-            _ => Ok(()),
+        if self.pausing.unconfirmed.len() >= WAITING_MAX {
+            return Err("too many requests are waiting".into());
         }
+        Ok(())
     }
 
     /// Takes in the tagged `fields` of a peer's heartbeat.
@@ -207,7 +195,7 @@ impl MaintenanceState {
         }
         for one in core::mem::take(&mut self.pausing.unconfirmed) {
             let is_current = self.pausing.pause.stamp.version == one.stamp.version;
-            let result = match self.check_confirmed(one.stamp, peers, transport, quorum) {
+            let result = match self.check_confirmed(one.stamp, peers, quorum) {
                 _ if !is_current && self.is_paused() != (one.stamp.phase == Phase::Paused) => {
                     Err("another `pause` or `resume` has overridden it".into())
                 }
@@ -228,20 +216,12 @@ impl MaintenanceState {
     }
 
     /// Whether a quorum knows a command, and every node that is up or leads.
-    fn check_confirmed(
-        &self,
-        stamp: Stamp,
-        peers: &Peers,
-        transport: &Transport,
-        quorum: &Quorum,
-    ) -> Result<(), String> {
+    fn check_confirmed(&self, stamp: Stamp, peers: &Peers, quorum: &Quorum) -> Result<(), String> {
         quorum.check_has_quorum(peers)?;
         let voters = quorum.leases().voters();
         let mut votes = usize::from(voters.contains(&quorum.me()));
         for (at, peer) in peers.iter() {
-            // An older release has never paused.
-            let knows = self.pausing.known_to.get(&at).is_some_and(|known| *known >= stamp)
-                || stamp.phase == Phase::Ended && transport.streams().release(at) == Release::Previous;
+            let knows = self.pausing.known_to.get(&at).is_some_and(|known| *known >= stamp);
             if !knows && (peer.up || quorum.leader() == Some(peer.member)) {
                 return Err(format!("node {at} has not confirmed it within {CONFIRM_TIMEOUT}"));
             }

@@ -118,13 +118,7 @@ impl Node {
     }
 
     /// `remote` is the sender's address on the stream's path.
-    pub(crate) fn lease_by_stream(
-        &mut self,
-        cx: &mut Context<'_>,
-        remote: IpAddr,
-        misses_udp: bool,
-        bytes: &[u8],
-    ) {
+    fn lease_by_stream(&mut self, cx: &mut Context<'_>, remote: IpAddr, misses_udp: bool, bytes: &[u8]) {
         let from = self.transport.paths().node_at(remote);
         let Some((message, counter, fields)) = datagram::split(bytes) else { return };
         let (Ok(said), Some(peer)) = (&Message::decode(message), self.peers.get(from)) else { return };

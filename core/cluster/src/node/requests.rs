@@ -98,10 +98,10 @@ impl Node {
         cx: &mut Context<'_>,
         (from, id): (IpAddr, u64),
         command: Command,
-        expires: Option<u64>,
+        expires: u64,
     ) {
-        let local_time = |micros| self.peers.get(from)?.clock_lead.local_time(micros);
-        let expires = expires.and_then(local_time).unwrap_or(Instant::NEVER);
+        let expires = self.peers.get(from).and_then(|peer| peer.clock_lead.local_time(expires));
+        let expires = expires.unwrap_or(Instant::NEVER);
         // A move that is read right after a stall may have waited for its end, and its sender has then reported this node as lost.
         let is_from_a_lapse = matches!(command, Command::MoveHere { .. }) && cx.now < self.clock.lapse_ends;
         if cx.now >= expires || is_from_a_lapse {

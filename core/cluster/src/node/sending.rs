@@ -168,7 +168,7 @@ impl Node {
         }
     }
 
-    pub(crate) fn stream_needed(&self, now: Instant, peer: IpAddr) -> Option<bool> {
+    fn stream_needed(&self, now: Instant, peer: IpAddr) -> Option<bool> {
         self.peers
             .get(peer)?
             .path

@@ -1,6 +1,5 @@
 //! The leader's part: when addresses are placed again, and the stages of a placement.
 
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use standin_base::time::{Duration, Instant};
@@ -9,7 +8,6 @@ use standin_leases::addresses::failback::Failback;
 use standin_leases::addresses::placement::Preference;
 use standin_leases::message::Report;
 use standin_leases::node_list::NodeList;
-use standin_leases::ranks::Rank;
 
 use super::handovers::{self, Handovers};
 use super::holdings::Holdings;
@@ -264,13 +262,6 @@ impl Assignment {
         list: &NodeList,
     ) -> Candidates {
         let mut offered = holdings.reports.clone();
-        if inputs.peers.iter().any(|(_, peer)| peer.up && peer.hides_useless()) {
-            // Otherwise an older host would outrank a holder that is cut off in the same way.
-            for lists in offered.iter_mut().filter_map(|(_, report)| report.lists.as_mut()) {
-                let useless = lists.useless.clone();
-                Arc::make_mut(lists).set_rank(Rank::Impaired, &useless);
-            }
-        }
         let last_holder = |address| {
             let member = list.find(inputs.last_holders.of(address)?)?;
             list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)

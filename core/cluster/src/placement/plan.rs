@@ -83,8 +83,7 @@ pub fn planned_waits(
     }
     let delay = |address: IpAddr, target: IpAddr| {
         let node = status.nodes.iter().find(|node| node.address == target)?.number;
-        // A daemon of 0.6.0 reports only `held_back`.
-        let known = status.recent_offers.iter().chain(&status.held_back).find(|it| it.delays(address, node));
+        let known = status.recent_offers.iter().find(|it| it.delays(address, node));
         let seconds = match status.address(address)?.eligible.contains(&node) {
             true => known.map(|it| it.seconds_left),
             false => u32::try_from(config.return_home_after.as_secs().max(1)).ok(),

@@ -103,7 +103,7 @@ impl Quorum {
         }
         let mut leases = membership.start_leases(now, timing, incarnation, plants)?;
         leases.require_admission();
-        // Permits would hide the other planted bugs, whose rules still protect older peers.
+        // Permits would hide the other planted bugs, which break the rules of the leases.
         let tests_permits = plants.has(Plant::RecklessLeader) || plants.has(Plant::LeaseOutlastsPermit);
         if keeps_permits || plants == Plants::default() || tests_permits {
             leases.require_permits();

@@ -28,7 +28,7 @@ impl Quorum {
         } else if matches!(message, Message::ServedElsewhere { .. }) && self.membership.list().is_committed()
         {
             let named = fields.first_chunk().map(|octets: &[u8; 16]| Ipv6Addr::from(*octets).to_canonical());
-            // Earlier releases name no address, and may be rivals.
+            // A sender that names no address may be a rival.
             let is_unknown = named.is_none() && *message == Message::ServedElsewhere { by_sender: true };
             is_unknown
                 || own().any(|address| Some(address) == named)

@@ -18,7 +18,6 @@ use crate::api::status::{
 };
 use crate::health::criteria::result_of;
 use crate::transport::Transport;
-use crate::transport::streams::Release;
 
 impl Overview<'_> {
     pub(crate) fn status(&self, now: Instant, transport: &Transport) -> Status {
@@ -51,9 +50,6 @@ impl Overview<'_> {
         nodes.sort_by_key(|node| node.number);
         for node in &mut nodes {
             node.host_name = self.settings.config.names.get(&node.address).copied();
-            if node.up && transport.streams().release(node.address) == Release::Previous {
-                node.version = Some(NodeStatus::EARLIER_VERSION.into());
-            }
             // In a cluster without addresses every node reports that it has none to serve.
             node.witness &= !addresses.is_empty() || self.settings.config.witnesses.contains(&node.address);
             node.votes = self.quorum.leases().voters().contains(&Member(node.number));

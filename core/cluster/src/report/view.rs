@@ -28,7 +28,7 @@ pub(crate) struct View<'a> {
     pub(crate) leased: bool,
     pub(crate) state: NodeState,
     pub(crate) lists: Arc<Lists>,
-    /// With the time at which they were true. A node of the previous release has none.
+    /// With the time at which they were true. None until they have arrived.
     details: Option<(&'a Details, Instant)>,
 }
 
@@ -120,10 +120,10 @@ impl<'a> View<'a> {
             recorder_stopped: self.details().and_then(|details| details.recorder_stopped.clone()),
             local_routes: self.details().map(|details| details.local_routes.clone()).unwrap_or_default(),
             remarks: self.details().map(|details| details.remarks.clone()).unwrap_or_default(),
-            version: self.details().map(|details| match details.version.as_str() {
-                "" => NodeStatus::EARLIER_VERSION.into(),
-                version => version.into(),
-            }),
+            version: self
+                .details()
+                .map(|details| details.version.clone())
+                .filter(|version| !version.is_empty()),
             ..NodeStatus::new(self.name.number, self.name.address)
         }
     }

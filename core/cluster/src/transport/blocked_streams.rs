@@ -41,9 +41,7 @@ impl BlockedStreams {
         for (at, peer) in peers.iter().filter(|(_, peer)| peer.up) {
             let (outgoing, incoming) =
                 (BlockedStream { from: own, to: at }, BlockedStream { from: at, to: own });
-            // Such a peer keeps a half-open link until it next writes, also once TCP passes again.
-            let may_be_idle = peer.details.as_ref().is_some_and(|(details, _)| !details.redials);
-            let both = [(outgoing, streams.is_open(at)), (incoming, streams.has_incoming(at) || may_be_idle)];
+            let both = [(outgoing, streams.is_open(at)), (incoming, streams.has_incoming(at))];
             for ((stream, is_open), last) in
                 both.into_iter().zip(self.last_open.entry(at).or_insert([cx.now; 2]))
             {

@@ -26,7 +26,7 @@ pub(crate) struct NodeState {
     pub(crate) storage_failed: bool,
     /// Its next daemon starts drained. Travels in the trailer.
     pub(crate) drain_persists: bool,
-    /// The last run of one of its checks has failed. Travels in the trailer; releases up to 0.7.0 never set it.
+    /// The last run of one of its checks has failed. Travels in the trailer.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) has_failed_run: bool,
 }
@@ -76,7 +76,6 @@ pub(crate) fn advertisement(word: u64, trailer: Option<Trailer>) -> Advertisemen
     let NodeState { file: configured, storage_failed, .. } = NodeState::decode(word, trailer);
     let mut advertisement = Advertisement::default();
     advertisement.configured = configured;
-    advertisement.upgraded = trailer.is_some();
     advertisement.storage_failed = storage_failed;
     advertisement.founded = trailer.map_or(0, |trailer| trailer.founded);
     [advertisement.silent, advertisement.abstains] =

@@ -330,11 +330,6 @@ impl Peer {
         is_recent(now, self.current_version)
     }
 
-    /// Whether it runs 0.7.0 or earlier, which reports itself as impaired where it is useless.
-    pub(crate) fn hides_useless(&self) -> bool {
-        self.details.as_ref().is_some_and(|(it, _)| it.version.is_empty() || it.version.starts_with("0.7."))
-    }
-
     /// A message of the obsolete version has arrived. Returns whether the peer speaks no other: the previous release sends
     /// both until it has heard from us.
     pub(crate) fn obsolete_message(&mut self, now: Instant) -> bool {

@@ -28,7 +28,7 @@ impl Releases {
         datagram::put_field(fields, TAG, &self.0.to_le_bytes());
     }
 
-    /// The count in a heartbeat's tagged fields. Nodes up to 0.5.0 send none.
+    /// The count in a heartbeat's tagged fields.
     pub(crate) fn of(fields: &[u8]) -> Option<Self> {
         let bytes = datagram::field(fields, TAG)?.first_chunk()?;
         Some(Self(u32::from_le_bytes(*bytes)))

@@ -338,11 +338,6 @@ impl Streams {
         self.peers.get(&peer).map_or(&[], |peer| &peer.streams)
     }
 
-    pub(crate) fn release(&self, peer: IpAddr) -> Release {
-        let mut releases = self.to(peer).iter().map(|stream| stream.release);
-        releases.find(|release| *release != Release::Unknown).unwrap_or_default()
-    }
-
     /// The far ends of the links on which a peer is written to.
     pub(super) fn ready_remotes(&self, peer: IpAddr) -> impl Iterator<Item = IpAddr> {
         self.to(peer).iter().filter(|stream| stream.ready_link().is_some()).map(|stream| stream.remote)

@@ -75,7 +75,7 @@ pub(crate) struct Details {
     pub(crate) shared_checks: Vec<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) links: Vec<LinkReport>,
-    /// It dials again if another node reports its stream as blocked. Release 0.3.0 does not.
+    /// Always true: it dials again if another node reports its stream as blocked. Release 0.8.0 reads this field.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) redials: bool,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -101,7 +101,7 @@ pub(crate) struct Details {
     pub(crate) remarks: Vec<Remark>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) last_stall: Option<Stall>,
-    /// Its daemon's version. Releases up to 0.6.0 send none, and ignore the commands `Pin` and `Unpin`.
+    /// Its daemon's version.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) version: String,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -224,8 +224,8 @@ pub(crate) enum Message {
     Command {
         id: u64,
         command: Command,
-        /// When the sender stops waiting, in microseconds by the clock in its heartbeats. Release 0.4.0 does not send it.
-        expires: Option<u64>,
+        /// When the sender stops waiting, in microseconds by the clock in its heartbeats.
+        expires: u64,
     },
     /// Answers the command with this id.
     CommandResult {
@@ -348,7 +348,7 @@ variants! {
     impl OnStream for Message by "variant" as u8, fields OnStream;
     1 => Details { details };
     2 => Lease { misses_udp, datagram: BYTES };
-    3 => Command { id, command, expires: LAST_NUMBER };
+    3 => Command { id, command, expires };
     4 => CommandResult { id, error };
     5 => Connections { open, connections };
     6 => Repaired { address, from, to, downtime };
@@ -499,10 +499,6 @@ const BYTES: By<Vec<u8>> = By(
         from.bytes(count).map(<[u8]>::to_vec).or(Err(DecodeError::Short { wanted: 1, left: 0 }))
     },
 );
-
-/// A number at the end of a frame, where earlier releases have none.
-const LAST_NUMBER: By<Option<u64>> =
-    By(|out, number| number.iter().for_each(|number| out.u64_le(*number)), |from| Ok(from.u64_le().ok()));
 
 impl Form<BTreeMap<String, String>> for OnStream {
     fn put(&self, out: &mut Writer<'_>, map: &BTreeMap<String, String>) {

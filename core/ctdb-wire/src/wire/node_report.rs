@@ -64,11 +64,11 @@ const LINKS: By<Vec<Text>> = By(
     },
 );
 
-/// The last list of nodes. Version 0.2.0 ends before it, and what later versions append is passed over.
+/// The last list of nodes. What later releases append to it is ignored.
 const LAST: By<Vec<Pnn>> = By(
     |out, nodes| List(4).put(out, nodes),
     |from| {
-        let nodes = if from.is_empty() { Vec::new() } else { List(4).take(from)? };
+        let nodes = List(4).take(from)?;
         from.rest();
         Ok(nodes)
     },
@@ -112,8 +112,6 @@ mod tests {
             unheard: Vec::new(),
         };
         round_trip(&bare).unwrap();
-        let bytes = bare.to_bytes();
-        assert_eq!(NodeReport::from_bytes(&bytes[..bytes.len() - 4]), Ok(bare), "as version 0.2.0 sends it");
     }
 
     proptest! {

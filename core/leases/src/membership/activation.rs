@@ -37,7 +37,7 @@ impl Membership {
         if adoption == Adoption::Foreign {
             self.promised = ListVersion::default();
         } else if !self.is_blank() {
-            // A leader of the previous release drops the identity.
+            // A list that was stored in format 1 has no identity.
             list.identity = list.identity.or(self.list.identity);
         }
         self.allow_for_leases_of_pair(now, &list, leases);

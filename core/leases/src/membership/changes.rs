@@ -16,8 +16,8 @@ use crate::message::Message;
 use crate::node_list::{Identity, ListVersion, NODES_MAX, NodeList};
 use crate::{Effect, Leases, Member, Plant};
 
-/// How long the leader waits for the remaining live voters once it has both majorities. A node of the previous release
-/// loses its lease if a list is committed long before it has stored it.
+/// How long the leader waits for the remaining live voters once it has both majorities, so that a voter with a slow disk
+/// does not fall behind the others' list.
 const SLOW_DISK_WAIT: Duration = Duration::from_secs(1);
 
 /// A list that this node has proposed.
@@ -172,13 +172,13 @@ impl Membership {
 
     /// The nodes of the next list; `None` if the committed one needs no change, or none can be made now.
     fn next_list(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
-        let all_say =
-            |test: fn(&super::Advertisement) -> bool| self.peers.values().all(|peer| test(&peer.says));
-        let all_upgraded = all_say(|says| says.upgraded);
-        if self.is_blank() || (self.list.identity.is_none() || self.is_unstated_pair()) && all_upgraded {
-            return all_say(|says| says.configured != 0).then(|| self.list.clone());
+        if self.peers.values().any(|peer| peer.says.configured == 0) {
+            return None;
         }
-        if !all_upgraded || !self.all_configured_agree(now) {
+        if self.is_blank() || self.list.identity.is_none() || self.is_unstated_pair() {
+            return Some(self.list.clone());
+        }
+        if !self.all_configured_agree(now) {
             return None;
         }
         if !self.list.matches(&self.configured) {

@@ -13,7 +13,7 @@ impl Membership {
     pub fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
         // A node that has just started also sends version 1, which carries no digest.
         let configured = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
-        let says = Advertisement { configured, upgraded: configured != 0, ..Advertisement::default() };
+        let says = Advertisement { configured, ..Advertisement::default() };
         self.record(
             from,
             Peer {

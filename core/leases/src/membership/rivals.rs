@@ -27,10 +27,7 @@ impl Membership {
             {
                 self.list.generation() > peer.generation
             }
-            Some(peer) if peer.says.upgraded => {
-                rank(self.advertisement().founded, self.name) > rank(peer.says.founded, name)
-            }
-            Some(_) => self.name > name,
+            Some(peer) => rank(self.advertisement().founded, self.name) > rank(peer.says.founded, name),
             None => false,
         }
     }

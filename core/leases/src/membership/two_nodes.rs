@@ -28,7 +28,8 @@ use crate::node_list::NodeList;
 use crate::timing::with_drift;
 use crate::{Leases, Member, Plant};
 
-/// Whether the node `me` follows the two-node rule under a list. Earlier releases leave that to the configuration.
+/// Whether the node `me` follows the two-node rule under a list. A list that was stored in format 1 or 2 leaves
+/// that to the configuration.
 pub(super) fn is_in_pair(list: &NodeList, me: IpAddr, configured: &[IpAddr]) -> bool {
     list.is_voter(me) && (list.is_pair() || list.two_node_rule.is_none() && list.is_pair_of(configured))
 }

@@ -8,7 +8,7 @@
 //! | does not hold it, its retry is due, and no other node's was due earlier | `failed` | if no healthy node can serve, and the holder has had its turn |
 //! | waits for its retry, or for its turn | `useless` | if no other node can serve at all, not even an impaired one |
 //!
-//! So failed nodes take turns, and none gets a failback. A leader needs only the lists, which earlier releases understand.
+//! So failed nodes take turns, and none gets a failback. A leader needs only the lists.
 
 use alloc::collections::BTreeSet;
 use alloc::format;

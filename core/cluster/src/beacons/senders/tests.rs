@@ -67,8 +67,8 @@ fn cloned(sender: Sender) -> Sender {
     Sender { daemon: 99, ..sender }
 }
 
-/// As release 0.4.0 sends it.
-fn old(sender: Sender) -> Sender {
+/// As it is read from a frame that ends after its sections.
+fn unnamed(sender: Sender) -> Sender {
     Sender { needs_majority: false, has_partner: false, daemon: 0, pair: 0, ..sender }
 }
 
@@ -98,11 +98,11 @@ fn each_sender_gets_the_rule_that_keeps_it_from_this_node() {
         ("a clone with an earlier list", voter(1), cloned(earlier(voter(1))), Silent, Itself),
         ("a clone in a pair", paired(1), cloned(paired(1)), Silent, Rival),
         ("a clone of a sole voter", sole_voter(1), cloned(sole_voter(1)), Silent, Rival),
-        ("this host before its upgrade", paired(1), old(paired(1)), Silent, Itself),
+        ("an unnamed daemon with this node address", paired(1), unnamed(paired(1)), Silent, Rival),
         ("another cluster with this node address", voter(1), cloned(foreign(voter(1))), Silent, Rival),
         ("the partner", paired(1), paired(2), Silent, Relation::Partner),
         ("the partner with a later list", paired(1), later(paired(2)), Silent, Relation::Partner),
-        ("a partner of release 0.4.0", paired(1), old(paired(2)), Silent, Relation::Partner),
+        ("an unnamed partner", paired(1), unnamed(paired(2)), Silent, Relation::Partner),
         ("another pair with the same node addresses", paired(1), foreign(paired(2)), Silent, Rival),
         ("a partner in a new pair", paired(1), Sender { pair: 7, ..later(paired(2)) }, Up, Rival),
         ("a partner that has ended the pair", paired(1), later(voter(2)), Up, Rival),
@@ -131,7 +131,7 @@ fn only_a_former_partner_binds_a_majority() {
         ("another cluster", voter(1), foreign(voter(2)), Known::Silent, false),
         ("another pair", voter(1), foreign(paired(2)), Known::Silent, false),
         ("a former partner", voter(1), earlier(paired(2)), Known::FormerPartner, true),
-        ("a former partner of release 0.4.0", voter(1), old(earlier(paired(2))), Known::FormerPartner, true),
+        ("an unnamed former partner", voter(1), unnamed(earlier(paired(2))), Known::FormerPartner, true),
         ("a former partner in another majority", voter(1), forced(voter(2)), Known::FormerPartner, false),
         ("any rival of a pair", paired(1), foreign(voter(3)), Known::Silent, true),
         ("any rival of a sole voter", sole_voter(1), foreign(voter(3)), Known::Silent, true),

@@ -45,22 +45,22 @@ fn samples() -> Vec<Message> {
         Message::Command {
             id: 1,
             command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) },
-            expires: None,
+            expires: 5,
         },
-        Message::Command { id: 2, command: Command::MoveHere { address }, expires: None },
-        Message::Command { id: 3, command: Command::DrainPersistently, expires: None },
+        Message::Command { id: 2, command: Command::MoveHere { address }, expires: 5 },
+        Message::Command { id: 3, command: Command::DrainPersistently, expires: 5 },
         Message::CommandResult { id: 2, error: Some(text()) },
         Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
         Message::Repaired { address, from: text(), to: text(), downtime: 5 },
         Message::Serials { serials: [AddressSerial { address, serial: 6 }].into() },
         Message::Tunnel { bytes: [0].into() },
         Message::Copy { run: 3, number: 4, frame: [0].into() },
-        Message::Command { id: 4, command: Command::Undrain { state: Maintenance::Stopped }, expires: None },
+        Message::Command { id: 4, command: Command::Undrain { state: Maintenance::Stopped }, expires: 5 },
         Message::Relay { bytes: [5, 6].into() },
     ])
 }
 
-/// The frames of `samples`, as the codec of release 0.3.0 writes them.
+/// The frames of `samples`, as release 0.8.0 writes them. The details end early, as they may.
 const RELEASED: [&str; 17] = [
     "5354444e42000000091200000000c000020a00c000020a070000000000000001010000000900000000c000020abd01bd\
          01010000000900000000c000020abd01bd01",
@@ -74,16 +74,16 @@ const RELEASED: [&str; 17] = [
          020a0100000000c000020a0400000077c3a962010000000e00000000c000020a010400000077c3a96201000000180000\
          000400000077c3a96201000000000000000200000000000000010900000001280000000d000000",
     "5354444e100000000201020000000102",
-    "5354444e1800000003010000000000000001030109000000",
-    "5354444e170000000302000000000000000300c000020a",
-    "5354444e120000000303000000000000000a",
+    "5354444e20000000030100000000000000010301090000000500000000000000",
+    "5354444e1f0000000302000000000000000300c000020a0500000000000000",
+    "5354444e1a0000000303000000000000000a0500000000000000",
     "5354444e1a000000040200000000000000010400000077c3a962",
     "5354444e200000000501010000000e00000000c000020abd0100c000020abd01",
     "5354444e260000000600c000020a0400000077c3a9620400000077c3a9620500000000000000",
     "5354444e1e00000028010000000d00000000c000020a0600000000000000",
     "5354444e0e000000070100000000",
     "5354444e1e00000008030000000000000004000000000000000100000000",
-    "5354444e130000000304000000000000000202",
+    "5354444e1b00000003040000000000000002020500000000000000",
     "5354444e0f00000064020000000506",
 ];
 
@@ -106,11 +106,10 @@ fn messages_have_their_released_bytes() {
 
 #[test]
 fn messages_round_trip_and_may_grow() {
-    let expiring = Message::Command { id: 5, command: Command::DrainPersistently, expires: Some(5) };
     let addresses = || Vec::from([IpAddr::from([192, 0, 2, 10])]);
     let pins = [Command::Pin { addresses: addresses() }, Command::Unpin { addresses: addresses() }]
-        .map(|command| Message::Command { id: 6, command, expires: Some(5) });
-    for message in samples().into_iter().chain([expiring]).chain(pins) {
+        .map(|command| Message::Command { id: 6, command, expires: 5 });
+    for message in samples().into_iter().chain(pins) {
         let bytes = frame(&message);
         assert_eq!(Frames::frame_length(&bytes[..Frames::HEAD]), Ok(bytes.len()));
         assert_eq!(Message::decode(&[&bytes[..], &[9, 9]].concat()), Ok(Some(message)));
@@ -119,7 +118,7 @@ fn messages_round_trip_and_may_grow() {
 }
 
 #[test]
-fn details_of_an_earlier_release_end_before_the_timing() {
+fn details_may_end_before_their_appended_fields() {
     let message = Message::Details { details: Details::default().into() };
     let mut bytes = frame(&message);
     // `local_routes`, `router_watch`, `recorder_stopped`, `cannot_store`, `version`, `last_stall`, `remarks`, `retries`,
