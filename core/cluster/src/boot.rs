@@ -228,7 +228,8 @@ impl Boot {
     fn exit(&mut self, cx: &mut Context<'_>, status: u8) {
         self.exited = true;
         // The host has removed the file that lists the sockets of the previous daemon.
-        if let Some(left) = self.startup.kept_connections.take().filter(|left| !left.is_empty()) {
+        let left = core::mem::take(&mut self.startup.kept_connections);
+        if !left.is_empty() {
             cx.run(Job::StoreKeptConnections(left));
         }
         cx.out.push(Effect::Exit { status });

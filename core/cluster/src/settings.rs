@@ -23,15 +23,6 @@ pub(crate) struct Settings {
     /// The option `fence` at the start.
     pub(crate) configured_fence: Option<Fence>,
     pub(crate) plants: Plants,
-    /// The host can remove an address without its sockets.
-    #[cfg_attr(feature = "serde", serde(default))]
-    can_keep_sockets: bool,
-    /// [`Startup::lists_routes`].
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) lists_routes: bool,
-    /// [`Startup::announces_in_parts`].
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) announces_in_parts: bool,
     /// [`Startup::watches_routes`].
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) watches_routes: bool,
@@ -53,9 +44,6 @@ impl Settings {
             configured_port: startup.config.port,
             configured_fence: startup.config.fence,
             plants: startup.plants,
-            can_keep_sockets: startup.kept_connections.is_some(),
-            lists_routes: startup.lists_routes,
-            announces_in_parts: startup.announces_in_parts,
             watches_routes: startup.watches_routes,
             version: startup.version.clone(),
             indices: indices(&startup.config),
@@ -108,14 +96,9 @@ impl Settings {
         }
     }
 
-    /// How long the sockets of a released address stay.
-    pub(crate) const fn keep_connections(&self) -> Duration {
-        if self.can_keep_sockets { self.config.keep_connections } else { Duration::ZERO }
-    }
-
     /// Whether an address goes back to its last holder after an outage. Without sockets there is no reason for that.
     pub(crate) fn prefers_last_holders(&self) -> bool {
-        self.keep_connections() > Duration::ZERO && !self.plants.has(Plant::LastHolderIsNotPreferred)
+        self.config.keep_connections > Duration::ZERO && !self.plants.has(Plant::LastHolderIsNotPreferred)
     }
 
     pub(crate) const fn wants_packet_fence(&self) -> bool {

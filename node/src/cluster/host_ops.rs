@@ -250,13 +250,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             Job::StorePauseVersion(version) => self.spawn(job, async move {
                 Done::Written(maintenance_files::store_pause_version(version).await)
             }),
-            Job::StoreGrantLimit(limit) => {
-                self.spawn(job, async move {
-                    Done::Written(maintenance_files::store_grant_limit(&[limit]).await)
-                });
-            }
-            Job::StoreGrantLimitWithAllowance(limit, allowance) => self.spawn(job, async move {
-                Done::Written(maintenance_files::store_grant_limit(&[limit, allowance]).await)
+            Job::StoreGrantLimit { limit, allowance } => self.spawn(job, async move {
+                Done::Written(maintenance_files::store_grant_limit(limit, allowance).await)
             }),
             Job::LoadConfig => {
                 // Stuck runs of a check must not keep its replacement from being tried.
@@ -363,9 +358,6 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::SendBeacon(beacon) => self.beacons.send(&beacon),
             Job::FlushBeacons => self.spawn(job, self.beacons.flush().map(|()| Done::Finished)),
-            Job::ProbeGateway { .. } => {
-                unreachable!("the daemon leaves the choice of a gateway to its machine")
-            }
             Job::ListRoutes(interface) => {
                 let floating = Arc::clone(&self.active.floating);
                 let listing = self.work.route_lister.clone().list(kernel.net, interface, floating);

@@ -72,8 +72,8 @@ pub(super) async fn store_pause_version(version: u64) -> Result<(), FileError> {
     files::write(&pause_version(), format!("{version}\n").as_bytes()).await
 }
 
-pub(super) async fn store_grant_limit(lines: &[Duration]) -> Result<(), FileError> {
-    let text: String = lines.iter().map(|span| span.as_micros().to_string() + "\n").collect();
+pub(super) async fn store_grant_limit(limit: Duration, allowance: Duration) -> Result<(), FileError> {
+    let text = format!("{}\n{}\n", limit.as_micros(), allowance.as_micros());
     files::write(&grant_limit(), text.as_bytes()).await
 }
 

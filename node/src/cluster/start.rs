@@ -107,15 +107,13 @@ fn start(
     let mut startup = Startup::new(address, config);
     startup.port = port;
     maintenance_files::read(&mut startup);
-    startup.kept_connections = Some(kept_connections::take());
-    startup.shared_checks = Some(shared_checks::read(&startup.config.checks));
+    startup.kept_connections = kept_connections::take();
+    startup.shared_checks = shared_checks::read(&startup.config.checks);
     startup.served_until = served_until::take();
-    startup.failed_starts = Some(failed_starts::read());
+    startup.failed_starts = failed_starts::read();
     startup.cluster_started = started_mark::read();
     startup.version = crate::VERSION.into();
-    startup.lists_routes = true;
     startup.watches_routes = true;
-    startup.announces_in_parts = true;
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);
     }

@@ -319,18 +319,16 @@ impl Translator<Cluster> for Layout {
         [startup.grant_limit, startup.grant_allowance] = stored_grant_limit(disk);
         startup.last_holders.clone_from(&files.last_holders);
         startup.last_servers.clone_from(&files.last_servers);
-        startup.kept_connections = Some(files.kept_connections.clone());
-        startup.shared_checks = Some(commands::unchanged_checks(&files.shared_checks, &startup.config));
+        startup.kept_connections.clone_from(&files.kept_connections);
+        startup.shared_checks = commands::unchanged_checks(&files.shared_checks, &startup.config);
         startup.served_until = files.served_until;
-        startup.failed_starts = Some(files.failed_starts.clone());
+        startup.failed_starts.clone_from(&files.failed_starts);
         if self.forget_failed_starts.contains(&host) {
             startup.plants = Plants::with(Plant::FailedStartIsForgotten);
             // A planted bug would turn them off, but this setting concerns only services.
             startup.keeps_permits = true;
         }
         startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));
-        startup.lists_routes = true;
-        startup.announces_in_parts = true;
         startup.watches_routes = self.watches_routes;
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
@@ -353,10 +351,7 @@ impl Translator<Cluster> for Layout {
             Job::StorePauseVersion(version) => {
                 Some(DiskJob::Replace(PAUSE_VERSION.to_owned(), version.to_le_bytes().to_vec()))
             }
-            Job::StoreGrantLimit(limit) => {
-                Some(DiskJob::Replace(GRANT_LIMIT.to_owned(), limit.0.to_le_bytes().to_vec()))
-            }
-            Job::StoreGrantLimitWithAllowance(limit, allowance) => Some(DiskJob::Replace(
+            Job::StoreGrantLimit { limit, allowance } => Some(DiskJob::Replace(
                 GRANT_LIMIT.to_owned(),
                 [limit.0, allowance.0].map(u64::to_le_bytes).concat(),
             )),

@@ -44,7 +44,7 @@ fn job(job: &Job) -> String {
         Job::SendBeacon(beacon) => {
             return format!("send on {}: {}", beacon.interface, message(&beacon.payload));
         }
-        Job::StoreGrantLimit(limit) | Job::StoreGrantLimitWithAllowance(limit, _) => {
+        Job::StoreGrantLimit { limit, .. } => {
             return format!("store grant limit {limit}");
         }
         Job::Hook { environment, .. } if state_of(environment).is_some() => state_of(environment)

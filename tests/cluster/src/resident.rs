@@ -52,7 +52,10 @@ impl HostJob<WithCtdbTools> for cluster::Job {
     }
 
     fn changes_address(&self) -> bool {
-        matches!(self, Self::AddAddress(_) | Self::RemoveAddress(_) | Self::RemoveCopy(_))
+        matches!(
+            self,
+            Self::AddAddress(_) | Self::RemoveAddress(_) | Self::DetachAddress(_) | Self::RemoveCopy(_)
+        )
     }
 
     fn perform(self, host: &mut Host, _: bool) -> (Option<cluster::Fact>, cluster::Done) {

@@ -6,8 +6,7 @@
 //! 3. All further repetitions share a budget that grows with the addresses. Their intervals vary, so that a router's limit does
 //!    not drop the same ones in each round.
 //!
-//! Probes of the gateway, and replies to another host's claims, do not pass through here. A host that cannot send
-//! single packets, as in CTDB mode, sends a whole announcement in each round, at fixed times.
+//! Probes of the gateway, and replies to another host's claims, do not pass through here.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::net::IpAddr;
@@ -95,8 +94,6 @@ impl Rounds {
 pub(super) struct AnnouncementQueue {
     /// The least time between two packets, if `announcement-rate` is set.
     spacing: Option<Duration>,
-    /// The host can send single packets.
-    has_parts: bool,
     rounds: AddressMap<Rounds>,
     /// The addresses whose next round is 0, another that ignores the budget, or a later one.
     waiting: [BTreeSet<(Instant, IpAddr)>; 3],
@@ -123,9 +120,8 @@ fn part_after(part: AnnouncementPart, address: IpAddr) -> Option<AnnouncementPar
 }
 
 impl AnnouncementQueue {
-    pub(super) fn configure(&mut self, rate: Option<u32>, has_parts: bool) {
+    pub(super) fn configure(&mut self, rate: Option<u32>) {
         self.spacing = rate.map(|rate| Duration(1_000_000_u64.div_ceil(rate.max(1).into())));
-        self.has_parts = has_parts;
     }
 
     /// Whether the reply or the probe of some announcement is still to follow.
@@ -172,7 +168,7 @@ impl AnnouncementQueue {
     /// The index in `waiting`.
     fn rank(&self, rounds: Rounds) -> usize {
         match rounds.next {
-            next if next == 0 || !self.has_parts => 0,
+            0 => 0,
             next if next <= rounds.last_prompt.max(1) => 1,
             _ => 2,
         }
@@ -244,7 +240,7 @@ impl AnnouncementQueue {
     pub(super) fn take(&mut self, now: Instant, address: IpAddr, arriving: usize) -> Option<Announcement> {
         let mut rounds = self.unschedule(address)?;
         let is_first = rounds.next == 0;
-        let is_restart = is_first && rounds.has_probed && self.has_parts;
+        let is_restart = is_first && rounds.has_probed;
         let mut packets = Packets::All;
         if let Some(part) = self.unfinished.remove(&address) {
             packets = Packets::One(part);
@@ -252,14 +248,13 @@ impl AnnouncementQueue {
         } else {
             let whole = packets_of_whole(address) * rounds.links;
             let is_whole = match rounds.next {
-                _ if !self.has_parts => true,
                 // A request is never delayed. If the rounds begin again and again, the rest is left out.
                 0 => !rounds.has_probed || now >= self.affordable_at(whole + 2 * rounds.links),
                 _ => rounds.is_whole(),
             };
             if !is_whole {
                 packets = Packets::One(AnnouncementPart::Request);
-            } else if self.has_parts && (self.spacing.is_some() || is_first && arriving > MANY_ARRIVALS) {
+            } else if self.spacing.is_some() || (is_first && arriving > MANY_ARRIVALS) {
                 packets = Packets::One(AnnouncementPart::Request);
                 self.unfinished
                     .extend(part_after(AnnouncementPart::Request, address).map(|next| (address, next)));
@@ -274,7 +269,7 @@ impl AnnouncementQueue {
             }
             rounds.due = self.time_after(now, address, rounds);
             rounds.next += if is_first && !is_whole { 2 } else { 1 };
-            if self.has_parts && now.since(rounds.began) < PORT_FORWARDS_WITHIN {
+            if now.since(rounds.began) < PORT_FORWARDS_WITHIN {
                 rounds.next = rounds.next.min(LAST_EARLY);
             }
         }
@@ -301,9 +296,6 @@ impl AnnouncementQueue {
     /// When the round is due that follows the one which leaves now.
     fn time_after(&self, now: Instant, address: IpAddr, rounds: Rounds) -> Instant {
         let round = rounds.next;
-        if !self.has_parts {
-            return now + announce::interval(round, self.rounds.len());
-        }
         if round + 1 == FIRST_BUDGETED {
             return (rounds.began + WINDOW).max(now + QUIET);
         }
@@ -340,7 +332,7 @@ mod tests {
     /// The packets of two minutes. The rounds of all addresses begin at each of `starts`, in milliseconds.
     fn packets(count: u32, rate: Option<u32>, starts: &[u64]) -> Vec<Packet> {
         let mut queue = AnnouncementQueue::default();
-        queue.configure(rate, true);
+        queue.configure(rate);
         let mut starts = starts.iter().map(|millis| Instant(millis * 1_000)).peekable();
         let mut sent = Vec::new();
         loop {

@@ -24,13 +24,12 @@ impl Addresses {
     /// Takes over the sockets that the previous daemon has left. If that was killed together with its guard, it has left no
     /// word of them, so those of the addresses that it served last are destroyed.
     pub(crate) fn resume_sockets(&mut self, now: Instant, startup: &Startup, host: &HostFacts) {
-        let Some(left) = &startup.kept_connections else { return };
         let served = startup.last_servers.iter().filter(|(_, node)| **node == startup.address);
         let unknown = served.map(|(address, _)| address).filter(|address| {
             self.local.configured(**address).is_some() && !self.local.may_be_here(**address)
         });
         let mut all: BTreeMap<IpAddr, i64> = unknown.map(|address| (*address, 0)).collect();
-        all.extend(left);
+        all.extend(&startup.kept_connections);
         // An address that has left the file, and is on this host again, is another program's.
         all.retain(|address, _| {
             self.local.configured(*address).is_some() || !self.local.may_be_here(*address)
@@ -68,7 +67,7 @@ impl Addresses {
         settings: &Settings,
     ) -> bool {
         let Some(place) = self.local.place(address).cloned() else { return false };
-        let (time, own) = (settings.keep_connections(), settings.endpoint.ip());
+        let (time, own) = (settings.config.keep_connections, settings.endpoint.ip());
         self.last_holders.record(address, Some(own), true);
         let keeps =
             time > Duration::ZERO && !is_closed && !settings.plants.has(Plant::ReleaseDestroysSockets);
@@ -140,7 +139,7 @@ impl Addresses {
     #[inline]
     pub(crate) fn poll_sockets(&mut self, now: Instant, is_fenced: bool, settings: &Settings) {
         let is_fenced = is_fenced || settings.plants.has(Plant::UnfencedSocketsAreKept);
-        let marked = self.sockets.poll(now, (is_fenced, settings.keep_connections()));
+        let marked = self.sockets.poll(now, (is_fenced, settings.config.keep_connections));
         marked.into_iter().for_each(|address| self.local.mark(address));
     }
 

@@ -160,7 +160,7 @@ impl LocalAddresses {
                 }
             }
         }
-        self.queue.configure(settings.config.announcement_rate, settings.announces_in_parts);
+        self.queue.configure(settings.config.announcement_rate);
         self.widen_scopes();
         self.find_dual_stack_groups();
         self.loaded = cx.now;

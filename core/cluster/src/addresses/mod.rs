@@ -199,7 +199,8 @@ impl Addresses {
             self.sockets.give_up(address);
         }
         // An address that only changes its prefix or its interface keeps its sockets too.
-        let is_repair = is_open && self.local.holds(address) && settings.keep_connections() > Duration::ZERO;
+        let is_repair =
+            is_open && self.local.holds(address) && settings.config.keep_connections > Duration::ZERO;
         let sockets = if is_repair || self.sockets.has(address) { Sockets::Keep } else { Sockets::Destroy };
         let outcome = if state == AddressState::Suspended {
             self.sockets.unassigned(address);

@@ -117,7 +117,12 @@ pub enum Job {
     /// Store the version of the last `pause` or `resume` atomically and durably: [`Done::Written`].
     StorePauseVersion(u64),
     /// Store atomically and durably the longest timing for which this node gives grants: [`Done::Written`].
-    StoreGrantLimit(Duration),
+    StoreGrantLimit {
+        /// That timing.
+        limit: Duration,
+        /// The time that the kernel fence and many addresses add to those grants.
+        allowance: Duration,
+    },
     /// Answer an [`Order::Request`].
     Respond(RequestId, Response),
     /// Take the bytes of another node's [`Order::Relay`].
@@ -127,11 +132,8 @@ pub enum Job {
         /// Not validated in any way.
         bytes: Vec<u8>,
     },
-    /// Like [`Job::StoreGrantLimit`] and in the same place, with the time that the kernel fence and many addresses add to
-    /// those grants. That job resets this time to zero.
-    StoreGrantLimitWithAllowance(Duration, Duration),
     /// Receive beacons on these interfaces and no others, as [`Fact::Beacons`], and report [`Fact::BeaconInterfaces`]. A host that
-    /// ignores this gets none of the next three jobs.
+    /// ignores this gets neither beacons to send nor probes of a gateway.
     OpenBeacons {
         /// They need not exist.
         interfaces: Vec<String>,
@@ -140,12 +142,6 @@ pub enum Job {
     SendBeacon(Beacon),
     /// Report all beacons that have arrived by now, and then [`Done::Finished`].
     FlushBeacons,
-    /// Choose a gateway on a link and ask it once, by ARP or neighbour discovery: [`Done::GatewayProbed`], within 0.2 s. A host
-    /// that sets [`Startup::lists_routes`](crate::Startup::lists_routes) gets [`Job::AskGateway`] instead.
-    ProbeGateway {
-        /// The interface on that link.
-        interface: String,
-    },
     /// Reset a systemd unit's failures and restart counter, and start it: [`Done::Command`].
     StartUnit(String),
     /// Stop a unit, or abort its start: [`Done::Command`].
@@ -175,8 +171,7 @@ pub enum Job {
         timeout: Duration,
     },
     /// Remove an address from an interface, with every prefix, and leave its connections: [`Done::Address`]. If they were
-    /// being watched, that ends. Only a host that sets [`Startup::kept_connections`](crate::Startup::kept_connections) gets
-    /// this job and the next two.
+    /// being watched, that ends.
     DetachAddress(Placed),
     /// Destroy connections of an address that the host no longer has: [`Done::Finished`]. The destroyed ones are reported as
     /// opened before that.
@@ -189,20 +184,17 @@ pub enum Job {
     /// The daemon is about to exit: store this for the next one's
     /// [`Startup::kept_connections`](crate::Startup::kept_connections). It need not survive a reboot.
     StoreKeptConnections(BTreeMap<IpAddr, i64>),
-    /// Store the names of these checks for [`Startup::shared_checks`](crate::Startup::shared_checks). Only a host that sets
-    /// that gets this job. No result.
+    /// Store the names of these checks for [`Startup::shared_checks`](crate::Startup::shared_checks). No result.
     StoreSharedChecks(Vec<String>),
     /// The daemon is about to exit: store this for the next one's [`Startup::served_until`](crate::Startup::served_until), also
     /// across a reboot. No result.
     StoreServedUntil(i64),
-    /// Store these lines for [`Startup::failed_starts`](crate::Startup::failed_starts). Only a host that sets that gets this
-    /// job. No result.
+    /// Store these lines for [`Startup::failed_starts`](crate::Startup::failed_starts). No result.
     StoreFailedStarts(Vec<String>),
     /// Remember until the host's next boot that the cluster's start-up is over, for
-    /// [`Startup::cluster_started`](crate::Startup::cluster_started). Only a host that sets that gets this job. No result.
+    /// [`Startup::cluster_started`](crate::Startup::cluster_started). No result.
     StoreClusterStarted,
-    /// Report the addresses and routes of an interface: [`Done::LinkRoutes`]. Only a host that sets
-    /// [`Startup::lists_routes`](crate::Startup::lists_routes) gets this job and the next.
+    /// Report the addresses and routes of an interface: [`Done::LinkRoutes`].
     ListRoutes(String),
     /// Ask for a neighbour once, by ARP or neighbour discovery: [`Done::GatewayProbed`], within 0.2 s. The result is `Reached`,
     /// `OtherReached` if a guest of this host has answered, `Silent`, or `Absent` if nothing could be sent.
@@ -214,8 +206,7 @@ pub enum Job {
         /// The sender's address; the unspecified one if none.
         source: Option<IpAddr>,
     },
-    /// Send one packet of a [`Job::Announce`]: [`Done::AnnouncementDropped`] if a request or reply does not leave the host. Only
-    /// a host that sets [`Startup::announces_in_parts`](crate::Startup::announces_in_parts) gets this job.
+    /// Send one packet of a [`Job::Announce`]: [`Done::AnnouncementDropped`] if a request or reply does not leave the host.
     AnnouncePart {
         /// The interface that the address is on.
         interface: String,
@@ -268,8 +259,6 @@ pub enum Done {
     Holders(Result<Vec<OtherHolder>, String>),
     /// A job without a result has ended.
     Finished,
-    /// Whether a gateway has answered; false if there is none. Unlike [`Done::GatewayProbed`], this decides nothing between two nodes.
-    Gateway(bool),
     /// The units whose state is known, in the order of the query.
     Units(Vec<(String, UnitState)>),
     /// What the probe of a gateway has found.

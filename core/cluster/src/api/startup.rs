@@ -30,11 +30,11 @@ pub struct Startup {
     pub drain_persists: bool,
     /// What [`Job::StorePauseVersion`](crate::Job::StorePauseVersion) has stored, or 0.
     pub pause_version: u64,
-    /// What [`Job::StoreGrantLimit`](crate::Job::StoreGrantLimit) has stored; zero if nothing, and
+    /// The limit that [`Job::StoreGrantLimit`](crate::Job::StoreGrantLimit) has stored; zero if nothing, and
     /// [`Timing::FAILOVER_MAX`](standin_leases::timing::Timing::FAILOVER_MAX) if it cannot be read.
     #[cfg_attr(feature = "serde", serde(default))]
     pub grant_limit: Duration,
-    /// The second value that [`Job::StoreGrantLimitWithAllowance`](crate::Job::StoreGrantLimitWithAllowance) has stored, or zero.
+    /// The allowance that the same job has stored, or zero.
     #[cfg_attr(feature = "serde", serde(default))]
     pub grant_allowance: Duration,
     /// The last holder of each address, with its number at that time, according to the stored history of moves.
@@ -43,30 +43,24 @@ pub struct Startup {
     #[cfg_attr(feature = "serde", serde(default))]
     pub last_servers: BTreeMap<IpAddr, IpAddr>,
     /// What [`Job::StoreKeptConnections`](crate::Job::StoreKeptConnections) has stored: until when the sockets of each address
-    /// may stay, in microseconds since 1970. With none, every release destroys them, whatever the configuration says.
+    /// may stay, in microseconds since 1970.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub kept_connections: Option<BTreeMap<IpAddr, i64>>,
+    pub kept_connections: BTreeMap<IpAddr, i64>,
     /// What [`Job::StoreSharedChecks`](crate::Job::StoreSharedChecks) has stored, without the checks whose probe has changed
     /// since. They have passed on several nodes at once, so they mark no role.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub shared_checks: Option<Vec<String>>,
+    pub shared_checks: Vec<String>,
     /// What the last daemon has stored by [`Job::StoreServedUntil`](crate::Job::StoreServedUntil), if it has exited in good order:
     /// until when it knew its addresses to be served, in microseconds since 1970.
     #[cfg_attr(feature = "serde", serde(default))]
     pub served_until: Option<i64>,
-    /// What [`Job::StoreFailedStarts`](crate::Job::StoreFailedStarts) has stored. With none, a restart forgets failed starts.
+    /// What [`Job::StoreFailedStarts`](crate::Job::StoreFailedStarts) has stored.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub failed_starts: Option<Vec<String>>,
-    /// Whether a daemon has run [`Job::StoreClusterStarted`](crate::Job::StoreClusterStarted) since the host has booted. With none,
-    /// each start of the daemon counts as a boot.
+    pub failed_starts: Vec<String>,
+    /// Whether a daemon has run [`Job::StoreClusterStarted`](crate::Job::StoreClusterStarted) since the host has booted. None
+    /// if the kernel does not identify its boots; then each start of the daemon counts as a boot.
     #[cfg_attr(feature = "serde", serde(default))]
     pub cluster_started: Option<bool>,
-    /// The host carries out [`Job::ListRoutes`](crate::Job::ListRoutes), and leaves the choice of a gateway to the machine.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub lists_routes: bool,
-    /// The host can do [`Job::AnnouncePart`](crate::Job::AnnouncePart). Otherwise each repetition is a whole announcement.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub announces_in_parts: bool,
     /// Addresses that leave `watch-router` unset get [`Job::WatchRouters`](crate::Job::WatchRouters) too.
     #[cfg_attr(feature = "serde", serde(default))]
     pub watches_routes: bool,
@@ -101,13 +95,11 @@ impl Startup {
             grant_allowance: Duration::ZERO,
             last_holders,
             last_servers: BTreeMap::new(),
-            kept_connections: None,
-            shared_checks: None,
+            kept_connections: BTreeMap::new(),
+            shared_checks: Vec::new(),
             served_until: None,
-            failed_starts: None,
+            failed_starts: Vec::new(),
             cluster_started: None,
-            lists_routes: false,
-            announces_in_parts: false,
             watches_routes: false,
             // Not the crate's version: a release would then change every simulated trace.
             version: "unknown".into(),

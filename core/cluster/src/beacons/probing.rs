@@ -316,13 +316,7 @@ impl Beacons {
         (it.probed, it.is_probing) = (cx.now, true);
         it.had_commands_run = it.have_commands_run(parts);
         link.gateway.probing(cx.now);
-        let interface = link.name.clone();
-        let job = if parts.settings.lists_routes {
-            Job::ListRoutes(interface)
-        } else {
-            Job::ProbeGateway { interface }
-        };
-        cx.start(Purpose::ProbeGateway(link.name.clone()), job);
+        cx.start(Purpose::ProbeGateway(link.name.clone()), Job::ListRoutes(link.name.clone()));
     }
 
     /// Takes in a listing that follows a start, or a change of the link's addresses. A default route may have come later than its address.

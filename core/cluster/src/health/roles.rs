@@ -37,8 +37,9 @@ const STALL: Duration = Duration::from_secs(1);
 pub(crate) struct Roles {
     checks: SortedMap<String, Observed>,
     polled: Instant,
-    /// The shared checks that the host has stored; none if it stores nothing.
-    stored: Option<Vec<String>>,
+    /// The shared checks that the host has stored.
+    #[cfg_attr(feature = "serde", serde(default))]
+    stored: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -133,7 +134,7 @@ impl Observed {
 }
 
 impl Roles {
-    pub(super) fn resume(stored: Option<Vec<String>>) -> Self {
+    pub(super) fn resume(stored: Vec<String>) -> Self {
         Self { stored, ..Self::default() }
     }
 
@@ -146,7 +147,7 @@ impl Roles {
                 }
                 Some(_) => Observed::new(check, now + check.timeout),
                 None => {
-                    let is_shared = self.stored.iter().flatten().any(|name| *name == check.name);
+                    let is_shared = self.stored.contains(&check.name);
                     Observed { is_shared, ..Observed::new(check, now) }
                 }
             };
@@ -188,9 +189,9 @@ impl Roles {
 
     /// Has the host store the shared checks, if they have changed.
     pub(super) fn store(&mut self, cx: &mut Context<'_>) {
-        if self.stored.as_ref().is_some_and(|stored| !stored.iter().eq(self.shared())) {
+        if !self.stored.iter().eq(self.shared()) {
             let names: Vec<String> = self.shared().cloned().collect();
-            self.stored = Some(names.clone());
+            self.stored.clone_from(&names);
             cx.run(Job::StoreSharedChecks(names));
         }
     }

@@ -11,7 +11,6 @@ use super::{Clock, Node};
 use crate::Cluster;
 use crate::addresses::Addresses;
 use crate::addresses::local::LocalAddresses;
-use crate::api::beacon_types::GatewayProbe;
 use crate::api::config::Fence;
 use crate::api::host::{Done, Fact, Order};
 use crate::api::notice::Notice;
@@ -333,10 +332,6 @@ impl Node {
                 self.addresses.services_mut().check_finished(cx, name, &end, &output);
             }
             (Purpose::FlushBeacons, Done::Finished) => self.beacons.flushed(),
-            (Purpose::ProbeGateway(interface), Done::Gateway(answers)) => {
-                let result = if answers { GatewayProbe::OtherReached } else { GatewayProbe::Absent };
-                self.beacons.gateway_probed(cx.now, &interface, result, &beacon_parts!(self));
-            }
             (Purpose::ListRoutes(interface), Done::LinkRoutes(routes)) => {
                 if let Some(routes) = routes {
                     self.addresses.routes_listed(cx, &interface, &routes);

@@ -177,7 +177,7 @@ impl Node {
         let until = self.addresses.local().link_lost()? + LINK_GRACE;
         let may_have_connections =
             || self.connection_counts().tracked > 0 || !self.settings.config.reset_clients;
-        let keeps = || self.settings.keep_connections() > Duration::ZERO && !self.shutdown.has_begun();
+        let keeps = || self.settings.config.keep_connections > Duration::ZERO && !self.shutdown.has_begun();
         (self.clock.last_input < until && may_have_connections() && keeps()).then_some(until)
     }
 

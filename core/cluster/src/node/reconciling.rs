@@ -74,7 +74,7 @@ impl Node {
     /// Before an address is released: its clients are reset at once, or its sockets are kept until another node has it.
     fn decide_about_sockets(&mut self, cx: &mut Context<'_>, address: IpAddr, is_open: bool) {
         // IPv6 sockets need the packet fence, which ends with the daemon.
-        let may_keep = self.settings.keep_connections() > Duration::ZERO
+        let may_keep = self.settings.config.keep_connections > Duration::ZERO
             && !(address.is_ipv6() && self.shutdown.has_begun());
         let is_closed = self.clients.before_reconcile(
             cx,

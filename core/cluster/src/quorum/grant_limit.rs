@@ -112,11 +112,7 @@ impl GrantLimit {
             self.active = self.active.min(limit);
             self.stored_allowance = self.stored_allowance.min(allowance);
             self.writing = Some((limit, allowance));
-            let job = match allowance {
-                Duration::ZERO => Job::StoreGrantLimit(limit),
-                _ => Job::StoreGrantLimitWithAllowance(limit, allowance),
-            };
-            cx.start(Purpose::StoreGrantLimit, job);
+            cx.start(Purpose::StoreGrantLimit, Job::StoreGrantLimit { limit, allowance });
         }
     }
 

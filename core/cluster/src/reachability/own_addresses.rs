@@ -101,9 +101,9 @@ pub(crate) struct OwnAddresses {
     /// The IPv6 addresses that were there at the last reload. They count unless a listing shows that they are autoconfigured.
     #[cfg_attr(feature = "serde", serde(default))]
     unconfirmed: BTreeSet<IpAddr>,
-    /// When to list the routes of which interface; none if the host cannot.
+    /// When to list the routes of which interface.
     #[cfg_attr(feature = "serde", serde(default))]
-    listings: Option<BTreeSet<(Instant, String)>>,
+    listings: BTreeSet<(Instant, String)>,
 }
 
 impl OwnAddresses {
@@ -118,25 +118,17 @@ impl OwnAddresses {
     }
 
     /// Counts the addresses that the host has as the configuration is loaded, and those that it has as a node.
-    pub(crate) fn count_initial(
-        &mut self,
-        now: Instant,
-        own: &[Own],
-        of_node: impl Iterator<Item = IpAddr>,
-        lists_routes: bool,
-    ) {
+    pub(crate) fn count_initial(&mut self, now: Instant, own: &[Own], of_node: impl Iterator<Item = IpAddr>) {
         self.present = families(own.iter());
         self.counted.extend(of_node);
-        let mut listings = BTreeSet::new();
         for (address, name, _) in own {
-            if address.is_ipv6() && lists_routes {
+            if address.is_ipv6() {
                 self.unconfirmed.insert(*address);
-                listings.insert((now, name.clone()));
+                self.listings.insert((now, name.clone()));
             } else {
                 self.counted.insert(*address);
             }
         }
-        self.listings = lists_routes.then_some(listings);
     }
 
     /// Goes on expecting what was missing `before` a reload, unless the interface has been renumbered: it has another address of
@@ -159,19 +151,16 @@ impl OwnAddresses {
 
     /// Has the routes of all interfaces with an own address listed.
     pub(crate) fn list_routes(&mut self, now: Instant) {
-        if let Some(listings) = &mut self.listings {
-            listings.extend(self.present.iter().map(|(name, _)| (now, name.clone())));
-        }
+        self.listings.extend(self.present.iter().map(|(name, _)| (now, name.clone())));
     }
 
     /// An interface whose routes are to be listed now.
     pub(crate) fn take_due_listing(&mut self, now: Instant) -> Option<String> {
-        let listings = self.listings.as_mut()?;
-        let (due, _) = listings.first()?;
+        let (due, _) = self.listings.first()?;
         if now < *due {
             return None;
         }
-        listings.pop_first().map(|(_, name)| name)
+        self.listings.pop_first().map(|(_, name)| name)
     }
 
     /// Counts the addresses that a listing shows to be more than passing. [`follow`](Self::follow) is to be called next.
@@ -262,10 +251,8 @@ impl OwnAddresses {
 
     pub(crate) fn record_change(&mut self, now: Instant, interface: &str) {
         self.changes.insert(interface.into(), now);
-        if let Some(listings) = &mut self.listings {
-            listings.retain(|(_, name)| name != interface);
-            listings.extend(LISTINGS_AFTER.map(|delay| (now + delay, interface.into())));
-        }
+        self.listings.retain(|(_, name)| name != interface);
+        self.listings.extend(LISTINGS_AFTER.map(|delay| (now + delay, interface.into())));
     }
 
     pub(crate) fn last_change(&self, interface: &str) -> Option<Instant> {
@@ -301,7 +288,7 @@ mod tests {
         let floating = [("192.0.2.10", 24), ("fd00::53", 64)]
             .map(|(address, bits)| AddressConfig::new(address.parse().unwrap(), bits, vec!["eth0".into()]));
         let mut own = OwnAddresses::new(floating.iter());
-        own.count_initial(Instant::START, &on_eth0(addresses), [[10, 0, 0, 1].into()].into_iter(), true);
+        own.count_initial(Instant::START, &on_eth0(addresses), [[10, 0, 0, 1].into()].into_iter());
         change_to(&mut own, addresses);
         own
     }

@@ -132,12 +132,7 @@ impl LocalAddresses {
         let mut own = OwnAddresses::new(self.configured.values());
         let node = settings.endpoint.ip();
         let additional = settings.config.additional_addresses.get(&node).into_iter().flatten();
-        own.count_initial(
-            cx.now,
-            &self.own_addresses(),
-            additional.copied().chain([node]),
-            settings.lists_routes,
-        );
+        own.count_initial(cx.now, &self.own_addresses(), additional.copied().chain([node]));
         if has_commands(&settings.config.hooks, self.configured.values()) {
             // Shows whether the host has a default route without them.
             own.list_routes(cx.now);

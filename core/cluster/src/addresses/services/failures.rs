@@ -174,7 +174,7 @@ impl Services {
 
     /// Takes over the failed starts that an earlier daemon has stored.
     pub(in crate::addresses) fn resume_failed_starts(&mut self) {
-        for line in self.stored_failures.iter().flatten() {
+        for line in &self.stored_failures {
             let backoff = match line.split_once(' ') {
                 Some(("unit", name)) => self.units.backoff_mut(name),
                 Some(("check", name)) => self.checks.backoff_mut(name),
@@ -190,8 +190,8 @@ impl Services {
     pub(super) fn store_failed_starts(&mut self, cx: &mut Context<'_>) {
         let failed = self.members().filter(|one| one.backoff.failed_start.is_some());
         let lines: Vec<String> = failed.map(|one| line(one.name, one.is_check)).collect();
-        if self.stored_failures.as_ref().is_some_and(|stored| *stored != lines) {
-            self.stored_failures = Some(lines.clone());
+        if self.stored_failures != lines {
+            self.stored_failures.clone_from(&lines);
             cx.run(Job::StoreFailedStarts(lines));
         }
     }

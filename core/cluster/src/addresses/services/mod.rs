@@ -76,9 +76,9 @@ pub(crate) struct Services {
     standings: Vec<Option<Standing>>,
     #[cfg_attr(feature = "serde", serde(default))]
     remarks: Vec<Remark>,
-    /// The failed starts that the host has stored; none if it stores nothing.
+    /// The failed starts that the host has stored.
     #[cfg_attr(feature = "serde", serde(default))]
-    stored_failures: Option<Vec<String>>,
+    stored_failures: Vec<String>,
     /// A planted bug.
     #[cfg_attr(feature = "serde", serde(default))]
     forgets_failed_starts: bool,
@@ -124,8 +124,7 @@ impl Services {
         let own = self.groups.iter().filter(|it| it.addresses.iter().any(|one| may_serve(*one)));
         self.units.configure(cx.now, own.map(|it| (&it.units[..], it.stop_timeout)));
         self.checks.configure(cx, &config.holder_checks);
-        let has_stored = self.stored_failures.as_ref().is_some_and(|stored| !stored.is_empty());
-        if had_any || has_stored || !self.groups.is_empty() {
+        if had_any || !self.stored_failures.is_empty() || !self.groups.is_empty() {
             self.due = Some(cx.now);
         }
     }
