@@ -51,7 +51,6 @@ mod changes;
 mod clients;
 mod commands;
 mod context;
-#[doc(hidden, alias = "internal")]
 pub mod dead_service;
 mod fence_instructor;
 mod health;
@@ -72,7 +71,6 @@ mod stored;
 #[cfg(test)]
 mod testing;
 mod transport;
-#[doc(hidden, alias = "internal")]
 pub mod wire_text;
 
 use alloc::boxed::Box;
@@ -89,7 +87,6 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::node_list::NodeList;
 use standin_leases::{Leases, Plant};
 
-#[doc(hidden, alias = "internal")]
 pub use self::addresses::life_cycle::AddressState;
 pub use self::api::beacon_types::{
     BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus, GatewayProbe, LinkRoutes,
@@ -107,7 +104,6 @@ pub use self::api::host::{
 pub use self::api::host_name::HostName;
 pub use self::api::node_flags::{FlagsCause, NodeFlags, RequestOrigin};
 pub use self::api::notice::Notice;
-#[doc(hidden, alias = "internal")]
 pub use self::api::private_text::PrivateText;
 pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
@@ -129,16 +125,13 @@ use self::boot::Boot;
 pub use self::clients::resets::{CONNECTIONS_MAX, ConnectionCounts};
 pub use self::commands::renumbering::Renumbering;
 use self::context::{Context, Jobs};
-#[doc(hidden, alias = "internal")]
 pub use self::fence_instructor::FenceInstructor;
 use self::node::Node;
 pub use self::placement::plan::{PlannedWait, plan, planned_waits};
 pub use self::redaction::Redactor;
-#[doc(hidden, alias = "internal")]
 pub use self::report::holder_answer::HolderAnswer;
 
 /// For the model checker.
-#[doc(hidden, alias = "internal")]
 pub mod pair_rule {
     pub use standin_leases::ranks::Rank;
 
@@ -341,7 +334,6 @@ impl Cluster {
 
     /// The held places that are defended against other hosts. A cloud's router may answer ARP for any address, so an
     /// answer for a claimed one proves nothing. A blocked address may have its next holder already.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn defended_places(&self) -> Vec<Placed> {
         let claimed = self.config().addresses.iter().filter(|one| one.claim.is_some());
@@ -351,14 +343,12 @@ impl Cluster {
     }
 
     /// Changes whenever those do.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn defended_revision(&self) -> [u64; 3] {
         [self.guarded_revision(), self.held_revision(), self.blocked_revision()]
     }
 
     /// The lease under which they are defended.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn defence_lease(&self) -> defence::Lease {
         let [end, confirmed] =
@@ -426,55 +416,46 @@ impl Cluster {
 /// For adapters that wrap the machine.
 impl Cluster {
     /// This node's state in the lease protocol.
-    #[doc(hidden, alias = "internal")]
     pub fn leases(&self) -> Option<&Leases> {
         self.node().map(|node| node.quorum().leases())
     }
 
     /// Where an address is in its life cycle on this host.
-    #[doc(hidden, alias = "internal")]
     pub fn address_state(&self, address: IpAddr) -> AddressState {
         self.node().map_or(AddressState::Absent, |node| node.address_state(address))
     }
 
     /// What `holder-endpoint` answers for an address until the [lease ends](Self::lease_end).
-    #[doc(hidden, alias = "internal")]
     pub fn holder_answer(&self, address: IpAddr) -> HolderAnswer {
         self.node().map_or(HolderAnswer::Standby, |node| node.holder_answer(address))
     }
 
     /// Changes whenever such an answer does.
-    #[doc(hidden, alias = "internal")]
     pub fn holder_revision(&self) -> u64 {
         self.node().map_or(0, Node::holder_revision)
     }
 
     /// Whether a permit for an address limits the fence's deadline; none while this node needs no permits.
-    #[doc(hidden, alias = "internal")]
     pub fn has_permit(&self, address: IpAddr) -> Option<bool> {
         self.node()?.quorum().has_permit(address)
     }
 
     /// Whether the sockets of a released address may still exist.
-    #[doc(hidden, alias = "internal")]
     pub fn keeps_sockets_of(&self, address: IpAddr) -> bool {
         self.node().is_some_and(|node| node.keeps_sockets_of(address))
     }
 
     /// Whether the host has, or may have, an address that is not assigned to this node.
-    #[doc(hidden, alias = "internal")]
     pub fn is_unwanted(&self, address: IpAddr) -> bool {
         self.node().is_some_and(|node| node.is_unwanted(address))
     }
 
     /// Sends bytes to the adapter on another node. Returns false if there is no stream to it.
-    #[doc(hidden, alias = "internal")]
     pub fn send_tunnel(&mut self, now: Instant, to: IpAddr, bytes: Vec<u8>, out: &mut Outbox<Self>) -> bool {
         self.turn(now, out, |node, cx| node.send_tunnel(cx, to, bytes)) == Some(true)
     }
 
     /// What the adapters of other nodes have sent with the last input.
-    #[doc(hidden, alias = "internal")]
     pub fn take_tunneled(&mut self) -> Vec<(IpAddr, Vec<u8>)> {
         match &mut self.stage {
             Stage::Booting(_) => Vec::new(),

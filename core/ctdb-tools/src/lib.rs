@@ -76,13 +76,24 @@ pub struct WithCtdbTools {
 }
 
 /// Something that a tool has done, and that concerns only the driver's log.
-#[doc(hidden, alias = "internal")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ToolEvent {
     /// This node was banned, or its ban was renewed, `from` another node or by a local client.
-    Banned { seconds: u32, from: Option<Pnn> },
+    Banned {
+        /// For how long.
+        seconds: u32,
+        /// The node that has sent the ban.
+        from: Option<Pnn>,
+    },
     /// A tunable has a new value.
-    TunableSet { name: &'static str, from: u32, to: u32 },
+    TunableSet {
+        /// Its name.
+        name: &'static str,
+        /// Its former value.
+        from: u32,
+        /// Its new value.
+        to: u32,
+    },
     /// The log level is to change.
     LogLevelSet(DebugLevel),
     /// A client has sent an invalid frame, and was disconnected.
@@ -112,7 +123,6 @@ impl WithCtdbTools {
     }
 
     /// What tools have done during the last input.
-    #[doc(hidden, alias = "internal")]
     pub fn tool_events(&self) -> &[ToolEvent] {
         &self.tool_events
     }

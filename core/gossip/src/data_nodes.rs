@@ -9,7 +9,6 @@ use super::config::Config;
 /// How a node without data queries the nodes with data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct DataNodes {
     /// Where the nodes are that may be sent passwords (`data-nodes`).
     pub trusted: Vec<AddressRange>,

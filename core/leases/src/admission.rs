@@ -14,19 +14,16 @@ use super::{Effect, Leases, Member, Mode, Plants};
 
 impl Leases {
     /// While this node is in a pair, it acquires only what the caller [admits](Self::admit).
-    #[doc(hidden, alias = "internal")]
     pub const fn require_admission(&mut self) {
         self.pair.requires_admission = true;
     }
 
     /// The same while this node needs a majority. All its heartbeats then have their lists, for the caller to read and omit.
-    #[doc(hidden, alias = "internal")]
     pub const fn require_permits(&mut self) {
         self.requires_permits = true;
     }
 
     /// Whether that applies now.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     #[inline]
     pub fn needs_permits(&self) -> bool {
@@ -38,42 +35,36 @@ impl Leases {
     }
 
     /// Whether this node's start-up silence is over, and nothing else keeps it from granting.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn may_grant(&self, now: Instant) -> bool {
         !self.is_quarantined(now)
     }
 
     /// The lists of a peer's report, which may have only their digest.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn lists_of<'a>(&'a self, peer: Member, report: &'a Report) -> Option<&'a Lists> {
         report.lists.as_deref().or_else(|| self.peers.lists_with(peer, report.digest))
     }
 
     /// The addresses that the host has, or is adding.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn present_addresses(&self) -> Addresses {
         self.hosted_addresses().collect()
     }
 
     /// Whether the host has yet to remove an address.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn releases(&self, address: IpAddr) -> bool {
         self.holdings.state(address) == Some(State::Releasing)
     }
 
     /// Whether the last assignment has an address, admitted or not.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn is_assigned(&self, address: IpAddr) -> bool {
         self.holdings.assigned().contains(&address)
     }
 
     /// The other voter, if addresses wait to be admitted.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     #[inline]
     pub fn partner(&self) -> Option<Member> {
@@ -83,7 +74,6 @@ impl Leases {
     }
 
     /// From when on the partner counts as lost, unless a heartbeat shows before that each node hears the other.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn apart_at(&self) -> Instant {
         let granted = self.partner().and_then(|partner| self.grants.expiry(partner));
@@ -91,28 +81,24 @@ impl Leases {
     }
 
     /// When the start-up silence ends.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn silence_end(&self) -> Instant {
         self.quarantine.end(&self.timing)
     }
 
     /// Acquires some assigned addresses, and releases others although they stay assigned.
-    #[doc(hidden, alias = "internal")]
     pub fn admit(&mut self, now: Instant, acquire: &[IpAddr], release: &[IpAddr], out: &mut Vec<Effect>) {
         self.holdings.admit(acquire, release, out);
         self.acquire_assigned(now, out);
     }
 
     /// Whether an address has been admitted since it was assigned. It may still wait for its earlier release.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn is_admitted(&self, address: IpAddr) -> bool {
         self.serves(address) || self.holdings.admitted().contains(&address)
     }
 
     /// All [admitted](Self::is_admitted) addresses.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn admitted_addresses(&self) -> Addresses {
         let mut all: Addresses = self.serving().collect();
@@ -121,14 +107,12 @@ impl Leases {
     }
 
     /// All addresses that the host [has yet to remove](Self::releases).
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn releasing_addresses(&self) -> Addresses {
         self.holdings.releasing().collect()
     }
 
     /// Ends the lease early.
-    #[doc(hidden, alias = "internal")]
     pub fn end_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
         if self.lease.is_held() {
             self.lapse(now, out);
@@ -136,28 +120,24 @@ impl Leases {
     }
 
     /// The number of the last heartbeat that did not name all assigned addresses.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub const fn assigned_after(&self) -> u64 {
         self.pair.assigned_after
     }
 
     /// The planted bug, if any.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub const fn plants(&self) -> Plants {
         self.plants
     }
 
     /// The number of the last heartbeat.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub const fn heartbeat_number(&self) -> u64 {
         self.heartbeats.number()
     }
 
     /// Changes whenever the [lists](Self::lists) have been computed again.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub const fn lists_revision(&self) -> (u64, u64) {
         self.holdings.revision()

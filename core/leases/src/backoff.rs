@@ -36,7 +36,6 @@ pub(super) struct Backoff {
 
 impl Leases {
     /// The longest round trip that this node's timing tolerates.
-    #[doc(hidden, alias = "internal")]
     pub fn tolerated_round_trip(&self) -> Duration {
         self.timing.tolerated_round_trip()
     }

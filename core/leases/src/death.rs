@@ -33,7 +33,6 @@ impl Leases {
     }
 
     /// Whether this node has accepted the death notice of this incarnation, and granted no later one.
-    #[doc(hidden, alias = "internal")]
     pub fn is_dead(&self, member: Member, incarnation: u64) -> bool {
         self.grants.is_dead(member) && self.grants.incarnation(member) == incarnation
     }
@@ -70,7 +69,6 @@ impl Leases {
 
 impl Message {
     /// For a death notice: the node and its incarnation.
-    #[doc(hidden, alias = "internal")]
     pub fn as_death_notice(&self) -> Option<(Member, u64)> {
         let &Self::Gone { of, life, term } = self else { return None };
         (term == Term::default()).then_some((of, life))

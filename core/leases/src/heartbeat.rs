@@ -46,7 +46,6 @@ impl Leases {
     }
 
     /// Makes the next heartbeat due now, or as soon as [spacing](Self::heartbeat_due) allows.
-    #[doc(hidden, alias = "internal")]
     pub const fn hasten_heartbeat(&mut self, now: Instant) {
         self.heartbeats.send_at(now);
     }
@@ -55,7 +54,6 @@ impl Leases {
     ///
     /// Each change of long lists costs the receivers time, and the leader answers it with assignments that cause more
     /// changes. So such heartbeats are spaced, though never further apart than retries.
-    #[doc(hidden, alias = "internal")]
     #[inline]
     pub fn heartbeat_due(&self) -> Instant {
         let Heartbeats { due, sent_at, .. } = self.heartbeats;
@@ -67,7 +65,6 @@ impl Leases {
     }
 
     /// When the heartbeat leaves that would be due by now without spacing, if there is one.
-    #[doc(hidden, alias = "internal")]
     pub fn spaced_heartbeat(&self, now: Instant) -> Option<Instant> {
         let is_spaced =
             self.holdings.address_count() > UNSPACED_MAX || self.heartbeats.due < self.backoff.not_before;
@@ -76,13 +73,11 @@ impl Leases {
     }
 
     /// When one of the recent heartbeats was sent.
-    #[doc(hidden, alias = "internal")]
     pub fn heartbeat_sent_at(&self, number: u64) -> Option<Instant> {
         self.lease.sent_at(number)
     }
 
     /// When the newest heartbeat was sent that another node has granted.
-    #[doc(hidden, alias = "internal")]
     pub fn last_granted_by(&self, other: Member) -> Option<Instant> {
         self.lease.granted_at(other)
     }

@@ -63,13 +63,11 @@ impl Leases {
     }
 
     /// Changes whenever this node may have lost its addresses with its lease.
-    #[doc(hidden, alias = "internal")]
     pub const fn incarnation(&self) -> u64 {
         self.incarnation
     }
 
     /// Sets whether an address is reported as coming even once the host has added it. Returns whether that is a change.
-    #[doc(hidden, alias = "internal")]
     pub fn set_unverified(&mut self, now: Instant, address: IpAddr, is_unverified: bool) -> bool {
         let Holdings { unverified, changes, .. } = &mut self.holdings;
         let differs = if is_unverified { unverified.insert(address) } else { unverified.remove(&address) };
@@ -82,7 +80,6 @@ impl Leases {
 
     /// This node is about to exit: it gives up its assignment, and takes every later one for empty. Heartbeats name each
     /// address until the host has removed it.
-    #[doc(hidden, alias = "internal")]
     pub fn retire(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.is_retired = true;
         if !self.holdings.assigned.is_empty() {
@@ -92,7 +89,6 @@ impl Leases {
     }
 
     /// Whether another node has answered a heartbeat that had this node's present lists.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn has_answered_lists(&self, other: Member) -> bool {
         let Holdings { changes, published, published_changes, .. } = &self.holdings;

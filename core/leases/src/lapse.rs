@@ -70,7 +70,6 @@ impl Leases {
     }
 
     /// How long addresses would be kept if the lease ended now.
-    #[doc(hidden, alias = "internal")]
     #[inline]
     pub fn keeps_for(&self) -> Duration {
         let may_keep = self.mode() == Mode::Majority && !self.external.is_active();
@@ -120,7 +119,6 @@ impl Leases {
 
 impl Report {
     /// Whether the node has a lease and waits for its first assignment, with addresses that it has not released.
-    #[doc(hidden, alias = "internal")]
     pub fn is_resuming(&self) -> bool {
         self.leased && self.order == 0 && self.lists().holds.is_empty() && !self.lists().leaving.is_empty()
     }

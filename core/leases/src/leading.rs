@@ -89,7 +89,6 @@ impl Leases {
     /// Transfers leadership to a node that hears one which this node does not reach, hears the `needed` ones, and is
     /// connected at least as well.
     /// Returns whether there is one. Excluded nodes get no grants, so this goes by what the nodes hear.
-    #[doc(hidden, alias = "internal")]
     pub fn transfer_leadership_towards(
         &mut self,
         now: Instant,

@@ -43,12 +43,10 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-#[doc(hidden, alias = "internal")]
 pub mod addresses;
 mod admission;
 mod backoff;
 mod check;
-#[doc(hidden, alias = "internal")]
 pub mod clock_rate;
 mod death;
 mod dispatch;
@@ -74,11 +72,9 @@ mod pair;
 mod peers;
 mod planted;
 mod quarantine;
-#[doc(hidden, alias = "internal")]
 pub mod ranks;
 pub mod relative;
 #[cfg(feature = "serde")]
-#[doc(hidden, alias = "internal")]
 pub mod serde_as;
 pub mod timing;
 mod voters;
@@ -109,7 +105,6 @@ use self::peers::Peers;
 pub use self::planted::{Plant, Plants};
 use self::quarantine::Quarantine;
 use self::timing::{Timing, peer_silence, with_drift};
-#[doc(hidden, alias = "internal")]
 pub use self::voters::Mode;
 use self::voters::Voters;
 
@@ -263,7 +258,6 @@ impl Leases {
 
     /// Handles [`Input::Heard`] without a copy of the message. A heartbeat that is due waits for the next [`Input::Wake`], so
     /// that the caller can first change its offers because of the message.
-    #[doc(hidden, alias = "internal")]
     pub fn handle_message(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
         self.poll_lease(now, out);
         self.receive(now, from, message, out);
@@ -317,13 +311,11 @@ impl Leases {
     }
 
     /// Whether a leader has established that this incarnation of a node has no lease any more.
-    #[doc(hidden, alias = "internal")]
     pub fn is_revoked(&self, member: Member, incarnation: u64) -> bool {
         self.grants.is_revoked(member, incarnation)
     }
 
     /// How many voters, counting this node, make a quorum.
-    #[doc(hidden, alias = "internal")]
     pub const fn quorum(&self) -> usize {
         self.voters.quorum()
     }
@@ -419,7 +411,6 @@ impl Leases {
     }
 
     /// The nodes that this one, if it leads, lets have an address.
-    #[doc(hidden, alias = "internal")]
     pub fn assignees(&self, address: IpAddr) -> impl Iterator<Item = Member> {
         let holders = self.election.as_leader().into_iter().flat_map(leader::Leader::holders);
         holders.filter(move |(_, addresses)| addresses.contains(&address)).map(|(member, _)| member)

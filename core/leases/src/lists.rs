@@ -85,7 +85,6 @@ impl Lists {
     }
 
     /// The assigned addresses that the host has added, in order.
-    #[doc(hidden, alias = "internal")]
     pub fn served(&self) -> impl Iterator<Item = &IpAddr> {
         difference(&self.holds, &self.coming)
     }
@@ -180,7 +179,6 @@ pub fn digest(bytes: &[u8]) -> u64 {
 const LISTED_MAX: usize = 32;
 
 /// Encodes addresses in blocks of 256: the shared prefix, the count, then either the last byte of each or a bitmap.
-#[doc(hidden, alias = "internal")]
 pub fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
     let at = out.position();
     out.u32_le(0);
@@ -214,7 +212,6 @@ pub fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
 }
 
 /// How many of these sorted addresses [`put_addresses`] encodes in `room` bytes after the count, and how many bytes they take.
-#[doc(hidden, alias = "internal")]
 #[must_use]
 pub fn fitting_addresses(addresses: &[IpAddr], room: usize) -> (usize, usize) {
     let (mut count, mut bytes) = (0, 0);
@@ -232,7 +229,6 @@ pub fn fitting_addresses(addresses: &[IpAddr], room: usize) -> (usize, usize) {
 ///
 /// # Errors
 /// If it is truncated, or has an unknown family or too many addresses.
-#[doc(hidden, alias = "internal")]
 pub fn take_addresses(from: &mut Reader<'_>) -> Result<Addresses, DecodeError> {
     let mut all = Vec::new();
     for _ in 0..from.u32_le()? {

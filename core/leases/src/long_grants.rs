@@ -44,13 +44,11 @@ impl Leases {
     }
 
     /// The longest grant that any node may have given.
-    #[doc(hidden, alias = "internal")]
     pub fn longest_grant(&self) -> Duration {
         self.timing.longest() + self.extension.any
     }
 
     /// What the kernel fence and many addresses add to the longest grant.
-    #[doc(hidden, alias = "internal")]
     pub fn grant_allowance(&self) -> Duration {
         Duration(self.timing.longest().0 - LONGEST.0)
     }
@@ -61,7 +59,6 @@ impl Leases {
     }
 
     /// Whether a start-up silence with this extension would cover all grants of this node, and of its last run.
-    #[doc(hidden, alias = "internal")]
     pub fn grants_end_within(&self, now: Instant, extension: Duration) -> bool {
         let covered = now + with_drift(self.timing.longest() + extension);
         !self.quarantine.is_starting(now, &self.timing) && self.grants.last_expiry() <= covered

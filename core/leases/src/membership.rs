@@ -35,7 +35,6 @@ use standin_base::time::{Duration, Instant};
 
 use self::adoption::Adoption;
 use self::changes::Proposal;
-#[doc(hidden, alias = "internal")]
 pub use self::force::Refusal;
 use self::storage::Storage;
 use self::two_nodes::is_in_pair;
@@ -109,7 +108,6 @@ pub struct Membership {
 /// What a node's heartbeats must tell the others for membership changes. The caller chooses how it travels.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct Advertisement {
     /// The [`nodes_digest`] of its configuration; 0 if its release has no node lists.
     pub configured: u32,

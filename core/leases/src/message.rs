@@ -3,7 +3,6 @@
 //! This is version 2. Releases up to 0.2.0 speak version 1 (`version_1`). Trailing bytes are ignored, so that later
 //! releases can append fields.
 
-#[doc(hidden, alias = "internal")]
 pub mod text;
 pub(super) mod version_1;
 
@@ -60,7 +59,6 @@ pub struct Report {
 
 impl Report {
     /// Lowers `these` addresses from the full rank to impaired: the node gets them only if no other can serve them.
-    #[doc(hidden, alias = "internal")]
     pub fn impair_offers(&mut self, these: impl Fn(&Lists, IpAddr) -> bool) {
         if let Some(lists) = self.lists.as_mut().map(Arc::make_mut) {
             lists.lower(Rank::Impaired, |lists, one| lists.rank(one) == Rank::Full && these(lists, one));

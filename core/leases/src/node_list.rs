@@ -47,7 +47,6 @@ impl Identity {
 const IDENTITY_TAG: [u8; 4] = *b"CLID";
 
 /// The bits of a term's number that count elections. Those above them are the [generation](NodeList::generation).
-#[doc(hidden, alias = "internal")]
 pub const GENERATION_SHIFT: u32 = 24;
 
 /// What is left of a forced quorum.
@@ -133,13 +132,11 @@ impl NodeList {
     }
 
     /// Those nodes.
-    #[doc(hidden, alias = "internal")]
     pub fn lost(&self) -> impl Iterator<Item = Member> {
         self.forced.iter().flat_map(|forced| &forced.lost).copied()
     }
 
     /// Whether so many of them are a majority of a list from before a force.
-    #[doc(hidden, alias = "internal")]
     pub fn is_earlier_majority(&self, count: usize) -> bool {
         self.forced.as_ref().is_some_and(|forced| count >= forced.majority as usize)
     }
@@ -193,7 +190,6 @@ impl NodeList {
     }
 
     /// Whether either of two voters is a quorum. A list that does not state it is a pair's if no change is under way.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn is_pair(&self) -> bool {
         let is_complete = || self.nodes.values().all(|entry| entry.votes == entry.stays);

@@ -39,13 +39,11 @@ pub(super) struct Pair {
 
 impl Leases {
     /// Whether the partner keeps an address that both nodes hold, because it has served it since before the split.
-    #[doc(hidden, alias = "internal")]
     pub fn partner_keeps(&self, address: IpAddr) -> bool {
         self.pair.senior.contains(&address)
     }
 
     /// This node has the clients, so it does not release its addresses for having started after its partner.
-    #[doc(hidden, alias = "internal")]
     pub const fn ignore_start_order(&mut self) {
         self.pair.has_met = true;
     }

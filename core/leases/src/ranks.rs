@@ -35,7 +35,6 @@ impl Rank {
     const LISTED: [Self; 4] = [Self::Full, Self::LastResort, Self::Impaired, Self::Useless];
 
     /// Whether the host offers the address, but is impaired or useless.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub const fn is_impaired(self) -> bool {
         matches!(self, Self::Impaired | Self::Useless)
@@ -44,7 +43,6 @@ impl Rank {
 
 impl Lists {
     /// Lists with these ranks, and nothing else.
-    #[doc(hidden, alias = "internal")]
     pub fn from_ranks(ranks: impl Iterator<Item = (IpAddr, Rank)>) -> Self {
         let mut by_rank = [const { Vec::new() }; 5];
         ranks.for_each(|(address, rank)| by_rank[rank as usize].push(address));
@@ -53,14 +51,12 @@ impl Lists {
     }
 
     /// The node's rank for an address.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn rank(&self, address: IpAddr) -> Rank {
         Rank::LISTED.into_iter().find(|rank| self.with_rank(*rank).contains(&address)).unwrap_or(Rank::None)
     }
 
     /// The addresses that the node offers with exactly this rank.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn with_rank(&self, rank: Rank) -> &Addresses {
         static UNLISTED: Addresses = Addresses::new();
@@ -74,7 +70,6 @@ impl Lists {
     }
 
     /// The addresses for which the node is impaired or useless.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn impaired(&self) -> Addresses {
         let mut all = self.refused.clone();
@@ -83,7 +78,6 @@ impl Lists {
     }
 
     /// Lowers `these` addresses to a rank, unless theirs is lower already.
-    #[doc(hidden, alias = "internal")]
     pub fn lower(&mut self, to: Rank, these: impl Fn(&Self, IpAddr) -> bool) {
         let higher = Rank::LISTED.into_iter().filter(|rank| *rank > to).flat_map(|rank| self.with_rank(rank));
         let lowered = higher.copied().filter(|address| these(self, *address)).collect();
@@ -91,7 +85,6 @@ impl Lists {
     }
 
     /// Gives addresses a rank, whichever they had.
-    #[doc(hidden, alias = "internal")]
     pub fn set_rank(&mut self, to: Rank, addresses: &Addresses) {
         if addresses.is_empty() {
             return;

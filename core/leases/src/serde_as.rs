@@ -8,10 +8,12 @@ pub mod lists {
 
     use crate::lists::Lists;
 
+    /// Writes the lists.
     pub fn serialize<S: Serializer>(lists: &Arc<Lists>, to: S) -> Result<S::Ok, S::Error> {
         Lists::serialize(lists, to)
     }
 
+    /// Reads the lists.
     pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<Lists>, D::Error> {
         Lists::deserialize(from).map(Arc::new)
     }
@@ -25,10 +27,12 @@ pub mod optional_lists {
 
     use crate::lists::Lists;
 
+    /// Writes the lists.
     pub fn serialize<S: Serializer>(lists: &Option<Arc<Lists>>, to: S) -> Result<S::Ok, S::Error> {
         lists.as_deref().serialize(to)
     }
 
+    /// Reads the lists.
     pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Arc<Lists>>, D::Error> {
         Ok(Option::<Lists>::deserialize(from)?.map(Arc::new))
     }
@@ -41,6 +45,7 @@ pub mod pairs {
 
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+    /// Writes the pairs.
     pub fn serialize<K: Serialize, V: Serialize, S: Serializer>(
         map: &BTreeMap<K, V>,
         to: S,
@@ -48,6 +53,7 @@ pub mod pairs {
         to.collect_seq(map)
     }
 
+    /// Reads the pairs.
     pub fn deserialize<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>, D: Deserializer<'de>>(
         from: D,
     ) -> Result<BTreeMap<K, V>, D::Error> {

@@ -43,7 +43,6 @@ const RELEASE_TIME: Duration = Duration::from_micros(300);
 
 /// The grant for a node that uses external placement: that mechanism's failure timeout (CTDB's 30 s). Requesting it
 /// marks the sender as such a node.
-#[doc(hidden, alias = "internal")]
 pub const EXTERNAL_GRANT: Duration = Duration::from_secs(30);
 
 /// How long the kernel may keep an address whose one-second lifetime is not renewed.
@@ -66,7 +65,6 @@ pub(super) const SUSPENSION_MAX: Duration = Duration::from_millis(800);
 pub(super) const ALIGN_WAIT: Duration = Duration::from_millis(5);
 
 /// The longest failover time whose grants fit into [`LONGEST`] with any fence.
-#[doc(hidden, alias = "internal")]
 pub const FAILOVER_WITHIN_LONGEST: Duration = Duration::from_millis(560);
 
 /// A node's intervals. Nodes may differ: each heartbeat carries the grant length that its sender needs.
@@ -235,13 +233,11 @@ const fn clamp(value: u64, least: u64, most: u64) -> u64 {
 
 /// How long a peer that requests such grants may be silent, for a node whose own limit is `own`. A node with a very short
 /// timing must not expect heartbeats more often than its peer sends them.
-#[doc(hidden, alias = "internal")]
 pub fn peer_silence(own: Duration, requested: Duration) -> Duration {
     own.max(requested.min(Timing::FAST.lease))
 }
 
 /// Adds the margin for two clocks that each drift by up to 1 %: 3 % and 1 ms.
-#[doc(hidden, alias = "internal")]
 #[must_use]
 pub fn with_drift(span: Duration) -> Duration {
     span + Duration(span.0.saturating_mul(3) / 100 + 1_000)

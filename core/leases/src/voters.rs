@@ -13,7 +13,6 @@ use super::{Effect, Leases, Member, Plant};
 
 /// What a node needs in order to serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden, alias = "internal")]
 pub enum Mode {
     /// There is only one voter.
     Single,
@@ -57,7 +56,6 @@ impl Leases {
     }
 
     /// What this node needs in order to serve.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     #[inline]
     pub const fn mode(&self) -> Mode {

@@ -252,7 +252,6 @@ const MONTH: u32 = 30 * 24 * 3600;
 
 /// The definition of the command line.
 #[must_use]
-#[doc(hidden, alias = "internal")]
 pub fn command() -> clap::Command {
     help::with_groups(Arguments::command())
 }

@@ -158,7 +158,6 @@ struct Arguments {
 
 /// The definition of the command line.
 #[must_use]
-#[doc(hidden, alias = "internal")]
 pub fn command() -> clap::Command {
     Arguments::command()
 }

@@ -143,9 +143,9 @@ pub(super) fn of_keys(peers: &Peers) -> Fact {
         Has::Other => PeerKey::Other,
         Has::None => PeerKey::None,
     };
-    let mut status = KeyStatus::default();
-    status.file = peers.key_file.as_ref().map(|file| file.display().to_string());
-    status.accept_without_key = peers.or_none;
-    status.peers = peers.peers.iter().map(|(node, has)| (*node, key(*has))).collect();
-    Fact::Key(status)
+    Fact::Key(KeyStatus {
+        file: peers.key_file.as_ref().map(|file| file.display().to_string()),
+        accept_without_key: peers.or_none,
+        peers: peers.peers.iter().map(|(node, has)| (*node, key(*has))).collect(),
+    })
 }

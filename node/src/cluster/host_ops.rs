@@ -375,7 +375,6 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             Job::RecordMoves(moves) => self.moves.record(moves.into_iter().map(|one| self.views.record(one))),
             Job::Respond(request, response) => self.respond(request, response),
             Job::Relayed { from, bytes } => self.relay.received(from, bytes),
-            other => unreachable!("the daemon does not know this job of its own machine: {other:?}"),
         }
     }
 

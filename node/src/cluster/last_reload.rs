@@ -161,8 +161,7 @@ mod tests {
             let (before, after) = (file(before), file(after));
             let daemon = LastReload::none(Path::new("standin.toml"), &before);
             let stored: LastReload = serde_json::from_str(&serde_json::to_string(&daemon).unwrap()).unwrap();
-            let mut status = Status::default();
-            status.config_file = Some("standin.toml".into());
+            let mut status = Status { config_file: Some("standin.toml".into()), ..Status::default() };
             (status.configured_fence, status.configured_port) = (before.to_config().fence, before.port);
             assert_eq!(daemon.needs_restart(&after).join("; "), expected);
             assert_eq!(planned_restarts(&status, Some(&stored), &after).join("; "), expected);

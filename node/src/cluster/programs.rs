@@ -265,8 +265,10 @@ mod tests {
         ] {
             assert_eq!(named(&of_shell(text.into())), expected, "{text}");
         }
-        let mut program = ProgramProbe::default();
-        program.words = vec!["/s/my check".into(), "--list=/s/list".into()];
+        let program = ProgramProbe {
+            words: vec!["/s/my check".into(), "--list=/s/list".into()],
+            ..ProgramProbe::default()
+        };
         assert_eq!(named(&program), "run /s/my check, /s/list");
     }
 }

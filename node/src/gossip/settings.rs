@@ -94,8 +94,7 @@ fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<(Settings, Data
         adopts_endpoint: true,
         ..Config::new(IpAddr::from([0, 0, 0, 0]), PORT)
     };
-    let mut data_nodes = DataNodes::default();
-    data_nodes.adopts_timeout = true;
+    let data_nodes = DataNodes { adopts_timeout: true, ..DataNodes::default() };
     let mut parsed = ParsedOptions {
         config,
         data_nodes,

@@ -2,9 +2,8 @@
 
 pub(crate) mod capture;
 
-use standin_base::machine::JobId;
 use standin_base::time::Duration;
-use standin_cluster::{Beacon, Cluster, Done, Fact, GatewayProbe, Job, RouteFinding};
+use standin_cluster::{Beacon, Cluster, Done, Fact, GatewayProbe, RouteFinding, RouteQuery};
 use standin_sim_engine::kit_helpers::SECOND_INTERFACE;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::{HostId, Net};
@@ -16,7 +15,7 @@ use crate::reach::{find_route, link_routes, reaches_gateway};
 use crate::settings::Layout;
 
 /// How long a daemon takes to empty its socket.
-const FLUSH: Duration = Duration(50);
+pub(crate) const FLUSH: Duration = Duration(50);
 /// How long it takes to list the routes.
 const LISTING: Duration = Duration(50);
 /// How long the gateway takes to answer, and how long a daemon waits for that.
@@ -54,48 +53,50 @@ impl Faults {
     }
 }
 
-/// Starts a job that concerns beacons, and returns any other.
-#[expect(clippy::wildcard_enum_match_arm, reason = "the world does the other jobs")]
-pub(crate) fn start_job(
+/// Has a host receive beacons on these interfaces.
+pub(crate) fn open(world: &mut World<impl Simulated>, host: HostId, interfaces: Vec<String>) {
+    let opened = interfaces.iter().map(|name| (name.clone(), Ok(()))).collect();
+    host::activity_mut(world, host).beacon_interfaces = interfaces;
+    world.report_soon(host, Fact::BeaconInterfaces(opened));
+}
+
+/// Records a beacon for the checkers, and sends it.
+pub(crate) fn transmit(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, beacon: &Beacon) {
+    record(layout, world, host, beacon);
+    send(world, host, beacon);
+}
+
+/// The duration and result of listing an interface's routes.
+pub(crate) fn list_routes(
+    layout: &Layout,
+    world: &World<impl Simulated>,
+    host: HostId,
+    interface: &str,
+) -> (Duration, Done) {
+    (LISTING, Done::LinkRoutes(link_routes(layout, world, host, interface).map(Box::new)))
+}
+
+/// The duration and result of asking the gateway.
+pub(crate) fn probe_gateway(
     layout: &Layout,
     world: &mut World<impl Simulated>,
-    (host, job): (HostId, JobId),
-    what: Job,
-) -> Option<Job> {
-    match what {
-        Job::OpenBeacons { interfaces } => {
-            let opened = interfaces.iter().map(|name| (name.clone(), Ok(()))).collect();
-            host::activity_mut(world, host).beacon_interfaces = interfaces;
-            world.report_soon(host, Fact::BeaconInterfaces(opened));
-        }
-        Job::SendBeacon(beacon) => {
-            record(layout, world, host, &beacon);
-            send(world, host, &beacon);
-        }
-        // The result queues behind the frames that have arrived.
-        Job::FlushBeacons => world.finish_after(host, job, FLUSH, Done::Finished),
-        Job::ListRoutes(interface) => {
-            let routes = link_routes(layout, world, host, &interface);
-            world.finish_after(host, job, LISTING, Done::LinkRoutes(routes.map(Box::new)));
-        }
-        Job::AskGateway { .. } => {
-            let result = ask_gateway(layout, world, host);
-            let takes = if result == GatewayProbe::Silent { GATEWAY_TIMEOUT } else { GATEWAY_ANSWERS };
-            world.finish_after(host, job, takes, Done::GatewayProbed(result));
-        }
-        Job::WatchRouters(queries) => {
-            let findings = Vec::from_iter(queries.iter().map(|query| find_route(layout, world, host, query)));
-            let is_silent = findings.iter().any(|finding| matches!(finding, RouteFinding::Silent(_)));
-            world.finish_after(
-                host,
-                job,
-                if is_silent { PING_TIMEOUT } else { LISTING },
-                Done::Routers(findings),
-            );
-        }
-        other => return Some(other),
-    }
-    None
+    host: HostId,
+) -> (Duration, Done) {
+    let result = ask_gateway(layout, world, host);
+    let takes = if result == GatewayProbe::Silent { GATEWAY_TIMEOUT } else { GATEWAY_ANSWERS };
+    (takes, Done::GatewayProbed(result))
+}
+
+/// The duration and result of looking up routes and pinging routers.
+pub(crate) fn watch_routers(
+    layout: &Layout,
+    world: &World<impl Simulated>,
+    host: HostId,
+    queries: &[RouteQuery],
+) -> (Duration, Done) {
+    let findings: Vec<_> = queries.iter().map(|query| find_route(layout, world, host, query)).collect();
+    let is_silent = findings.iter().any(|finding| matches!(finding, RouteFinding::Silent(_)));
+    (if is_silent { PING_TIMEOUT } else { LISTING }, Done::Routers(findings))
 }
 
 /// The hardware address of an interface that has a carrier on the clients' network.

@@ -390,7 +390,6 @@ impl Translator<Cluster> for Layout {
     }
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "the world does the other jobs")]
 impl<M: Simulated> HostModel<M> for Layout {
     fn refuses_start(&self, disk: &Disk) -> Option<u8> {
         disk.typed.get::<Files>().broken.then_some(BAD_CONFIG)
@@ -532,7 +531,28 @@ impl<M: Simulated> HostModel<M> for Layout {
                 }
                 return Some(what);
             }
-            other => return beacons::start_job(self, world, (host, job), other),
+            Job::OpenBeacons { interfaces } => {
+                beacons::open(world, host, interfaces);
+                None
+            }
+            Job::SendBeacon(beacon) => {
+                beacons::transmit(self, world, host, &beacon);
+                None
+            }
+            Job::FlushBeacons => {
+                // The result queues behind the frames that have arrived.
+                Some((beacons::FLUSH, Done::Finished))
+            }
+            Job::ListRoutes(interface) => Some(beacons::list_routes(self, world, host, &interface)),
+            Job::AskGateway { .. } => Some(beacons::probe_gateway(self, world, host)),
+            Job::WatchRouters(queries) => Some(beacons::watch_routers(self, world, host, &queries)),
+            // The world does these, as the `Translator` describes them.
+            Job::RemoveCopy(_)
+            | Job::WriteNodeList(_)
+            | Job::StoreDrain(_)
+            | Job::StorePauseVersion(_)
+            | Job::StoreGrantLimit { .. } => return Some(what),
+            Job::Relayed { .. } => unreachable!("no simulated host relays anything"),
         };
         if let Some((takes, done)) = result {
             world.finish_after(host, job, takes, done);

@@ -12,13 +12,10 @@
 
 mod act;
 mod beacons;
-#[doc(hidden, alias = "internal")]
 pub mod bursts;
 mod check;
 mod clients;
-#[doc(hidden, alias = "internal")]
 pub mod compat;
-#[doc(hidden, alias = "internal")]
 pub mod daemon;
 mod downtime;
 pub(crate) mod facts;
@@ -27,14 +24,11 @@ mod first_leader;
 mod hooks;
 mod host;
 mod names;
-#[doc(hidden, alias = "internal")]
 pub mod options;
 mod oracle;
 #[cfg(test)]
 mod placement_tests;
-#[doc(hidden, alias = "internal")]
 pub mod player;
-#[doc(hidden, alias = "internal")]
 pub mod provider;
 mod reach;
 mod remedy;
@@ -42,10 +36,8 @@ mod seeds;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
-#[doc(hidden, alias = "internal")]
 pub mod text;
 pub(crate) mod verbs;
-#[doc(hidden, alias = "internal")]
 pub mod wrapped;
 
 use std::net::IpAddr;
@@ -75,7 +67,7 @@ use crate::daemon::{RunsCluster as _, Simulated};
 /// The kit for [`Cluster`].
 #[derive(Debug)]
 pub struct ClusterKit {
-    #[doc(hidden, alias = "internal")]
+    /// The simulated hosts and their configuration.
     pub layout: Rc<Layout>,
 }
 

@@ -323,6 +323,7 @@ pub fn is_for_addresses(config: &Config, check: &str) -> bool {
     config.addresses.iter().any(|one| names(one, check))
 }
 
+/// Whether an address requires a check, weighs it, or runs it on its holder.
 pub fn names(address: &AddressConfig, check: &str) -> bool {
     address.checks.iter().chain(&address.holder_checks).any(|name| name == check)
         || address.weights.contains_key(check)
@@ -550,8 +551,7 @@ fn set_claims(config: &mut Config, value: &str) -> Option<()> {
     let (which, name) = value.split_once(" with ").unwrap_or((value, "claim"));
     let listed = items(which).filter(|_| which != "all").map(|word| word.parse().ok());
     let listed: Vec<IpAddr> = listed.collect::<Option<_>>()?;
-    let mut command = ProgramProbe::default();
-    command.words = vec![name.to_owned()];
+    let command = ProgramProbe { words: vec![name.to_owned()], ..ProgramProbe::default() };
     for one in &mut config.addresses {
         one.claim = (which == "all" || listed.contains(&one.address)).then(|| command.clone());
     }

@@ -163,7 +163,7 @@ pub(super) fn call(
         ClaimAction::Take => (0, "", Some(Some(host))),
         // It looks first and acts later, so it can undo the next holder's call.
         ClaimAction::Release => (0, "", is_owner.then_some(None)),
-        ClaimAction::Verify | _ => ((!is_owner).into(), "", None),
+        ClaimAction::Verify => ((!is_owner).into(), "", None),
     };
     let (lasts, end, output) = match takes < timeout && fault != Some(ProviderFault::Hangs) {
         true => (takes, CommandEnd::Exited(status), output),

@@ -49,12 +49,11 @@ pub struct Cluster {
     /// Each daemon is told its address, instead of finding it.
     pub(super) listen: bool,
     /// The members' addresses on the private network.
-    #[doc(hidden, alias = "internal")]
     pub addresses: Vec<IpAddr>,
     /// Lines that were deleted before the run began.
     pub(super) deleted: Vec<u32>,
     pub(super) public: Vec<Public>,
-    #[doc(hidden, alias = "internal")]
+    /// What the settings of the run ask for.
     pub wish: Wish,
     /// Hosts whose daemon knows no leases, while the others do.
     pub(super) no_quorum: Vec<u32>,

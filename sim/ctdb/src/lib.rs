@@ -54,7 +54,7 @@ use self::verbs::Action;
 /// The CTDB kit.
 #[derive(Debug)]
 pub struct CtdbKit {
-    #[doc(hidden, alias = "internal")]
+    /// The simulated hosts and their configuration.
     pub cluster: Rc<Cluster>,
     /// Operators' programs that may still wait for an answer.
     tools: Vec<ScriptedConnectionId>,

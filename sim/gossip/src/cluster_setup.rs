@@ -182,8 +182,10 @@ impl Boot<Gossip> for Cluster {
                 WitnessTimeout::Fixed(timeout) => timeout,
             };
         }
-        let mut data_nodes = DataNodes::default();
-        data_nodes.adopts_timeout = self.witness_timeout == WitnessTimeout::Adopted;
+        let data_nodes = DataNodes {
+            adopts_timeout: self.witness_timeout == WitnessTimeout::Adopted,
+            ..DataNodes::default()
+        };
         let mut machine = Gossip::among(config, seed, self.dictionary.clone()).with_data_nodes(data_nodes);
         // A host that has lost its state file has lost its disk.
         if let Ok(data) = disk.read(STATE).and(disk.read(DATA)) {

@@ -7,25 +7,20 @@
 
 pub mod advice;
 mod cluster_profile;
-#[doc(hidden, alias = "internal")]
 pub mod columns;
 mod ctdb_profile;
 #[cfg(feature = "cli")]
-#[doc(hidden, alias = "internal")]
 pub mod deep;
 pub mod pages;
 #[cfg(feature = "cli")]
-#[doc(hidden, alias = "internal")]
 pub mod progress;
 mod rehearsed_checks;
 pub mod report;
 #[cfg(test)]
 mod tests;
-#[doc(hidden, alias = "internal")]
 pub mod text;
 pub(crate) mod timeline;
 pub mod troubles;
-#[doc(hidden, alias = "internal")]
 pub mod unserved;
 
 use std::marker::PhantomData;
@@ -121,7 +116,6 @@ pub trait Rehearsable: Kit {
 
     /// Plays a scenario without invariants or a trace, and returns what clients saw and when it ended. Runs share all that
     /// happens before `calm`. None if the kit cannot do that, or the run needs a verdict.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     fn play_quickly(_scenario: &str, _calm: Moment) -> Option<(ClientHistory, Moment)> {
         None
@@ -217,7 +211,6 @@ impl<K: Rehearsable> Rehearsal<K> {
     }
 
     /// Whether a check notices a stopped service, and not only systemd.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn has_probes(&self) -> bool {
         self.profile
@@ -259,7 +252,6 @@ impl<K: Rehearsable> Rehearsal<K> {
     }
 
     /// What [`rehearse`](Self::rehearse) would see, if that can be had without checking invariants.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn rehearse_quickly(&self, trouble: &Trouble) -> Option<Vec<Seen>> {
         // A fault may be aimed at the moment just before a check runs.

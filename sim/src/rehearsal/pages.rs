@@ -23,7 +23,6 @@ const LEAD_IN: Duration = Duration::from_secs(1);
 
 /// What the index says beside the table of faults.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Index<'a> {
     name: &'a str,
     advice: &'a [[String; 3]],
@@ -39,7 +38,6 @@ impl<'a> Index<'a> {
     }
 
     /// With the HTML of a section about pairs of faults.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub const fn with_pairs(self, pairs: &'a str) -> Self {
         Self { pairs, ..self }

@@ -16,7 +16,6 @@ use crate::world::time::Moment;
 
 /// The verdict on a fault, the most harmless first. The table, the JSON and the pages all show this one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Rating {
     /// Every address answers again while the fault lasts, and only from one host.
     Ok,
@@ -46,7 +45,6 @@ impl Rating {
 
 /// The worst that clients saw in one or several runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Figures {
     /// The longest time without an answer.
     pub downtime: Outage,
@@ -154,7 +152,6 @@ impl Report {
     }
 
     /// Takes in only whether its invariants held.
-    #[doc(hidden, alias = "internal")]
     pub fn add_verdict(&mut self, trouble: &Trouble, verdict: &Verdict) {
         if *verdict != Verdict::Passed {
             self.bugs.push(format!("{}: {}", trouble.what, verdict.what()));
@@ -163,7 +160,6 @@ impl Report {
     }
 
     /// Takes in only what clients saw.
-    #[doc(hidden, alias = "internal")]
     pub fn add_seen(&mut self, trouble: &Trouble, seen: &[Seen]) {
         let noticed = self.unsimulated(trouble.kind);
         let seen = seen.iter().map(|seen| Seen { out: seen.out.delayed_by(noticed), ..*seen });
@@ -218,7 +214,6 @@ impl Report {
     }
 
     /// Whether there are addresses, and none is served even without a fault. The rows then say nothing.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn serves_nothing(&self) -> bool {
         !self.unserved.is_empty() && self.addresses.keys().all(|address| self.unserved.contains_key(address))

@@ -28,7 +28,6 @@ pub(crate) struct Needs {
 
 impl<K: Rehearsable> Rehearsal<K> {
     /// The addresses that no host serves although nothing breaks, each with the likely cause.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn unserved(&self) -> BTreeMap<IpAddr, String> {
         let (has_claims, settles) = (self.profile.claims.is_some(), self.profile.times.settles);

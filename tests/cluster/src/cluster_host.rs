@@ -19,10 +19,11 @@ const GATEWAY: [u8; 4] = [198, 18, 0, 254];
 #[must_use]
 pub fn cluster_config(nodes: usize, addresses: u8) -> Config {
     let floating = |last| AddressConfig::new([198, 18, 0, last].into(), 24, vec!["eth0".into()]);
-    let mut config = Config::default();
-    config.nodes = (0..nodes).map(address).collect();
-    config.addresses = (1..=addresses).map(floating).collect();
-    config
+    Config {
+        nodes: (0..nodes).map(address).collect(),
+        addresses: (1..=addresses).map(floating).collect(),
+        ..Config::default()
+    }
 }
 
 /// The routes of every link: a default route through a gateway.

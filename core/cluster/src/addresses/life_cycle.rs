@@ -45,7 +45,6 @@ use crate::quorum::Quorum;
 
 /// The state of a floating address on one host. It is computed, and never stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden, alias = "internal")]
 pub enum AddressState {
     /// None of the others.
     Absent,

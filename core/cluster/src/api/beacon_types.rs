@@ -15,7 +15,6 @@ pub const BEACON_BYTES_MAX: usize = 1_200;
 /// A frame of the type [`BEACON_ETHER_TYPE`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct Beacon {
     /// The interface on which it is sent or was received.
     pub interface: String,
@@ -36,7 +35,6 @@ impl Beacon {
 /// What one probe of a link's gateway has found. A floating address or a node never counts as the default gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum GatewayProbe {
     /// The default gateway has answered a request from the host's own address, and is no guest of this host.
     Reached,
@@ -55,7 +53,6 @@ pub enum GatewayProbe {
 /// The host's own addresses and next hops on one interface, and its default routes on any. All routing tables count.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
 pub struct LinkRoutes {
     /// The usable addresses with their prefix lengths, link-local ones included and floating ones not.
     pub addresses: BTreeMap<IpAddr, u8>,
@@ -74,7 +71,6 @@ pub struct LinkRoutes {
 /// Whether beacons pass on one interface of this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct BeaconStatus {
     /// Its name.
     pub interface: String,

@@ -9,7 +9,6 @@ use super::host::CommandEnd;
 /// The options that all claims share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct ClaimOptions {
     /// After this a call is killed, and its result is unknown. A provider that needs longer to apply a call is reported
     /// as slow, and has at least twice as long before another node tries.
@@ -55,7 +54,6 @@ impl ClaimOptions {
 /// What a claim's command is asked to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum ClaimAction {
     /// Make the provider route the address to this host.
     Take,
@@ -79,7 +77,6 @@ impl ClaimAction {
 
 /// What a call has answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ClaimResult {
     /// Exit status 0: the provider has accepted the call, or routes the address to this host.
     Yes,
@@ -116,7 +113,6 @@ impl ClaimResult {
 /// The claim of one address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
 pub struct ClaimStatus {
     /// How far it has come.
     pub state: ClaimState,
@@ -129,7 +125,6 @@ pub struct ClaimStatus {
 /// How far a claim has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum ClaimState {
     /// No node has the address.
     #[default]

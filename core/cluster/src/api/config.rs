@@ -34,7 +34,6 @@ pub const PRIORITY_DEFAULT: u8 = 100;
 /// A cluster's configuration; the same on all its nodes. [`Default`] has the manual's defaults, and no nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct Config {
     /// The nodes, each by its first address, which is its identity.
     pub nodes: Vec<IpAddr>,
@@ -86,13 +85,11 @@ pub struct Config {
     #[cfg_attr(feature = "serde", serde(default))]
     pub holder_checks: Vec<HolderCheckConfig>,
     /// Set only while the file is being reloaded.
-    #[doc(hidden, alias = "internal")]
     #[cfg_attr(feature = "serde", serde(default))]
     pub host: HostContext,
 }
 
 /// What only the host knows about a file that it has read for a reload.
-#[doc(hidden, alias = "internal")]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct HostContext {
@@ -217,7 +214,6 @@ impl Config {
 /// How soon a silent node counts as lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum TimingProfile {
     /// [`Timing::NORMAL`].
     #[default]
@@ -255,7 +251,6 @@ impl fmt::Display for TimingProfile {
 /// What keeps addresses off the network after a lease has ended, even if the daemon hangs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum Fence {
     /// The kernel drops their packets.
     Packets,
@@ -291,7 +286,6 @@ impl Fence {
 /// One floating address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct AddressConfig {
     /// The address.
     pub address: IpAddr,
@@ -390,7 +384,6 @@ impl AddressConfig {
 /// One of several links that an address is on at once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct LinkConfig {
     /// The interfaces on this link; the address is on one of them.
     pub interfaces: Vec<String>,
@@ -403,7 +396,6 @@ pub struct LinkConfig {
 /// One health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct CheckConfig {
     /// Unique among the checks.
     pub name: String,
@@ -456,7 +448,6 @@ impl CheckConfig {
 /// When a check that an address names is reported as a problem.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum Alarm {
     /// While it is up on no node.
     #[default]
@@ -476,7 +467,6 @@ impl Alarm {
 /// What a health check tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum Probe {
     /// A shell command exits with 0.
     Command(String),
@@ -505,7 +495,6 @@ impl Probe {
 /// The shell commands of the section `[commands]`, and those of single addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 #[cfg_attr(feature = "serde", serde(default))]
 pub struct HookConfig {
     /// Runs when this node has acquired an address.
@@ -538,14 +527,12 @@ pub struct HookConfig {
 
 impl HookConfig {
     /// For how long a hook may keep the `address-down` of another address waiting.
-    #[doc(hidden, alias = "internal")]
     pub const SLOW: Duration = Duration::from_secs(5);
     /// The name of an address's own `address-down` in [`Job::Hook`](crate::Job::Hook).
     pub const OWN_DOWN: &'static str = "address.address-down";
     /// The name of an address's `on-state` there.
     pub const ON_STATE: &'static str = "address.on-state";
     /// The values of that hook's `STANDIN_STATE`.
-    #[doc(hidden, alias = "internal")]
     pub const STATES: [&'static str; 4] = ["MASTER", "BACKUP", "FAULT", "STOP"];
 }
 

@@ -18,7 +18,6 @@ pub struct RequestId(pub u64);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(tag = "command", rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum Request {
     /// A snapshot of the cluster: [`Response::Status`].
     Status,
@@ -116,7 +115,6 @@ pub enum Request {
 
 impl Request {
     /// Whether the request is a reload, which may have to wait for checks.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub const fn is_reload(&self) -> bool {
         matches!(self, Self::Reload | Self::ForceReload | Self::ReloadEdited { .. })
@@ -132,7 +130,6 @@ impl Request {
 /// A state in which an operator keeps a node from serving addresses. They differ in name only, and end independently.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum Maintenance {
     /// Set by `standin drain` and `ctdb disable`.
     #[default]
@@ -147,7 +144,6 @@ pub enum Maintenance {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "serde", serde(tag = "result", rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum Response {
     /// The request was carried out.
     Done,

@@ -7,7 +7,6 @@ use core::net::IpAddr;
 /// A node that has not been eligible for `return-home-after` yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct HeldBack {
     /// The node's number.
     pub node: u32,
@@ -22,7 +21,6 @@ pub struct HeldBack {
 
 impl HeldBack {
     /// Whether it keeps an address from a node.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn delays(&self, address: IpAddr, node: u32) -> bool {
         self.node == node && (self.addresses.is_empty() || self.addresses.binary_search(&address).is_ok())
@@ -32,7 +30,6 @@ impl HeldBack {
 /// A check is up on a node, but counts as down there because it has failed together with the holder's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct SharedFailure {
     /// The check's name.
     pub check: String,

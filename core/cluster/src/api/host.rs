@@ -25,7 +25,6 @@ pub use standin_leases::addresses::history::MoveStage;
 /// Work for the host. Jobs that name no result may be answered with [`Done::Finished`], or not at all.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum Job {
     /// Read the stored node list: [`Done::Read`].
     ReadNodeList,
@@ -224,7 +223,6 @@ pub enum Job {
 /// A packet of an announcement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum AnnouncementPart {
     /// A gratuitous ARP request, or a neighbour advertisement.
     Request,
@@ -237,7 +235,6 @@ pub enum AnnouncementPart {
 /// The result of a [`Job`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum Done {
     /// The content of a file.
     Read(Result<Vec<u8>, FileError>),
@@ -272,7 +269,6 @@ pub enum Done {
 /// How a check or hook ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum CommandEnd {
     /// It exited with this status; 0 is success.
     Exited(u8),
@@ -290,7 +286,6 @@ pub enum CommandEnd {
 
 impl CommandEnd {
     /// Why the command could not run at all, if that is so. A shell reports that with the statuses 126 and 127.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn inability(&self, output: &str) -> Option<String> {
         if let Self::NotStarted(why) = self {
@@ -342,7 +337,6 @@ pub(crate) struct FailedHook {
 /// What the host observes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum Fact {
     /// An interface, an address or the clock has changed. The initial state is reported before any job's result.
     Host(host::Fact),
@@ -408,7 +402,6 @@ pub enum Fact {
 /// What the operator asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum Order {
     /// Hand addresses over, then exit (SIGTERM). A second one ends the handover.
     Stop,
@@ -431,7 +424,6 @@ pub enum Order {
 /// A TCP connection to a floating address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct Connection {
     /// The floating address and the service's port.
     pub server: SocketAddr,
@@ -450,7 +442,6 @@ impl Connection {
 /// The routes and rules of one address that this node holds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct RouteSet {
     /// The address.
     pub address: IpAddr,
@@ -467,7 +458,6 @@ pub struct RouteSet {
 /// A route or rule that could not be installed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct RouteFailure {
     /// The address that needs it; none if the whole job has failed.
     pub address: Option<IpAddr>,
@@ -486,7 +476,6 @@ impl RouteFailure {
 /// One entry in the history of moves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct MoveRecord {
     /// When the move began, in microseconds since 1970.
     pub unix_micros: i64,

@@ -7,7 +7,6 @@ use core::net::IpAddr;
 /// What a node knows of the cluster key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
 pub struct KeyStatus {
     /// The path of this node's key file, if it has a key.
     pub file: Option<String>,
@@ -20,7 +19,6 @@ pub struct KeyStatus {
 /// Which key another node uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum PeerKey {
     /// The one that this node uses.
     This,

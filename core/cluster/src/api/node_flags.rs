@@ -45,7 +45,6 @@ impl NodeFlags {
 /// Why a node's [`NodeFlags`] have changed. The JSON log has the variants' names, so they must not change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum FlagsCause {
     /// This node's health checks or links.
     #[default]
@@ -63,7 +62,6 @@ pub enum FlagsCause {
 /// Where an operator has made a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum RequestOrigin {
     /// On this node.
     Client,

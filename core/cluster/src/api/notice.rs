@@ -25,7 +25,6 @@ notices! {
     #[derive(Clone, Debug, PartialEq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize))]
     #[expect(missing_docs, reason = "each variant's text shows what its fields are")]
-    #[non_exhaustive]
     pub enum Notice;
 
     /// The daemon has started.

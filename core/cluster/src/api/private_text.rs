@@ -32,7 +32,6 @@ fn failures<'a>(texts: impl IntoIterator<Item = &'a mut String>, visit: Visit<'_
 
 impl Status {
     /// Lets the caller replace each private text.
-    #[doc(hidden, alias = "internal")]
     pub fn visit_private_texts(&mut self, visit: Visit<'_>) {
         let Self {
             nodes,

@@ -6,7 +6,6 @@ use alloc::vec::Vec;
 /// A command that must exit with 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct ProgramProbe {
     /// The program and its arguments; or, with `shell`, one text for `/bin/sh`.
     pub words: Vec<String>,
@@ -19,7 +18,6 @@ pub struct ProgramProbe {
 /// A GET request that must be answered as expected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct HttpProbe {
     /// An `http` or `https` URL.
     pub url: String,
@@ -38,7 +36,6 @@ pub struct HttpProbe {
 /// A file that must exist or, if there is a bound, contain a number within the bounds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct FileProbe {
     /// An absolute path.
     pub path: String,

@@ -34,7 +34,6 @@ problems! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
-    #[non_exhaustive]
     pub enum Problem {
         /// No heartbeat arrives from it.
         "lost" Lost => "lost: it does not answer";
@@ -77,7 +76,6 @@ problems! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
-    #[non_exhaustive]
     pub enum Warning {
         /// Heartbeats arrive by TCP only.
         "udp_blocked" UdpBlocked {

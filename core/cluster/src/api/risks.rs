@@ -26,7 +26,6 @@ problems! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
-    #[non_exhaustive]
     pub enum Risk {
         /// The majority needs every node that can still vote.
         "no_spare_vote" NoSpareVote {

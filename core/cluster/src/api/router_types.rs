@@ -7,7 +7,6 @@ use core::net::IpAddr;
 /// An address whose way to other networks is to be tested.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct RouteQuery {
     /// The floating address.
     pub address: IpAddr,
@@ -20,7 +19,6 @@ pub struct RouteQuery {
 /// The answer to a [`RouteQuery`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum RouteFinding {
     /// The kernel could not be asked.
     #[default]
@@ -40,7 +38,6 @@ pub enum RouteFinding {
 /// What the holder of an address knows of the way to clients in other networks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct RouterStatus {
     /// The result.
     pub state: RouterState,
@@ -55,7 +52,6 @@ pub struct RouterStatus {
 /// The result of watching an address's route and router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
-#[non_exhaustive]
 pub enum RouterState {
     /// The router has answered the last ping.
     Answers,

@@ -15,7 +15,6 @@ use super::config::{AddressConfig, Alarm, CheckConfig, Config, HookConfig, Probe
 use super::service_types::HolderCheckConfig;
 
 /// What a scenario needs to simulate a configuration.
-#[doc(hidden, alias = "internal")]
 #[derive(Clone, Debug, Default)]
 pub struct ScenarioSettings {
     /// The name and the value of each `set` line.
@@ -26,7 +25,6 @@ pub struct ScenarioSettings {
 
 impl Config {
     /// The settings for these hosts and the first `addresses_max` addresses.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn scenario_settings(&self, hosts: &[IpAddr], addresses_max: usize) -> ScenarioSettings {
         let Self {
@@ -260,7 +258,6 @@ impl ScenarioSettings {
 
 impl CheckConfig {
     /// The check as the setting `checks` takes it.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn scenario_words(&self) -> String {
         let Self {
@@ -295,7 +292,6 @@ impl CheckConfig {
 
 impl HolderCheckConfig {
     /// The check as the setting `holder-checks` takes it.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn scenario_words(&self) -> String {
         let Self { check, start_within } = self;
@@ -305,7 +301,6 @@ impl HolderCheckConfig {
 
 impl HookConfig {
     /// The names of the hooks in a scenario.
-    #[doc(hidden, alias = "internal")]
     pub const NAMES: [&'static str; 6] = ["address-up", "address-down", "start", "fit", "unfit", "node-lost"];
 }
 

@@ -8,13 +8,11 @@ use standin_base::time::Duration;
 use super::config::{CheckConfig, Config};
 
 /// A start has succeeded once its address has been available for this long.
-#[doc(hidden, alias = "internal")]
 pub const START_PROVEN_AFTER: Duration = Duration::from_secs(10);
 
 /// A check that runs only on the node that holds one of its addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct HolderCheckConfig {
     /// What is tested, and how results are counted.
     pub check: CheckConfig,
@@ -32,23 +30,19 @@ impl HolderCheckConfig {
 
 impl Config {
     /// The most units in a cluster. The state of all must fit into the output that is kept of one command.
-    #[doc(hidden, alias = "internal")]
     pub const UNITS_MAX: usize = 200;
 
     /// The ordinary checks, and then those that run only on a holder.
-    #[doc(hidden, alias = "internal")]
     pub fn all_checks(&self) -> impl Iterator<Item = &CheckConfig> {
         self.checks.iter().chain(self.holder_checks.iter().map(|one| &one.check))
     }
 
     /// The same for changing them.
-    #[doc(hidden, alias = "internal")]
     pub fn all_checks_mut(&mut self) -> impl Iterator<Item = &mut CheckConfig> {
         self.checks.iter_mut().chain(self.holder_checks.iter_mut().map(|one| &mut one.check))
     }
 
     /// Applies `only-on-holder` to an ordinary check. It then counts for the addresses that name it, or else for all.
-    #[doc(hidden, alias = "internal")]
     pub fn run_only_on_holder(&mut self, name: &str, start_within: Option<Duration>) {
         for check in self.checks.extract_if(.., |check| check.name == name) {
             let is_named = self.addresses.iter().any(|one| one.checks.contains(&check.name));
@@ -66,7 +60,6 @@ impl Config {
 /// What systemd reports of a unit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub enum UnitState {
     /// It runs, after so many automatic restarts.
     Active(u32),
@@ -99,7 +92,6 @@ pub enum UnitState {
 /// What a node reports of a unit or a check, apart from its state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct Remark {
     /// The name of the unit or check.
     pub name: String,
@@ -114,7 +106,6 @@ pub struct Remark {
 /// The kinds of [`Remark`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum RemarkKind {
     /// Its last start there has failed.
     FailedStart,
@@ -129,7 +120,6 @@ pub enum RemarkKind {
 /// A unit or a holder's check on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct ServiceStatus {
     /// The node's number.
     pub node: u32,
@@ -148,7 +138,6 @@ impl ServiceStatus {
     pub(crate) const STOP_OVERDUE: &'static str = "it has not stopped within `stop-timeout`";
 
     /// Whether its problem is no failure, but a stop that still goes on.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn is_slow_to_stop(&self) -> bool {
         self.problem.as_deref() == Some(Self::STOP_OVERDUE)
@@ -158,7 +147,6 @@ impl ServiceStatus {
 /// Why an address is not available although a node serves it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct ServiceOutage {
     /// The unit or check that is missing there, in words.
     pub why: String,
@@ -182,7 +170,6 @@ impl ServiceOutage {
 /// The state of a unit or a holder's check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum ServiceState {
     /// The unit is being started, or the check has not passed yet.
     Starting,

@@ -14,7 +14,6 @@ use super::config::{Config, PORT};
 /// What a node knows when it starts.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct Startup {
     /// This node's own address.
     pub address: IpAddr,
@@ -72,7 +71,6 @@ pub struct Startup {
     /// A bug planted in the leases, to test the simulator's checkers.
     pub plants: Plants,
     /// Permits apply although they may mask that bug.
-    #[doc(hidden, alias = "internal")]
     #[cfg_attr(feature = "serde", serde(default))]
     pub keeps_permits: bool,
 }

@@ -23,7 +23,6 @@ pub use super::problems::{Problem, Warning};
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
 pub struct Status {
     /// The number of the node that took the snapshot.
     pub this_node: u32,
@@ -75,14 +74,12 @@ pub struct Status {
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
     pub held_back: Vec<HeldBack>,
     /// The same, including those to which only another configuration would move an address.
-    #[doc(hidden, alias = "internal")]
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub recent_offers: Vec<HeldBack>,
     /// The nodes that get no addresses yet, because they have had the same failure as the holder.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
     pub shared_failures: Vec<SharedFailure>,
     /// If the file has `units`: the checks that have passed on a standby, and so do not test those.
-    #[doc(hidden, alias = "internal")]
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
     pub standby_checks: Vec<String>,
 }
@@ -90,7 +87,6 @@ pub struct Status {
 /// The latest node list that a host knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct HostList {
     /// The host's node address.
     pub address: IpAddr,
@@ -109,7 +105,6 @@ pub struct HostList {
 /// One node. Of a node that is down only its identity, `witness`, `votes`, `problems` and `paths` are known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct NodeStatus {
     /// Its number, which stays the same while other nodes come and go.
     pub number: u32,
@@ -219,7 +214,6 @@ impl NodeStatus {
 /// A node's identity. Prints as `web3 (10.0.0.3)`, or as `2 (10.0.0.3)` without a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct NodeName {
     /// Its number.
     pub number: u32,
@@ -242,7 +236,6 @@ impl fmt::Display for NodeName {
 /// One floating address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct AddressStatus {
     /// The address.
     pub address: IpAddr,
@@ -310,7 +303,6 @@ pub struct AddressStatus {
 /// A check of an address that is down on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct FailingCheck {
     /// The node.
     pub node: NodeName,
@@ -321,7 +313,6 @@ pub struct FailingCheck {
 /// The last time that an address left a node, or was served again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
 pub struct LastMove {
     /// When it began, in microseconds since 1970.
     pub unix_micros: i64,
@@ -342,7 +333,6 @@ pub struct LastMove {
 /// How much a node is preferred for an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct Score {
     /// The node's number.
     pub node: u32,
@@ -402,7 +392,6 @@ impl AddressStatus {
 /// The state of one health check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
 pub struct CheckStatus {
     /// Its name.
     pub name: String,
@@ -432,7 +421,6 @@ impl CheckStatus {
 /// An interface that floating addresses may be on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
 pub struct InterfaceStatus {
     /// Its name.
     pub name: String,
@@ -445,7 +433,6 @@ pub struct InterfaceStatus {
 /// One of several heartbeat paths to another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct PathStatus {
     /// This node's address on the path.
     pub local: IpAddr,
@@ -458,7 +445,6 @@ pub struct PathStatus {
 /// Another device that answers for an address of this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[non_exhaustive]
 pub struct OtherHolder {
     /// The floating address.
     pub address: IpAddr,
@@ -537,7 +523,6 @@ impl Status {
     }
 
     /// Why a node must not be drained unless that is forced: some address or whole group has no other node.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn drain_refusal(&self, node: u32) -> Option<String> {
         if let Some(last) = summarise(self.only_on(node)) {

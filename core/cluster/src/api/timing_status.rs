@@ -8,7 +8,6 @@ use super::config::Fence;
 /// What a node's timing tolerates, and what the node has measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-#[non_exhaustive]
 pub struct TimingStatus {
     /// The length of its lease.
     pub lease_ms: u32,

@@ -46,7 +46,6 @@ bitflags::bitflags! {
 /// What a beacon says of an address. `Time` is a point in time at the sender, and an age in a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[doc(hidden, alias = "internal")]
 pub enum Mark<Time> {
     /// The sender serves it, and has served its group since then.
     Held(Time),

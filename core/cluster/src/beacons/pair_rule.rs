@@ -26,7 +26,6 @@ pub(super) const NOTICE: Duration = Duration::from_millis(100);
 
 /// The intervals of the rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[doc(hidden, alias = "internal")]
 pub struct Times {
     /// This node's grant.
     pub grant: Duration,
@@ -52,7 +51,6 @@ impl Times {
 
 /// What the leases know now.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden, alias = "internal")]
 pub struct Situation {
     /// The intervals.
     pub times: Times,
@@ -64,7 +62,6 @@ pub struct Situation {
 
 /// What the caller has to do.
 #[derive(Debug, Default)]
-#[doc(hidden, alias = "internal")]
 pub struct Steps {
     /// Acquire these.
     pub acquire: Vec<IpAddr>,
@@ -84,7 +81,6 @@ pub struct Steps {
 
 /// What a beacon of the partner says beside its addresses.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden, alias = "internal")]
 pub struct Heard {
     /// The partner's grant.
     pub grant: Duration,
@@ -106,7 +102,6 @@ fn partner_is_better_until(group: &Group, own: Fitness) -> Instant {
 /// One node's state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-#[doc(hidden, alias = "internal")]
 pub struct PairRule {
     /// This node has the lower node address, and wins ties.
     is_lower: bool,

@@ -42,7 +42,6 @@ const FULL_LOG_EVERY: Duration = Duration::from_secs(600);
 
 /// How many client connections a node knows, and has reset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ConnectionCounts {
     /// Open connections to the addresses that this node holds.
     pub tracked: usize,

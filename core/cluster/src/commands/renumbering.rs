@@ -11,7 +11,6 @@ use crate::api::config::Config;
 use crate::settings::Settings;
 
 /// A file names this host by another node address than the one that its daemon runs with.
-#[doc(hidden, alias = "internal")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Renumbering {

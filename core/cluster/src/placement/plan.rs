@@ -55,7 +55,6 @@ pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>
 
 /// Why a move of a [`plan`] would not happen at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden, alias = "internal")]
 pub enum PlannedWait {
     /// The cluster is paused.
     Resume,
@@ -66,7 +65,6 @@ pub enum PlannedWait {
 }
 
 /// The moves of a `plan` that would wait, or might.
-#[doc(hidden, alias = "internal")]
 #[must_use]
 pub fn planned_waits(
     config: &Config,

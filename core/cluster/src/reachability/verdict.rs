@@ -80,7 +80,6 @@ impl InterfaceStatus {
     }
 
     /// Whether its problem is that it has lost an own address of the host.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn has_lost_own_address(&self) -> bool {
         matches!(self.verdict(), Some(Verdict::LostAddress(_)))

@@ -7,7 +7,6 @@ use crate::addresses::life_cycle::AddressState;
 
 /// What `holder-endpoint` answers for an address, provided that the lease has not ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden, alias = "internal")]
 pub enum HolderAnswer {
     /// This host serves it.
     Serving,

@@ -74,10 +74,12 @@ impl NodeState {
 /// What a heartbeat with this free field and trailer says to the membership.
 pub(crate) fn advertisement(word: u64, trailer: Option<Trailer>) -> Advertisement {
     let NodeState { file: configured, storage_failed, .. } = NodeState::decode(word, trailer);
-    let mut advertisement = Advertisement::default();
-    advertisement.configured = configured;
-    advertisement.storage_failed = storage_failed;
-    advertisement.founded = trailer.map_or(0, |trailer| trailer.founded);
+    let mut advertisement = Advertisement {
+        configured,
+        storage_failed,
+        founded: trailer.map_or(0, |trailer| trailer.founded),
+        ..Advertisement::default()
+    };
     [advertisement.silent, advertisement.abstains] =
         [4, 5].map(|at| trailer.is_some_and(|it| it.bits >> at & 1 != 0));
     advertisement
@@ -133,8 +135,7 @@ mod tests {
             let [cluster_started, witness, starting, stopping, storage_failed, drain_persists, has_failed_run] = bits;
             let flags = NodeFlags::from_bits_truncate(flags);
             let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists, has_failed_run };
-            let mut says = Advertisement::default();
-            says.founded = !clock;
+            let says = Advertisement { founded: !clock, ..Advertisement::default() };
             let trailer = Trailer::of(&state.trailer(Instant(clock), says));
             prop_assert_eq!(trailer.map(|trailer| (trailer.clock, trailer.founded)), Some((clock, !clock)));
             prop_assert_eq!(NodeState::decode(state.word(), trailer), state);

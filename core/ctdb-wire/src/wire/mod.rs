@@ -58,7 +58,6 @@ pub use self::public_ips::{
 pub use self::recovery::{Answer, Disable, Election, SrvIdMessage};
 pub use self::reply::ReplyData;
 pub use self::request::RequestData;
-#[doc(hidden, alias = "internal")]
 pub use self::status::Counter;
 pub use self::status::{
     ClientPackets, Latency, Locks, NodePackets, Statistics, StatisticsList, TimeVal, Timeouts, Uptime,

@@ -9,7 +9,6 @@ problems! {
     /// A problem of a witness. Its text ends with the remedy.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-    #[non_exhaustive]
     pub enum VoteProblem {
         /// The cluster has another node in this one's place.
         "state-lost" StateLost =>

@@ -62,7 +62,6 @@ pub trait Evidence {
 /// How an entry of the history relates to the one before it for the same address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
-#[non_exhaustive]
 pub enum MoveStage {
     /// It stands alone.
     #[default]
@@ -81,16 +80,20 @@ pub enum MoveStage {
 pub struct Move {
     /// When the address left its node, or that node was last heard.
     pub began: Instant,
+    /// The address.
     pub address: IpAddr,
+    /// The node that held it.
     pub from: Option<Member>,
     /// The same as `from` for a repair, or an outage without a move.
     pub to: Option<Member>,
     /// For how long no node held it, as far as this node knows.
     pub downtime: Duration,
+    /// Why it moved.
     pub reason: Reason,
     /// The other address of its group to which the reason applies.
     #[cfg_attr(feature = "serde", serde(default))]
     pub culprit: Option<IpAddr>,
+    /// Whether the entry is provisional, or settles one that was.
     pub stage: MoveStage,
 }
 

@@ -44,9 +44,21 @@ pub enum Change<'f> {
     Nothing,
     /// An interface is new, or up or down. `lost` was on one of that name that was not reported
     /// gone, and is nowhere now.
-    InterfaceChanged { name: &'f str, up: bool, lost: Vec<IpAddr> },
+    InterfaceChanged {
+        /// Its name.
+        name: &'f str,
+        /// Whether it has a link.
+        up: bool,
+        /// The addresses that have gone with its predecessor.
+        lost: Vec<IpAddr>,
+    },
     /// An interface is no more. `lost` was on it and is nowhere now.
-    InterfaceGone { name: &'f str, lost: Vec<IpAddr> },
+    InterfaceGone {
+        /// Its name.
+        name: &'f str,
+        /// The addresses that have gone with it.
+        lost: Vec<IpAddr>,
+    },
     /// An address that was on no interface is on one.
     Appeared(IpAddr),
     /// An address is on no interface any more.
@@ -144,7 +156,6 @@ impl Kernel {
     }
 
     /// The interface and the prefix length of each of those places.
-    #[doc(hidden, alias = "internal")]
     pub fn interfaces_of(&self, address: IpAddr) -> impl Iterator<Item = (&String, u8)> {
         let all = self.addresses.get(&address).into_iter().flatten();
         let firsts = all

@@ -31,6 +31,7 @@ pub struct Preference {
 
 /// Everything beside the nodes' reports that decides where addresses go.
 pub struct Policy<'a> {
+    /// The preferred nodes and the group of each address that has any.
     pub preferences: &'a [Preference],
     /// Where operators have moved addresses: see [`manual_moves`].
     pub manual: &'a BTreeMap<IpAddr, Member>,
@@ -38,6 +39,7 @@ pub struct Policy<'a> {
     pub numbers: usize,
     /// The number of the node with an address.
     pub number_of: &'a dyn Fn(IpAddr) -> Option<Member>,
+    /// How addresses without a preference are distributed.
     pub algorithm: Algorithm,
     /// Whether addresses are assigned at all.
     pub takeover: bool,

@@ -30,11 +30,19 @@ pub enum Reason {
     /// This node released it, and no other acquired it.
     NotTaken(Member),
     /// It had vanished from this interface, and was restored.
-    Restored { interface: String },
+    Restored {
+        /// Its name.
+        interface: String,
+    },
     /// Its holder had to claim it at the provider again.
     Reclaimed,
     /// It moved to another interface of the same host.
-    OtherInterface { from: String, to: String },
+    OtherInterface {
+        /// The former interface.
+        from: String,
+        /// The present one.
+        to: String,
+    },
     /// It moved while this node could not observe the cluster.
     Unobserved,
 }
@@ -43,50 +51,72 @@ pub enum Reason {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Obstacle {
+    /// The node has left the cluster.
     Removed,
     /// The node is silent; when it was last heard, if that is known.
     Lost {
+        /// That time.
         heard: Option<Instant>,
     },
+    /// The node is banned.
     Banned,
+    /// The node has been stopped with `ctdb stop`.
     Stopped,
     /// From which other node it was drained, if that is known.
     Drained {
+        /// That node.
         from: Option<Member>,
     },
+    /// Its daemon is shutting down.
     ShuttingDown,
+    /// It has no lease from a majority.
     NoQuorum,
     /// Which check fails and what it printed, if that is known.
     Unhealthy {
+        /// That check, with its output.
         check: Option<String>,
     },
+    /// No interface that the address may be on has a link.
     NoLink {
+        /// Those interfaces.
         interfaces: Vec<String>,
     },
     /// A check that the address requires is down: which, and what it printed.
     CheckDown {
+        /// That check, with its output.
         check: String,
     },
     /// Another node has the `best` score. The weighted checks that are `down` here are up there.
     LowerScore {
+        /// This node's score.
         score: u8,
+        /// The other node, and its score.
         best: (Member, u8),
+        /// The names of those checks.
         down: Vec<String>,
     },
+    /// Its kernel has refused the address.
     KernelRefused,
+    /// An event script has failed for the address.
     ScriptFailed,
+    /// Its own kernel drops the announcements of the address.
     AnnouncementsDropped,
+    /// A route or rule of the address could not be installed.
     RoutesFailed,
     /// Clients cannot reach this interface; `problem` follows its name in a sentence.
     Unreachable {
+        /// Its name.
         interface: String,
+        /// What is wrong with it.
         problem: String,
     },
     /// The node has it, but the provider has not confirmed that.
     Unclaimed,
     /// The node could not claim this address, which is the same or one of its group.
     ClaimRefused {
+        /// That address.
         address: IpAddr,
+        /// Why the claim has failed.
         problem: String,
     },
     /// No majority of the voters has reserved the address for the node any more.

@@ -53,6 +53,7 @@ impl Refusal {
 pub struct Step {
     /// Where it is and should not be.
     pub remove: Vec<Placed>,
+    /// What follows the removals.
     pub then: Then,
 }
 

@@ -47,7 +47,6 @@ pub enum Refusal {
 
 impl Membership {
     /// Why a quorum is not to be forced now; `None` if, as far as this node can tell, no node has one.
-    #[doc(hidden, alias = "internal")]
     pub fn force_refusal(&self, now: Instant, leases: &Leases) -> Option<Refusal> {
         let votes =
             !self.is_removed() && !leases.voters.is_abstaining() && !leases.defers_to_foreign_list(now);
@@ -70,7 +69,6 @@ impl Membership {
 
     /// Switches to a list whose only voters are this node and the voters that it exchanges heartbeats with. The start-up
     /// silence begins again, and outlasts any lease of the earlier list. The list need not be stored to be used.
-    #[doc(hidden, alias = "internal")]
     pub fn force(&mut self, now: Instant, unix_seconds: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
         // A node without a committed list follows only a leader with a lease, so it gets its vote afterwards.
         let follows = |node: IpAddr| {

@@ -9,7 +9,6 @@ use crate::node_list::NODES_MAX;
 
 impl Membership {
     /// Records a heartbeat of which only the [`nodes_digest`] of its sender's configuration is known.
-    #[doc(hidden, alias = "internal")]
     pub fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
         // A node that has just started also sends version 1, which carries no digest.
         let configured = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
@@ -47,7 +46,6 @@ impl Membership {
     }
 
     /// Whether another node's last heartbeat is recent, and says that it has a lease and that its start-up silence is over.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub fn is_peer_active(&self, now: Instant, node: IpAddr) -> bool {
         self.peer(now, node).is_some_and(Peer::is_active)

@@ -15,7 +15,6 @@ const ASK_INTERVAL: Duration = Duration::from_millis(400);
 
 impl Membership {
     /// This node and each configured one whose list is known, with that list and whether the node is active.
-    #[doc(hidden, alias = "internal")]
     pub fn known_lists<'m>(
         &'m self,
         now: Instant,

@@ -39,19 +39,16 @@ impl Membership {
     /// while it was off, and nothing would show that they serve. It then takes no lease until it hears one of them.
     ///
     /// A file that only removes or replaces the partner causes no wait. To be called before the leases start.
-    #[doc(hidden, alias = "internal")]
     pub const fn require_contact(&mut self) {
         self.awaits_contact = self.is_growing_pair();
     }
 
     /// Ends that wait, because beacons have been switched on.
-    #[doc(hidden, alias = "internal")]
     pub const fn waive_contact(&mut self) {
         self.awaits_contact = false;
     }
 
     /// Whether that wait lasts.
-    #[doc(hidden, alias = "internal")]
     #[must_use]
     pub const fn awaits_contact(&self) -> bool {
         self.awaits_contact

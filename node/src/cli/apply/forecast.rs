@@ -229,8 +229,10 @@ mod tests {
         let files = |text: String| Files { main: text, ..Files::default() };
         let wanted = files(format!("{FILE}[[check]]\nname = 'web'\ncommand = 'true'"));
         let config = wanted.parse(Path::new("standin.toml")).unwrap().to_config();
-        let mut status = Status::default();
-        status.nodes = vec![NodeStatus::new(0, node(1)), NodeStatus::new(1, node(2))];
+        let mut status = Status {
+            nodes: vec![NodeStatus::new(0, node(1)), NodeStatus::new(1, node(2))],
+            ..Status::default()
+        };
         status.nodes.iter_mut().for_each(|node| node.up = true);
         status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
         status.addresses[0].node = Some(1);

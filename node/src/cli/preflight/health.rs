@@ -119,10 +119,7 @@ pub(crate) fn set_result(status: &mut Status, node: u32, name: &str, up: Option<
     }
     // The old result stays, like that of a removed check: it explains why the node is unhealthy now.
     node.checks.iter_mut().filter(|old| old.name == name).for_each(|old| old.name.clear());
-    let mut check = CheckStatus::default();
-    check.name = name.into();
-    check.up = up;
-    node.checks.push(check);
+    node.checks.push(CheckStatus { name: name.into(), up, ..CheckStatus::default() });
 }
 
 fn is_for_addresses(config: &Config, name: &String) -> bool {

@@ -61,7 +61,7 @@ fn watches_unit(probe: &Probe, unit: &str) -> bool {
         Probe::Process(name) | Probe::ProcessAnywhere(name) => return is_unit(name),
         Probe::Command(text) => text.clone(),
         Probe::Program(program) => program.words.join(" "),
-        Probe::Http(_) | Probe::Tcp(_) | Probe::File(_) | _ => return false,
+        Probe::Http(_) | Probe::Tcp(_) | Probe::File(_) => return false,
     };
     let words: Vec<_> = command.split_whitespace().filter(|word| !word.starts_with('-')).collect();
     matches!(words[..], [program, "is-active" | "status", name]

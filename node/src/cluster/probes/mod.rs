@@ -72,7 +72,6 @@ impl Probes {
             Probe::Http(probe) => network::run(limit, http::get(*probe, limit)).await,
             Probe::Tcp(server) => network::run(limit, network::accepts(server, limit)).await,
             Probe::File(probe) => within(limit, file::test(probe)).await,
-            other => unreachable!("the daemon does not know this probe of its own machine: {other:?}"),
         };
         (verdict.err().unwrap_or(CommandEnd::Exited(0)), String::new())
     }

@@ -81,8 +81,7 @@ mod tests {
 
     #[test]
     fn each_interface_says_whether_beacons_pass_or_why_not() {
-        let mut status = Status::default();
-        status.protected = Some(false);
+        let mut status = Status { protected: Some(false), ..Status::default() };
         status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
         status.nodes.extend((0..2).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
         assert_eq!(lines(&status), ["Beacons: off (`beacons = false`)."]);

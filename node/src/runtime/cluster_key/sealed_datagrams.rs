@@ -180,7 +180,6 @@ fn signed<'a>(key: &Key, greeting: &'a [u8], (from, to): (IpAddr, IpAddr)) -> Op
 
 /// What came of a datagram.
 #[derive(Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Opened {
     /// What the sender meant, if it is one.
     pub bytes: Option<Vec<u8>>,

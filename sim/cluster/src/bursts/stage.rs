@@ -42,7 +42,6 @@ impl Role {
 
 /// One lasting fault on one host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Injection {
     /// Its kind in an operator's words, the same on every host.
     pub name: String,

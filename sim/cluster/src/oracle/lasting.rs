@@ -29,7 +29,6 @@ pub enum Damage {
 
 /// The harm to one address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct LastingHarm {
     /// The ideal cluster would have spared its clients this.
     pub is_avoidable: bool,

@@ -57,8 +57,7 @@ impl Backend for Ctdb {
             | Request::Undrain { .. }
             | Request::AddConnection(_)
             | Request::RemoveConnection(_)
-            | Request::Connections { .. }
-            | _ => Some("this daemon does not support that".to_owned()),
+            | Request::Connections { .. } => Some("this daemon does not support that".to_owned()),
         };
         Ok(refusal.map_or(Response::Done, |reason| Response::Refused { reason }))
     }

@@ -44,8 +44,7 @@ pub(super) fn this_node(connection: &mut Connection) -> Outcome<Pnn> {
 
 /// Asks all connected nodes.
 pub(super) fn read(connection: &mut Connection) -> Outcome<Status> {
-    let mut status = Status::default();
-    status.this_node = this_node(connection)?.0;
+    let mut status = Status { this_node: this_node(connection)?.0, ..Status::default() };
     let ReplyData::NodeMap(map) = connection.control(Pnn::CURRENT_NODE, &RequestData::GetNodemap)?.data
     else {
         return Err(Failure::refused("the daemon does not list its nodes"));
