@@ -235,11 +235,10 @@ impl Active {
         if file.metrics != self.file.metrics {
             self.metrics.listen(file.metrics);
         }
-        self.net.configure_addresses(file.preferred_addresses.clone());
+        self.net.configure_addresses(file.preferred_addresses());
         let label = |one: &Address| Some((one.public.address, one.label.clone()?));
         self.net.label(file.addresses.iter().filter_map(label).collect());
-        let served =
-            file.addresses.iter().filter(|one| !is_witness && file.permits(node, one.public.address));
+        let served = file.addresses.iter().filter(|address| !is_witness && file.permits(node, address));
         self.choice.configure(node.filter(|_| !is_witness));
         // An address that this reload removes may still be in the kernel.
         let floating = file.addresses.iter().chain(&self.file.addresses).map(|one| one.public.address);

@@ -314,9 +314,13 @@ fn changed_at(path: &Path) -> Option<SystemTime> {
 fn meaning(file: &ClusterFile) -> ClusterFile {
     let mut file = file.clone();
     file.fragments.clear();
-    // The active file has the interfaces that this host has chosen.
-    file.node_interfaces.keys().for_each(|index| file.addresses[*index].public.interfaces.clear());
-    file.addresses.iter_mut().for_each(|address| address.line = 0);
+    for address in &mut file.addresses {
+        address.line = 0;
+        // The active file has the interfaces that this host has chosen.
+        if address.node_interfaces.is_some() {
+            address.public.interfaces.clear();
+        }
+    }
     file
 }
 

@@ -13,7 +13,7 @@ use standin_core::time::Duration;
 
 use super::file::reader::parse_sources;
 use super::file::sources::Sources;
-use super::{ClusterFile, Commands, claims, commands, probes, units};
+use super::{Address, ClusterFile, Commands, claims, commands, probes, units};
 use crate::net::guard;
 use crate::os::launcher::{Files, Policy, Program};
 use crate::os::mutex::lock;
@@ -121,9 +121,6 @@ fn permits(file: &ClusterFile) -> BTreeSet<Permit> {
         unfit,
         fit,
         node_lost,
-        own_up,
-        own_down,
-        on_state,
         check_down,
         check_up,
         timeout,
@@ -132,9 +129,7 @@ fn permits(file: &ClusterFile) -> BTreeSet<Permit> {
     let hooks = [address_up, address_down, start, unfit, fit, node_lost]
         .into_iter()
         .flatten()
-        .chain(own_up.values())
-        .chain(own_down.values())
-        .chain(on_state.values());
+        .chain(file.addresses.iter().flat_map(Address::hooks).map(|(_, command)| command));
     let hooks = hooks.map(|text| commands::hook("", text.clone(), Vec::new(), *timeout));
     let of_checks = [check_down, check_up].into_iter().flatten().flat_map(|text| {
         let hook = |name: &String| {
@@ -143,14 +138,18 @@ fn permits(file: &ClusterFile) -> BTreeSet<Permit> {
         file.checks.iter().map(move |check| hook(&check.name))
     });
     let claims = file
-        .claims
-        .values()
+        .addresses
+        .iter()
+        .filter_map(|address| address.claim.as_ref())
         .flat_map(|claim| ACTIONS.map(|action| claims::program(claim, action, Duration::ZERO)));
     let programs =
         hooks.chain(of_checks).chain(claims).chain(file.checks.iter().filter_map(probes::program_of));
-    let units =
-        file.address_checks.values().flat_map(|it| &it.units).map(|(name, _)| Permit::Unit(name.clone()));
-    let by_node = file.node_interfaces.values().flat_map(BTreeMap::values);
+    let units = file.units().map(|unit| Permit::Unit(unit.name.clone()));
+    let by_node = file
+        .addresses
+        .iter()
+        .filter_map(|address| address.node_interfaces.as_ref())
+        .flat_map(BTreeMap::values);
     let interfaces = file.addresses.iter().map(|it| &it.public.interfaces).chain(by_node).flatten();
     // `collect` would hold all duplicates at once, and a range repeats its commands thousands of times.
     let mut all = BTreeSet::new();

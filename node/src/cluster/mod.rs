@@ -61,7 +61,6 @@ pub(crate) mod units;
 mod upkeep;
 mod views;
 
-pub use self::file::address_checks::{AddressChecks, CheckOptions};
 pub(crate) use self::file::options::man_page;
 pub use self::file::options::template;
 pub(crate) use self::file::reader::read_with_sources;
@@ -69,7 +68,7 @@ pub use self::file::reader::{parse, read};
 pub use self::file::recorder_options::RecorderOptions;
 pub use self::file::timing::Profile;
 pub(crate) use self::file::timing::Tolerance;
-pub use self::file::{Address, Check, ClusterFile, Commands, IfDown, Test, host};
+pub use self::file::{Address, Check, ClusterFile, Commands, IfDown, ListedUnit, Test, host};
 pub(crate) use self::file::{effective_port, sources};
 pub(crate) use self::probes::trial::{Trial, TrialEnd};
 use crate::os::instance;

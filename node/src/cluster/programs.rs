@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use standin_cluster::{Probe, ProgramProbe};
 
 use super::file::check_commands::{of_probe, of_shell};
-use super::{ClusterFile, Commands};
+use super::{Address, ClusterFile, Commands};
 
 /// The shell knows its keywords, builtins and `PATH`, but accepts any path that exists.
 const FIND_PROGRAM: &str = r#"case $1 in */*) test -f "$1" && test -x "$1" ;; *) command -v -- "$1" ;; esac"#;
@@ -128,61 +128,32 @@ impl ClusterFile {
     }
 
     fn all_commands(&self) -> Vec<ProgramProbe> {
-        let Commands {
-            address_up,
-            address_down,
-            start,
-            unfit,
-            fit,
-            node_lost,
-            own_up,
-            own_down,
-            on_state,
-            check_down,
-            check_up,
-            ..
-        } = &self.commands;
+        let Commands { address_up, address_down, start, unfit, fit, node_lost, check_down, check_up, .. } =
+            &self.commands;
         let general = [address_up, address_down, start, unfit, fit, node_lost, check_down, check_up]
             .into_iter()
             .flatten();
-        let hooks: BTreeSet<_> =
-            general.chain(own_up.values()).chain(own_down.values()).chain(on_state.values()).collect();
+        let own = self.addresses.iter().flat_map(Address::hooks).map(|(_, command)| command);
+        let hooks: BTreeSet<_> = general.chain(own).collect();
         let config = self.to_config();
         let checks = config.checks.iter().chain(config.holder_checks.iter().map(|one| &one.check));
         let mut commands: Vec<_> = hooks.into_iter().map(|hook| of_shell(hook.clone())).collect();
         commands.extend(checks.filter_map(|check| of_probe(&check.probe)));
-        commands.extend(self.claims.values().cloned());
+        commands.extend(self.addresses.iter().filter_map(|address| address.claim.clone()));
         commands
     }
 
     /// The hooks that cannot run on this host. A witness runs only those that concern no address. Blocks.
     pub(crate) fn hook_warnings(&self, is_witness: bool) -> Vec<String> {
-        let Commands {
-            address_up,
-            address_down,
-            start,
-            unfit,
-            fit,
-            node_lost,
-            own_up,
-            own_down,
-            on_state,
-            check_down,
-            check_up,
-            ..
-        } = &self.commands;
+        let Commands { address_up, address_down, start, unfit, fit, node_lost, check_down, check_up, .. } =
+            &self.commands;
         let mut hooks = vec![("start", start.as_ref()), ("node-lost", node_lost.as_ref())];
         if !is_witness {
             hooks.extend([("fit", fit.as_ref()), ("unfit", unfit.as_ref())]);
             hooks.extend([("check-down", check_down.as_ref()), ("check-up", check_up.as_ref())]);
             hooks.extend([("address-up", address_up.as_ref()), ("address-down", address_down.as_ref())]);
-            for address in self.addresses.iter().map(|one| &one.public.address) {
-                hooks.extend([
-                    ("address-up", own_up.get(address)),
-                    ("address-down", own_down.get(address)),
-                    ("on-state", on_state.get(address)),
-                ]);
-            }
+            let own = self.addresses.iter().flat_map(Address::hooks);
+            hooks.extend(own.map(|(name, command)| (name, Some(command))));
         }
         // A range repeats its commands thousands of times.
         let hooks: BTreeSet<_> =

@@ -48,8 +48,8 @@ fn can_be_served(address: &Address, file: &ClusterFile) {
     let (ip, interfaces) = (address.public.address, &address.public.interfaces);
     assert!(!ip.is_unspecified() && !ip.is_multicast() && !ip.is_loopback(), "{ip} is no host's address");
     assert!((1..=if ip.is_ipv4() { 32 } else { 128 }).contains(&address.public.bits));
-    assert!(!interfaces.is_empty() || file.node_interfaces.keys().any(|at| file.addresses[*at] == *address));
-    assert!(file.nodes.iter().any(|node| file.address_nodes.get(&ip).is_none_or(|all| all.contains(node))));
+    assert!(!interfaces.is_empty() || address.node_interfaces.is_some());
+    assert!(file.nodes.iter().any(|node| address.nodes.is_empty() || address.nodes.contains(node)));
     are_distinct(interfaces.iter());
     assert!(interfaces.iter().all(|name| (1..=15).contains(&name.as_str().len())));
     assert!(address.label.as_ref().is_none_or(|label| ip.is_ipv4() && label.len() <= 15));

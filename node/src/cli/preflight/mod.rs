@@ -294,7 +294,13 @@ pub(super) fn address_warnings(path: &Path, file: &ClusterFile, running: &Status
     let (host, mut findings) = (Host::read().unwrap_or_default(), Findings::default());
     let file = with_interfaces(path, file, &host, Some(running), &mut findings);
     let own = file.role_of(&host).node;
-    let is_left = |address: &IpAddr| file.address_nodes.contains_key(address) && !file.permits(own, *address);
+    let forbidden: BTreeSet<_> = file
+        .addresses
+        .iter()
+        .filter(|address| !address.nodes.is_empty() && !file.permits(own, address))
+        .map(|address| address.public.address)
+        .collect();
+    let is_left = |address: &IpAddr| forbidden.contains(address);
     let left = summarise(running.only_on(running.this_node).filter(is_left)).map(|addresses| format!(
 "this host may no longer serve {addresses}, and no other can yet: expect downtime until one of the new `nodes` is reloaded"));
     let subnets = subnet_warnings(&file, &host, Some(running));

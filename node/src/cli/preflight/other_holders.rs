@@ -8,20 +8,18 @@ use standin_core::host::Placed;
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::sync::mpsc::unbounded_channel;
 
-use crate::cluster::ClusterFile;
 use crate::cluster::host::Host;
+use crate::cluster::{Address, ClusterFile};
 use crate::net::{Net, OtherHolder};
 
 /// A line for each machine that answers for addresses which the `running` daemon's cluster does not serve. None if the
 /// neighbours cannot be asked, as without privileges.
 pub(super) fn warnings(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Vec<String> {
     let mut places = Vec::new();
-    for public in file.addresses.iter().map(|one| &one.public) {
+    for Address { public, claim, .. } in &file.addresses {
         let (address, prefix) = (public.address, public.bits);
         // A provider's router may answer for any address.
-        if !file.claims.contains_key(&address)
-            && running.is_none_or(|status| status.holder(address).is_none())
-        {
+        if claim.is_none() && running.is_none_or(|status| status.holder(address).is_none()) {
             let up = public.interfaces.iter().filter(|name| host.interfaces.get(*name) == Some(&true));
             places.extend(up.map(|name| Placed { interface: name.clone(), address, prefix }));
         }

@@ -334,11 +334,13 @@ impl Rehearsal {
 /// Simulated hosts are alike, so the one with the fewest interfaces stands for all.
 fn with_fewest_interfaces(file: &ClusterFile) -> ClusterFile {
     let mut common = file.clone();
-    for (index, by_node) in std::mem::take(&mut common.node_interfaces) {
-        let public = &mut common.addresses[index].public;
-        let servers = file.nodes.iter().filter(|node| file.permits(Some(**node), public.address));
-        let fewest = servers.map(|node| by_node.get(node).cloned().unwrap_or_default()).min_by_key(Vec::len);
-        public.interfaces = fewest.unwrap_or_default();
+    for address in &mut common.addresses {
+        if let Some(by_node) = address.node_interfaces.take() {
+            let servers = file.nodes.iter().filter(|node| file.permits(Some(**node), address));
+            let fewest =
+                servers.map(|node| by_node.get(node).cloned().unwrap_or_default()).min_by_key(Vec::len);
+            address.public.interfaces = fewest.unwrap_or_default();
+        }
     }
     common
 }
@@ -346,7 +348,6 @@ fn with_fewest_interfaces(file: &ClusterFile) -> ClusterFile {
 /// Lists the options that never reach the machine. A new field does not compile until it is sorted in here.
 fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     let ClusterFile {
-        preferred_addresses,
         key_file,
         accept_without_key,
         status_group,
@@ -355,7 +356,6 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         holder_endpoint,
         addresses,
         recorder,
-        node_interfaces,
         fragments: _,
         // `Config` has the rest.
         nodes: _,
@@ -374,14 +374,9 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         announcement_rate: _,
         checks: _,
         commands: _,
-        address_checks: _,
-        address_nodes: _,
-        check_options: _,
-        claims: _,
         claim_options: _,
-        watch_router: _,
     } = file;
-    translated.omit_if(!node_interfaces.is_empty(), "differences between the hosts' interfaces");
+    translated.omit_if(file.host_specific().next().is_some(), "differences between the hosts' interfaces");
     translated.omit_if(key_file.is_some(), "`key-file`");
     translated.omit_if(*accept_without_key, "`accept-without-key`");
     translated.omit_if(status_group.is_some(), "`status-group`");
@@ -389,7 +384,7 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     translated.omit_if(status_page.is_some(), "`status-page`");
     translated.omit_if(holder_endpoint.is_some(), "`holder-endpoint`");
     translated.omit_if(addresses.iter().any(|one| one.label.is_some()), "`label`");
-    translated.omit_if(!preferred_addresses.is_empty(), "`deprecated`");
+    translated.omit_if(addresses.iter().any(|address| address.is_preferred), "`deprecated`");
     translated.omit_if(!recorder.is_default(), "`[recorder]`");
 }
 

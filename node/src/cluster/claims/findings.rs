@@ -11,8 +11,8 @@ impl ClusterFile {
     /// Claims that cannot run here, a line each: `4: …`, with the line of the file. Blocks.
     pub(crate) fn claim_errors(&self) -> Vec<String> {
         let (mut scripts, mut programs, mut errors) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
-        for Address { public, line, .. } in &self.addresses {
-            let Some(claim) = self.claims.get(&public.address) else { continue };
+        for Address { public, line, claim, .. } in &self.addresses {
+            let Some(claim) = claim else { continue };
             let (script, address) = (super::script(claim), public.address);
             if scripts.insert(script.clone()) && !shell_accepts(&["-n", "-c", &script]) {
                 errors.push(format!(
@@ -35,12 +35,12 @@ impl ClusterFile {
     /// Claimed addresses whose prefix would make this host look for their neighbours on its link, in the same form.
     pub(crate) fn claim_warnings(&self, host: &Host) -> Vec<String> {
         let floating: BTreeSet<IpAddr> = self.addresses.iter().map(|one| one.public.address).collect();
-        let warning = |Address { public, line, .. }: &Address| {
+        let warning = |Address { public, line, claim, .. }: &Address| {
             let (address, bits) = (public.address, public.bits);
             let alone = if address.is_ipv4() { 32 } else { 128 };
             let is_local =
                 |(own, bits): (&IpAddr, &u8)| !floating.contains(own) && share_network(address, *own, *bits);
-            (self.claims.contains_key(&address) && bits != alone && !host.bits.iter().any(is_local)).then(|| {
+            (claim.is_some() && bits != alone && !host.bits.iter().any(is_local)).then(|| {
                 format!(
                     "{line}: {address}/{bits} is in no network of this host, so its holder cannot reach the rest of \
                      that prefix (expected {address}/{alone} for an address that a provider routes)"

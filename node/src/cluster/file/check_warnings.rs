@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use standin_cluster::Probe;
 
 use super::servers::{Server, Url};
-use super::{AddressChecks, Check, ClusterFile, IfDown, check_commands};
+use super::{Check, ClusterFile, IfDown, check_commands};
 
 impl ClusterFile {
     /// A line for each such check, as far as the file shows it: no name is resolved.
@@ -22,15 +22,19 @@ impl ClusterFile {
         check: &Check,
         targets: &[IpAddr],
     ) -> Option<String> {
-        let name = Some(&check.name).filter(|name| !self.is_only_on_holder(name))?;
-        let names = |it: &AddressChecks| it.required.contains(name) || it.weights.contains_key(name);
+        if check.only_on_holder {
+            return None;
+        }
+
         // One address may well depend on another.
-        let own = self.addresses.iter().filter(|one| targets.contains(&one.public.address)).find(|one| {
-            !self.address_checks.values().any(names) || self.checks_of_group(one).any(|(_, it)| names(it))
+        let name = &check.name;
+        let own = self.addresses.iter().find(|address| {
+            targets.contains(&address.public.address)
+                && (self.counts_for_node(check) || self.group_of(address).any(|member| member.names(check)))
         })?;
         let recovers = check.if_down == IfDown::ServeLast
-            || self.check_options.get(name).is_some_and(|options| options.invert)
-            || self.checks_of_group(own).any(|(_, it)| names(it) && !it.required.contains(name));
+            || check.invert
+            || self.group_of(own).any(|member| member.names(check) && !member.checks.contains(name));
         let effect = match recovers {
             true => "every node tests the holder's service instead of its own",
             false => "it cannot pass again once no node serves that address",

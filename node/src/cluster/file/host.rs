@@ -173,7 +173,7 @@ impl ClusterFile {
         let by_another =
             || self.nodes.iter().find(|node| self.addresses_of_node(**node).any(|one| is_own(&&one)));
         let node = self.nodes.iter().find(is_own).or_else(by_another).copied();
-        let own = || self.addresses.iter().filter(|one| self.permits(node, one.public.address));
+        let own = || self.addresses.iter().filter(|address| self.permits(node, address));
         let only_votes =
             |node| self.witnesses.contains(&node) || !self.addresses.is_empty() && own().next().is_none();
         let is_witness = node.map_or(instance::name().is_some(), only_votes);

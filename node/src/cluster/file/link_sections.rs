@@ -10,13 +10,35 @@ use standin_core::text::{Piece, Problem};
 use super::options::Parsed;
 use super::{Address, ClusterFile};
 
+impl Address {
+    /// Takes the options that belong to the address, and not to one of its links, from another of its sections.
+    pub(super) fn take_shared_options(&mut self, other: &Self) {
+        let Self { public, node_interfaces, prefer, group, label, routes, rules, line, .. } = self.clone();
+        *self = Self { public, node_interfaces, prefer, group, label, routes, rules, line, ..other.clone() };
+    }
+}
+
+/// Gives all sections of an address the shared options of its last one, in which the parser has collected them.
+pub(super) fn share_options(sections: &mut [Address]) {
+    let mut last_sections = BTreeMap::<IpAddr, &Address>::new();
+    for section in sections.iter_mut().rev().filter(|section| is_link_local(section.public.address)) {
+        match last_sections.get(&section.public.address) {
+            Some(last) => section.take_shared_options(last),
+            None => _ = last_sections.insert(section.public.address, section),
+        }
+    }
+}
+
 /// The addresses as the machine takes them: each once.
 pub(super) fn merged(sections: &[Address]) -> Vec<AddressConfig> {
     let (mut all, mut places) = (Vec::<AddressConfig>::new(), BTreeMap::new());
     for section in sections {
         let place = *places.entry(section.public.address).or_insert(all.len());
         match all.get_mut(place) {
-            Some(first) => first.add_link(section.to_config()),
+            Some(first) => {
+                first.interfaces_differ |= section.node_interfaces.is_some();
+                first.add_link(section.to_config());
+            }
             None => all.push(section.to_config()),
         }
     }
@@ -42,13 +64,13 @@ pub(super) fn conflicts(parsed: &Parsed) -> Vec<Problem> {
 /// The first link-local section that has no interface on a node, or that of another section.
 fn conflict_on(node: IpAddr, file: &ClusterFile) -> Option<Problem> {
     let mut used = BTreeSet::new();
-    for (index, Address { public, line, .. }) in file.addresses.iter().enumerate() {
+    for section @ Address { public, node_interfaces, line, .. } in &file.addresses {
         let (address, at) = (public.address, Piece { text: "", line: *line, column: 1 });
-        if !is_link_local(address) || !file.permits(Some(node), address) {
+        if !is_link_local(address) || !file.permits(Some(node), section) {
             continue;
         }
         let Some(names) =
-            file.node_interfaces.get(&index).map_or(Some(&public.interfaces), |it| it.get(&node))
+            node_interfaces.as_ref().map_or(Some(&public.interfaces), |by_node| by_node.get(&node))
         else {
             let what = format!("{address} has no `interface` for {}", file.describe_node(node));
             return Some(
@@ -70,13 +92,10 @@ fn conflict(section: &Address, earlier: &[&Address], parsed: &Parsed) -> Option<
         let what = format!("{address} already has a section for {name}{}", parsed.see(other.line));
         return Some((what, "another interface"));
     }
-    let placement = |section: &Address| {
-        let mut config = section.to_config();
-        (config.interfaces, config.routes, config.rules) = Default::default();
-        config
-    };
-    let unset = AddressConfig::new(address, first.public.bits, Vec::new());
-    (![placement(first), unset].contains(&placement(section))).then(|| {
+
+    let is_unset = section.prefer.is_empty() && section.group.is_none();
+    let is_same = section.prefer == first.prefer && section.group == first.group;
+    (section.public.bits != first.public.bits || !(is_unset || is_same)).then(|| {
         (
             format!(
                 "this section of {address} differs from its first, and one node serves both{}",

@@ -5,13 +5,13 @@
 //! | this file, `options`, `option_values`, `ip_words`, `link_sections`, `reader` | the file: its content, options, template and parser |
 //! | `sources`, `address_ranges`, `names` | the files in `standin.d`; ranges of addresses; names of nodes in messages and hooks |
 //! | `timing` | the option `timing`, and what its values tolerate |
-//! | `address_checks` | the checks and scores of single addresses in the file |
+//! | `address_checks` | which checks an address depends on, and the options that have no effect |
 //! | [`host`], `own_part`, `network_warnings` | what the file means on this host |
 //! | `servers`, `check_commands`, `check_warnings` | what checks test, and the mistakes that this shows |
 //! | `recorder_options` | the options of `[recorder]` |
 //! | `sections` | the digests by which hosts compare their files |
 
-pub(super) mod address_checks;
+mod address_checks;
 mod address_ranges;
 pub(super) mod check_commands;
 pub(super) mod check_warnings;
@@ -31,14 +31,15 @@ pub(crate) mod sources;
 pub(super) mod timing;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use standin_base::address_syntax::PublicAddress;
-use standin_cluster::{self as machine, AddressConfig, CheckConfig, Config, HostName, Probe};
+use standin_cluster::{
+    self as machine, AddressConfig, Alarm, CheckConfig, Config, HookConfig, HostName, Probe, ProgramProbe,
+};
 use standin_core::time::Duration;
 
-use self::address_checks::{AddressChecks, CheckOptions};
 #[cfg(test)]
 use self::reader::{parse, read};
 use self::recorder_options::RecorderOptions;
@@ -105,32 +106,22 @@ pub struct ClusterFile {
     pub checks: Vec<Check>,
     /// What is run when an address comes or goes.
     pub commands: Commands,
-    /// The checks, priorities and weights of the addresses that have any.
-    pub address_checks: BTreeMap<IpAddr, AddressChecks>,
-    /// The nodes of each address that is limited to some, by itself or by its group.
-    pub address_nodes: BTreeMap<IpAddr, Vec<IpAddr>>,
-    /// For each index in `addresses` whose `interface` is a table or unset: the interfaces of the nodes in that table.
-    /// The parser leaves the interfaces of such an address empty.
-    pub node_interfaces: BTreeMap<usize, BTreeMap<IpAddr, Vec<String>>>,
-    /// How the results of checks count, by name, where the file specifies it.
-    pub check_options: BTreeMap<String, CheckOptions>,
-    /// The option `claim` of the addresses that have it.
-    pub claims: BTreeMap<IpAddr, machine::ProgramProbe>,
     /// The options of `[claims]`.
     pub claim_options: machine::ClaimOptions,
     /// The options of `[recorder]`.
     pub recorder: RecorderOptions,
-    /// The IPv6 addresses with `deprecated = false`.
-    pub preferred_addresses: BTreeSet<IpAddr>,
-    /// The option `watch-router` of the addresses that have it.
-    pub watch_router: BTreeMap<IpAddr, bool>,
 }
 
 /// An address that the cluster serves.
+///
+/// A link-local address has one of these for each of its sections. They differ only in the fields up to `line`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
     /// The address, its network's bits, and the interfaces it may be on.
     pub public: PublicAddress,
+    /// If `interface` is a table or unset, the interfaces of the nodes in that table. The parser then leaves those of
+    /// `public` empty.
+    pub node_interfaces: Option<BTreeMap<IpAddr, Vec<String>>>,
     /// The nodes that it prefers, the best first; none if it may be anywhere.
     pub prefer: Vec<IpAddr>,
     /// Addresses of one group are on one node.
@@ -142,6 +133,43 @@ pub struct Address {
     /// Rules that come and go with it.
     pub rules: Vec<Rule>,
     /// The line that its section begins in. The count continues through [`ClusterFile::fragments`].
+    pub line: usize,
+    /// The only nodes that may serve it, by its own option or by those of its group; empty if it has no limit.
+    pub nodes: Vec<IpAddr>,
+    /// The checks that must be up on its node.
+    pub checks: Vec<String>,
+    /// The base of each node's score.
+    pub priority: BTreeMap<IpAddr, u8>,
+    /// What each check adds to a node's score.
+    pub weights: BTreeMap<String, i16>,
+    /// The option `preempt`, if it is set.
+    pub preempt: Option<bool>,
+    /// The systemd units that follow it.
+    pub units: Vec<ListedUnit>,
+    /// The option `start-timeout`, if it is set.
+    pub start_timeout: Option<Duration>,
+    /// The option `stop-timeout`, if it is set.
+    pub stop_timeout: Option<Duration>,
+    /// The command that makes a provider route it to this host.
+    pub claim: Option<ProgramProbe>,
+    /// Its own hook `address-up`.
+    pub address_up: Option<String>,
+    /// Its own hook `address-down`.
+    pub address_down: Option<String>,
+    /// Its hook `on-state`.
+    pub on_state: Option<String>,
+    /// The option `watch-router`, if it is set.
+    pub watch_router: Option<bool>,
+    /// Whether it is an IPv6 address with `deprecated = false`.
+    pub is_preferred: bool,
+}
+
+/// An entry of the option `units`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedUnit {
+    /// Its name, with its type.
+    pub name: String,
+    /// The line that names it, counted like [`Address::line`].
     pub line: usize,
 }
 
@@ -162,6 +190,18 @@ pub struct Check {
     pub down_after: u32,
     /// The check is up again after so many successes in a row.
     pub up_after: u32,
+    /// Whether a failure counts as a success, and the reverse.
+    pub invert: bool,
+    /// The option `alarm`, if it is set.
+    pub alarm: Option<Alarm>,
+    /// Whether it should pass on one node only.
+    pub role: bool,
+    /// Whether the file says `any-namespace = false`.
+    pub host_namespace_only: bool,
+    /// Whether it runs only while this node holds an address that depends on it.
+    pub only_on_holder: bool,
+    /// The option `start-within`, if it is set.
+    pub start_within: Option<Duration>,
 }
 
 /// What a check looks at.
@@ -213,12 +253,6 @@ pub struct Commands {
     pub timeout: Duration,
     /// The option `at-once`; none for the default.
     pub at_once: Option<u32>,
-    /// The option `address-up` of the addresses that have it.
-    pub own_up: BTreeMap<IpAddr, String>,
-    /// The option `address-down` of the addresses that have it.
-    pub own_down: BTreeMap<IpAddr, String>,
-    /// The option `on-state` of the addresses that have it.
-    pub on_state: BTreeMap<IpAddr, String>,
     /// Run when a check that marks no role has gone down on this node.
     pub check_down: Option<String>,
     /// Run when that check is up again.
@@ -231,6 +265,41 @@ pub(crate) fn effective_port(configured: Option<u16>) -> u16 {
 }
 
 impl Address {
+    /// The defaults of a section that begins in this line, before its address is known.
+    fn new(line: usize) -> Self {
+        Self {
+            public: PublicAddress { address: Ipv4Addr::UNSPECIFIED.into(), bits: 0, interfaces: Vec::new() },
+            node_interfaces: Some(BTreeMap::new()),
+            prefer: Vec::new(),
+            group: None,
+            label: None,
+            routes: Vec::new(),
+            rules: Vec::new(),
+            line,
+            nodes: Vec::new(),
+            checks: Vec::new(),
+            priority: BTreeMap::new(),
+            weights: BTreeMap::new(),
+            preempt: None,
+            units: Vec::new(),
+            start_timeout: None,
+            stop_timeout: None,
+            claim: None,
+            address_up: None,
+            address_down: None,
+            on_state: None,
+            watch_router: None,
+            is_preferred: false,
+        }
+    }
+
+    /// Its own hooks, each after the name of its option.
+    pub(crate) fn hooks(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        [("address-up", &self.address_up), ("address-down", &self.address_down), ("on-state", &self.on_state)]
+            .into_iter()
+            .filter_map(|(name, command)| Some((name, command.as_ref()?)))
+    }
+
     /// Whether anything comes along with it.
     #[must_use]
     pub const fn has_routes(&self) -> bool {
@@ -239,22 +308,63 @@ impl Address {
 
     fn to_config(&self) -> AddressConfig {
         let PublicAddress { address, bits, interfaces } = self.public.clone();
-        let mut config = AddressConfig::new(address, bits, interfaces);
-        config.prefer.clone_from(&self.prefer);
-        config.group.clone_from(&self.group);
-        config.routes = self.routes.iter().map(|route| route.text.clone()).collect();
-        config.rules = self.rules.iter().map(|rule| rule.text.clone()).collect();
-        config
+        let defaults = AddressConfig::new(address, bits, interfaces);
+        AddressConfig {
+            prefer: self.prefer.clone(),
+            group: self.group.clone(),
+            routes: self.routes.iter().map(|route| route.text.clone()).collect(),
+            rules: self.rules.iter().map(|rule| rule.text.clone()).collect(),
+            interfaces_differ: self.node_interfaces.is_some(),
+            nodes: self.nodes.clone(),
+            checks: self.checks.clone(),
+            priority: self.priority.clone(),
+            weights: self.weights.clone(),
+            preempt: self.preempt.unwrap_or(defaults.preempt),
+            units: self.units.iter().map(|unit| unit.name.clone()).collect(),
+            start_timeout: self.start_timeout,
+            stop_timeout: self.stop_timeout.unwrap_or(defaults.stop_timeout),
+            claim: self.claim.clone(),
+            watch_router: self.watch_router,
+            ..defaults
+        }
+    }
+}
+
+impl Default for Check {
+    fn default() -> Self {
+        Self {
+            name: String::new(),
+            test: Test::Command(String::new()),
+            if_down: IfDown::ServeNothing,
+            every: Duration::from_secs(1),
+            timeout: Duration::from_secs(3),
+            down_after: 2,
+            up_after: 2,
+            invert: false,
+            alarm: None,
+            role: false,
+            host_namespace_only: false,
+            only_on_holder: false,
+            start_within: None,
+        }
     }
 }
 
 impl Check {
     fn to_config(&self) -> CheckConfig {
-        let mut config = CheckConfig::new(self.name.clone(), self.test.to_probe());
-        config.serve_last = self.if_down == IfDown::ServeLast;
-        (config.every, config.timeout) = (self.every, self.timeout);
-        (config.down_after, config.up_after) = (self.down_after, self.up_after);
-        config
+        CheckConfig {
+            name: self.name.clone(),
+            probe: self.test.to_probe(),
+            serve_last: self.if_down == IfDown::ServeLast,
+            every: self.every,
+            timeout: self.timeout,
+            down_after: self.down_after,
+            up_after: self.up_after,
+            invert: self.invert,
+            alarm: self.alarm.unwrap_or_default(),
+            alarm_is_explicit: self.alarm.is_some(),
+            role: self.role,
+        }
     }
 }
 
@@ -300,37 +410,52 @@ impl ClusterFile {
         config.keep_connections = self.keep_connections.unwrap_or(usual);
         config.announcement_rate = self.announcement_rate;
         config.checks = self.checks.iter().map(Check::to_config).collect();
-        self.add_address_checks(&mut config);
-        self.add_node_limits(&mut config);
-        for one in &mut config.addresses {
-            one.claim = self.claims.get(&one.address).cloned();
-            one.watch_router = self.watch_router.get(&one.address).copied();
+        for check in self.checks.iter().filter(|check| check.only_on_holder) {
+            config.run_only_on_holder(&check.name, check.start_within);
         }
         config.claims = self.claim_options;
-        let (
-            hooks,
-            Commands {
-                address_up,
-                address_down,
-                start,
-                unfit,
-                fit,
-                node_lost,
-                timeout,
-                at_once,
-                own_up,
-                own_down,
-                on_state,
-                check_down,
-                check_up,
-            },
-        ) = (&mut config.hooks, self.commands.clone());
-        (hooks.address_up, hooks.address_down) = (address_up, address_down);
-        (hooks.start, hooks.unfit, hooks.fit, hooks.timeout) = (start, unfit, fit, timeout);
-        (hooks.at_once, hooks.own_up, hooks.own_down) = (at_once.unwrap_or(hooks.at_once), own_up, own_down);
-        (hooks.on_state, hooks.check_down, hooks.check_up) = (on_state, check_down, check_up);
-        (hooks.node_lost, config.port) = (node_lost, self.port);
+        config.hooks = self.hook_config();
+        config.port = self.port;
         config
+    }
+
+    fn hook_config(&self) -> HookConfig {
+        let commands = self.commands.clone();
+        let by_address = |hook: fn(&Address) -> &Option<String>| {
+            self.addresses
+                .iter()
+                .filter_map(|address| Some((address.public.address, hook(address).clone()?)))
+                .collect()
+        };
+        HookConfig {
+            address_up: commands.address_up,
+            address_down: commands.address_down,
+            start: commands.start,
+            fit: commands.fit,
+            unfit: commands.unfit,
+            node_lost: commands.node_lost,
+            timeout: commands.timeout,
+            at_once: commands.at_once.unwrap_or(HookConfig::default().at_once),
+            own_up: by_address(|address| &address.address_up),
+            own_down: by_address(|address| &address.address_down),
+            on_state: by_address(|address| &address.on_state),
+            check_down: commands.check_down,
+            check_up: commands.check_up,
+        }
+    }
+
+    /// The IPv6 addresses with `deprecated = false`.
+    pub(crate) fn preferred_addresses(&self) -> BTreeSet<IpAddr> {
+        self.addresses
+            .iter()
+            .filter(|address| address.is_preferred)
+            .map(|address| address.public.address)
+            .collect()
+    }
+
+    /// The units of all addresses.
+    pub(crate) fn units(&self) -> impl Iterator<Item = &ListedUnit> {
+        self.addresses.iter().flat_map(|address| &address.units)
     }
 
     /// The warning for a pair that beacons do not protect.
@@ -362,7 +487,7 @@ impl ClusterFile {
         // With beacons, only the running daemons can tell.
         warnings.extend(self.pair_warning().filter(|_| self.no_beacons));
         warnings.extend(self.floating_target_warnings());
-        if let Some(addresses) = machine::summarise(self.preferred_addresses.iter().copied())
+        if let Some(addresses) = machine::summarise(self.preferred_addresses().into_iter())
             && self.fence == Some(Fence::Kernel)
         {
             warnings.push(format!(

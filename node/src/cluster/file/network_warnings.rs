@@ -8,8 +8,8 @@ use nix::ifaddrs::getifaddrs;
 use standin_cluster::{Risk, summarise};
 use standin_core::address_options::is_link_local;
 
-use super::ClusterFile;
 use super::host::{Host, share_network};
+use super::{Address, ClusterFile};
 use crate::net::{conntrack, local_routes, routes, socket_diagnostics_warning, uplinks};
 
 impl ClusterFile {
@@ -33,13 +33,13 @@ impl ClusterFile {
             }
         }
         let mut outside = BTreeMap::<_, Vec<_>>::new();
-        for public in
-            self.addresses.iter().map(|one| &one.public).filter(|one| self.permits(role.node, one.address))
+        for Address { public, claim, .. } in
+            self.addresses.iter().filter(|address| self.permits(role.node, address))
         {
             let address = public.address;
             let is_alone = public.bits == if address.is_ipv4() { 32 } else { 128 };
             // A provider routes it, or a hook or a load balancer may.
-            let is_routed = self.claims.contains_key(&address)
+            let is_routed = claim.is_some()
                 || is_alone && (self.commands.address_up.is_some() || self.holder_endpoint.is_some());
             for name in public.interfaces.iter().filter(|_| !is_routed && !is_link_local(address)) {
                 if let Some(own) = networks.get(&(name, address.is_ipv4()))

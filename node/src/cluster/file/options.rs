@@ -18,15 +18,16 @@ mod reference_pages;
 mod services;
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use standin_base::address_syntax::PublicAddress;
+use standin_core::address_options::is_link_local;
 use standin_core::time::Duration;
 
 pub(crate) use self::man_page::man_page;
 pub(super) use self::probe::KINDS;
-use super::{Address, AddressChecks, Check, CheckOptions, ClusterFile, Commands, IfDown, Test};
+use super::{Address, Check, ClusterFile, Commands};
 use crate::config::toml_options::OptionSpec;
 
 /// Where in the file an option stands.
@@ -143,29 +144,8 @@ impl Parsed {
     pub(super) fn begin(&mut self, section: Section, line: usize) {
         self.is_repeating = false;
         match section {
-            Section::Address => {
-                let address = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-                let public = PublicAddress { address, bits: 0, interfaces: Vec::new() };
-                self.file.node_interfaces.insert(self.file.addresses.len(), BTreeMap::new());
-                self.file.addresses.push(Address {
-                    public,
-                    prefer: Vec::new(),
-                    group: None,
-                    label: None,
-                    routes: Vec::new(),
-                    rules: Vec::new(),
-                    line,
-                });
-            }
-            Section::Check => self.file.checks.push(Check {
-                name: String::new(),
-                test: Test::Command(String::new()),
-                if_down: IfDown::ServeNothing,
-                every: Duration::from_secs(1),
-                timeout: Duration::from_secs(3),
-                down_after: 2,
-                up_after: 2,
-            }),
+            Section::Address => self.file.addresses.push(Address::new(line)),
+            Section::Check => self.file.checks.push(Check::default()),
             Section::Top | Section::Placement | Section::Commands | Section::Claims | Section::Recorder => {}
         }
     }
@@ -187,14 +167,16 @@ impl Parsed {
         self.file.addresses.last_mut().expect("its section has begun")
     }
 
-    fn address_checks(&mut self) -> &mut AddressChecks {
-        let address = self.address().public.address;
-        self.file.address_checks.entry(address).or_default()
-    }
-
-    fn check_options(&mut self) -> &mut CheckOptions {
-        let name = self.check().name.clone();
-        self.file.check_options.entry(name).or_default()
+    /// Sets the address of the current section. A further section of a link-local address adds to the options of the
+    /// earlier ones.
+    pub(super) fn set_address(&mut self, public: PublicAddress) {
+        let (section, earlier) = self.file.addresses.split_last_mut().expect("its section has begun");
+        if is_link_local(public.address)
+            && let Some(previous) = earlier.iter().rfind(|other| other.public.address == public.address)
+        {
+            section.take_shared_options(previous);
+        }
+        section.public = public;
     }
 
     fn check(&mut self) -> &mut Check {

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use standin_base::address_syntax::PublicAddress;
-use standin_cluster::Config;
 use standin_core::address_options::is_link_local;
 
 use super::host::{Host, share_network};
@@ -24,16 +23,15 @@ type Network<'a> = (&'a String, IpAddr, u8);
 
 impl ClusterFile {
     /// Whether a node may serve an address. A host that is being removed is no node.
-    pub(crate) fn permits(&self, node: Option<IpAddr>, address: IpAddr) -> bool {
-        let is_in = |nodes: &Vec<IpAddr>| node.is_some_and(|node| nodes.contains(&node));
-        !is_in(&self.witnesses) && self.address_nodes.get(&address).is_none_or(is_in)
+    pub(crate) fn permits(&self, node: Option<IpAddr>, address: &Address) -> bool {
+        let is_in = |nodes: &[IpAddr]| node.is_some_and(|node| nodes.contains(&node));
+        !is_in(&self.witnesses) && (address.nodes.is_empty() || is_in(&address.nodes))
     }
 
     /// The file without the addresses that a node may not serve, and the checks that it does not run.
     pub(crate) fn own_part(&self, node: Option<IpAddr>) -> Self {
         let mut own = self.clone();
-        own.node_interfaces.clear();
-        own.addresses.retain(|one| self.permits(node, one.public.address));
+        own.addresses.retain(|address| self.permits(node, address));
         if let Some(node) = node.filter(|_| own.addresses.len() < self.addresses.len()) {
             let config = self.to_config();
             let of_node = config.checks_for(node);
@@ -46,22 +44,21 @@ impl ClusterFile {
 
     /// The addresses whose interfaces depend on the host.
     pub(crate) fn host_specific(&self) -> impl Iterator<Item = &PublicAddress> {
-        self.node_interfaces.keys().filter_map(|index| Some(&self.addresses.get(*index)?.public))
+        self.addresses
+            .iter()
+            .filter(|address| address.node_interfaces.is_some())
+            .map(|address| &address.public)
     }
 
     /// Those of them that a node may serve, and for which the file names no interface there.
     pub(in crate::cluster) fn left_to_choose(&self, node: IpAddr) -> impl Iterator<Item = &PublicAddress> {
-        let open = self.node_interfaces.iter().filter(move |(_, by_node)| !by_node.contains_key(&node));
-        let all = open.filter_map(|(index, _)| Some(&self.addresses.get(*index)?.public));
-        all.filter(move |one| self.permits(Some(node), one.address))
-    }
-
-    pub(super) fn add_node_limits(&self, config: &mut Config) {
-        let specific: BTreeSet<_> = self.host_specific().map(|one| one.address).collect();
-        for one in &mut config.addresses {
-            one.nodes = self.address_nodes.get(&one.address).cloned().unwrap_or_default();
-            one.interfaces_differ = specific.contains(&one.address);
-        }
+        self.addresses
+            .iter()
+            .filter(move |address| {
+                address.node_interfaces.as_ref().is_some_and(|by_node| !by_node.contains_key(&node))
+            })
+            .filter(move |address| self.permits(Some(node), address))
+            .map(|address| &address.public)
     }
 
     /// Fills in the interfaces that depend on the host. Returns the first failure of each section.
@@ -82,12 +79,14 @@ impl ClusterFile {
             .filter_map(|(own, name)| Some((name, *own, *host.bits.get(own)?)))
             .collect();
         let mut failures = BTreeMap::new();
-        for (index, by_node) in &self.node_interfaces {
-            let one = &self.addresses[*index];
-            if self.permits(Some(node), one.public.address) {
-                match by_node.get(&node).cloned().map_or_else(|| choose(one, &networks), Ok) {
-                    Ok(names) => self.addresses[*index].public.interfaces = names,
-                    Err(failure) => _ = failures.entry(one.line).or_insert(failure),
+        for index in 0..self.addresses.len() {
+            let address = &self.addresses[index];
+            if let Some(by_node) = &address.node_interfaces
+                && self.permits(Some(node), address)
+            {
+                match by_node.get(&node).cloned().map_or_else(|| choose(address, &networks), Ok) {
+                    Ok(names) => self.addresses[index].public.interfaces = names,
+                    Err(failure) => _ = failures.entry(address.line).or_insert(failure),
                 }
             }
         }
@@ -102,10 +101,11 @@ impl ClusterFile {
         address: IpAddr,
     ) -> bool {
         let places = |file: &Self| -> Vec<_> {
-            let sections = file.addresses.iter().enumerate().filter(|(_, one)| one.public.address == address);
-            sections.map(|(at, one)| (one.public.clone(), file.node_interfaces.contains_key(&at))).collect()
+            let sections = file.addresses.iter().filter(|section| section.public.address == address);
+            sections.map(|section| (section.public.clone(), section.node_interfaces.is_some())).collect()
         };
-        active.permits(node, address) && places(self) == places(active)
+        let first = active.addresses.iter().find(|section| section.public.address == address);
+        first.is_some_and(|first| active.permits(node, first)) && places(self) == places(active)
     }
 
     /// Where no interface was chosen, uses the one so far: its network may be down, or this host is being removed.

@@ -72,6 +72,7 @@ fn parse_files(files: &[(&Path, &str)]) -> Result<ClusterFile, Vec<Problems>> {
     let starts = documents.iter().zip(files).skip(1).map(|(one, (path, _))| (one.lines().start, path.into()));
     reading.parsed.file.fragments = starts.collect::<BTreeMap<usize, PathBuf>>();
     reading.documents(&documents);
+    link_sections::share_options(&mut reading.parsed.file.addresses);
     reading.parsed.apply_node_limits();
     reading.parsed.file.recorder.fit_to(reading.parsed.file.addresses.len());
     let Reading { parsed, mut found, .. } = reading;
@@ -258,7 +259,7 @@ impl Reading {
                 return;
             }
             self.parsed.begin(Section::Address, part.document.line_at(part.start));
-            self.parsed.address().public = public;
+            self.parsed.set_address(public);
             self.parsed.is_repeating = true;
             for option in options::of(Section::Address).filter(|option| is_repeated(option.name)) {
                 self.option(option, &[part]);

@@ -7,7 +7,6 @@ const DEFAULT_SIZES: RangeInclusive<u64> = 3 << 20..=8 << 20;
 
 /// The options of `[recorder]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RecorderOptions {
     /// Whether the daemon records its inputs.
     pub enabled: bool,

@@ -12,7 +12,7 @@ use super::address_ranges::AddressRange;
 /// A digest of each part of a valid configuration: each option above all sections, each check, all addresses together.
 ///
 /// The order of options, comments, blanks, names of nodes, ranges and the division into files do not matter: the result
-/// is that of one file without names and ranges, also in releases that have neither.
+/// is that of one file without names and ranges.
 pub(in crate::cluster) fn sections(
     texts: &[impl AsRef<str>],
     file: &ClusterFile,
@@ -147,15 +147,15 @@ mod tests {
              [commands]\nfit = 'a'\nunfit = 'b'",
             [1, 2, 3, 4].map(plain).concat()
         ));
-        // As earlier releases compute them.
+        // Peers compare these digests, so they must never change.
         assert_eq!(plain["nodes"], number("10.0.0.1\n10.0.0.2\n10.0.0.3"));
         assert_eq!(plain["commands"], number("fit=a\nunfit=b"));
-        let old = |last| {
+        let text = |last| {
             format!(
                 "address=192.0.2.{last}/24\ninterface=eth0\nprefer=10.0.0.2\npriority=10.0.0.1=1\n10.0.0.2=2"
             )
         };
-        assert_eq!(plain["address"], number(&[1, 2, 3, 4].map(old).join("\n")));
+        assert_eq!(plain["address"], number(&[1, 2, 3, 4].map(text).join("\n")));
         for nodes in [
             "{ z = '10.0.0.1', b = '10.0.0.2', c = '10.0.0.3' }",
             "[{ name = 'z', address = '10.0.0.1' }, { name = 'b', address = '10.0.0.2' }, { c = '10.0.0.3' }]",

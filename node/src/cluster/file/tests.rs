@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use proptest::prelude::*;
 
 use super::options::template;
@@ -64,6 +66,46 @@ fn a_link_local_address_has_a_section_for_each_link() {
     assert!(read("interface = 'eth2'\ngroup = 'b'").unwrap_err()[0].contains("serves both; see line 2"));
 }
 
+/// Two sections of one link-local address, each with further options.
+fn two_links(first: &str, second: &str) -> Result<ClusterFile, Vec<String>> {
+    let section = "[[address]]\naddress = 'fe80::1/64'\n";
+    reads(&format!(
+        "nodes = ['10.0.0.1', '10.0.0.2']\n{section}interface = 'eth1'\n{first}\n{section}interface = 'eth2'\n{second}\n\
+         [[check]]\nname = 'a'\ncommand = 'true'\n[[check]]\nname = 'b'\ncommand = 'true'"
+    ))
+}
+
+#[test]
+fn an_option_in_any_section_of_a_link_local_address_applies_to_all() {
+    let first = "group = 'g'\nchecks = 'a'\nunits = 'a.service'\naddress-up = 'up'\nwatch-router = true";
+    let second = "checks = 'b'\nunits = 'b.service'\nclaim = 'true'\nnodes = '10.0.0.2'\ndeprecated = false";
+
+    let file = two_links(first, second).unwrap();
+
+    for section in &file.addresses {
+        assert_eq!(section.checks, ["a", "b"]);
+        assert_eq!(section.address_up.as_deref(), Some("up"));
+        assert_eq!(section.watch_router, Some(true));
+        assert_eq!(section.nodes, [file.nodes[1]]);
+        assert!(section.claim.is_some());
+        assert!(section.is_preferred);
+    }
+    assert_eq!(file.to_config().addresses[0].units, ["a.service", "b.service"]);
+}
+
+#[test]
+fn the_sections_of_a_link_local_address_must_not_contradict_each_other() {
+    for (first, second, problem) in [
+        ("claim = 'a'", "claim = 'b'", "has another claim in an earlier section"),
+        ("on-state = 'a'", "on-state = 'b'", "has another such hook in an earlier section"),
+        ("preempt = true", "preempt = false", "has true here, and one node serves both"),
+        ("priority = { '10.0.0.1' = 9 }", "nodes = '10.0.0.2'", "which `priority` names"),
+    ] {
+        let problems = two_links(first, second).unwrap_err();
+        assert_matches!(&problems[..], [only] if only.contains(problem));
+    }
+}
+
 #[test]
 fn the_template_with_its_examples_is_valid_and_says_every_option() {
     assert!(template().lines().all(|line| line.is_empty() || line.starts_with('#')), "it sets something");
@@ -76,7 +118,8 @@ fn the_template_with_its_examples_is_valid_and_says_every_option() {
     assert_eq!((file.timing, file.return_home), (plain.timing, plain.return_home));
     assert_eq!(file.commands.timeout, plain.commands.timeout);
     let test = plain.checks[0].test.clone();
-    assert_eq!(Check { test, ..file.checks[0].clone() }, plain.checks[0]);
+    let unset = Check { test, alarm: None, role: false, start_within: None, ..file.checks[0].clone() };
+    assert_eq!(unset, plain.checks[0]);
     let process = reads(&format!("{SMALL}[[check]]\nname = \"web\"\nprocess = \"nginx\"\n")).unwrap();
     assert_eq!(process.checks[0].test, Test::Process("nginx".into()));
     for kind in options::KINDS {
@@ -93,7 +136,7 @@ fn checks_and_scores_of_an_address_reach_the_machine() {
     let Config { addresses, checks, .. } = file.to_config();
     assert_eq!((&addresses[0].checks[..], addresses[0].preempt), (&["db".to_owned()][..], false));
     assert_eq!((addresses[0].priority[&file.nodes[1]], addresses[0].weights["db"]), (150, -30));
-    assert_eq!((checks[0].invert, checks[0].alarm, file.warnings()), (true, machine::Alarm::Never, vec![]));
+    assert_eq!((checks[0].invert, checks[0].alarm, file.warnings()), (true, Alarm::Never, vec![]));
     assert_eq!(reads(&format!("{SMALL}preempt = false\n{check}")).unwrap().warnings().len(), 2);
 }
 

@@ -58,8 +58,8 @@ impl Probes {
 
     /// Applies the options that are no part of a [`Probe`].
     pub(super) fn configure(&self, file: &ClusterFile) {
-        let host_only = file.check_options.iter().filter(|(_, options)| options.host_namespace_only);
-        self.processes.set_host_only(host_only.map(|(name, _)| name.clone()).collect());
+        let host_only = file.checks.iter().filter(|check| check.host_namespace_only);
+        self.processes.set_host_only(host_only.map(|check| check.name.clone()).collect());
     }
 
     /// Runs a check. Returns how it ended, and the last line that it printed.

@@ -13,7 +13,7 @@ use standin_cluster::{Config, UnitState};
 use super::leftovers::{Listed, socket_services};
 use super::properties::{self, SHOW};
 use super::{QUERY_TIMEOUT, SHOWN_AT_ONCE, related, systemctl, unknown_parts};
-use crate::cluster::ClusterFile;
+use crate::cluster::{ClusterFile, ListedUnit};
 use crate::os::launcher::Launcher;
 
 const ADD_A_CHECK: &str = "add a check with `only-on-holder = true`";
@@ -136,8 +136,8 @@ fn unchecked_units(config: &Config) -> BTreeSet<&String> {
 }
 
 impl ClusterFile {
-    pub(in crate::cluster) fn has_unit(&self, unit: &str) -> bool {
-        self.address_checks.values().flat_map(|it| &it.units).any(|(name, _)| name == unit)
+    pub(in crate::cluster) fn has_unit(&self, name: &str) -> bool {
+        self.units().any(|unit| unit.name == name)
     }
 
     /// Asks systemd about the units that this node may run. Blocks.
@@ -149,15 +149,21 @@ impl ClusterFile {
         is_new: impl Fn(&str) -> bool,
     ) -> UnitFindings {
         let mut found = UnitFindings::default();
-        if self.address_checks.values().all(|it| it.units.is_empty()) {
+        if self.units().next().is_none() {
             return found;
         }
-        let (config, mut seen) = (self.to_config(), BTreeSet::new());
-        let served = config.addresses_for(own);
-        let units = served.filter_map(|one| self.address_checks.get(&one.address)).flat_map(|it| &it.units);
-        let units: Vec<_> = units.filter(|(name, _)| seen.insert(name)).collect();
-        let Some((_, first)) = units.first() else { return found };
-        let names: Vec<_> = units.iter().map(|(name, _)| name.clone()).collect();
+        let config = self.to_config();
+        let served: BTreeSet<_> = config.addresses_for(own).map(|address| address.address).collect();
+        let mut seen = BTreeSet::new();
+        let units: Vec<_> = self
+            .addresses
+            .iter()
+            .filter(|address| served.contains(&address.public.address))
+            .flat_map(|address| &address.units)
+            .filter(|unit| seen.insert(&unit.name))
+            .collect();
+        let Some(ListedUnit { line: first, .. }) = units.first() else { return found };
+        let names: Vec<_> = units.iter().map(|unit| unit.name.clone()).collect();
         let Some(mut answers) = show_with_parts(launcher, &names) else {
             if Path::new("/run/systemd/system").exists() {
                 found
@@ -177,7 +183,7 @@ impl ClusterFile {
                 .push(format!("{first}: `systemctl show` fails, so the units were checked only in part"));
         }
         let (unchecked, listed) = (unchecked_units(&config), Listed::new(&names, &answers));
-        for (name, line) in units {
+        for ListedUnit { name, line } in units {
             let Ok(service) = Service::of(name, &answers) else { continue };
             if let UnitState::Unavailable(why) = service.unit.state()
                 && is_new(name)

@@ -100,7 +100,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/start-app\"")
         .says(&["A hook for this address alone. It runs after the one in `[commands]`, with the same variables and limits."])
-        .read(|value, parsed| super::commands::own_hook(value, parsed, |all| &mut all.own_up)),
+        .read(|value, parsed| super::commands::own_hook(value, parsed, |address| &mut address.address_up)),
     Spec::new("address-down")
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/stop-app\"")
@@ -108,7 +108,7 @@ pub(super) const ADDRESS: &[Spec] = &[
             "A hook for this address alone. It runs before the one in `[commands]`. Unlike that, it also runs if the daemon",
             "is killed, or is frozen until the address is lost. The next holder does not wait for it.",
         ])
-        .read(|value, parsed| super::commands::own_hook(value, parsed, |all| &mut all.own_down)),
+        .read(|value, parsed| super::commands::own_hook(value, parsed, |address| &mut address.address_down)),
     Spec::new("on-state")
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/set-role\"")
@@ -121,7 +121,7 @@ pub(super) const ADDRESS: &[Spec] = &[
             "Calls run in order, beside the address's other hooks; a waiting MASTER is skipped once it has ended. A reload",
             "calls the hook only if the address had none, or if its last call has failed.",
         ])
-        .read(|value, parsed| super::commands::own_hook(value, parsed, |all| &mut all.on_state)),
+        .read(|value, parsed| super::commands::own_hook(value, parsed, |address| &mut address.on_state)),
     Spec::new("watch-router")
         .takes("true or false")
         .unset("a route that the holder has lost is reported, and no packet is sent", "true")
@@ -130,10 +130,7 @@ pub(super) const ADDRESS: &[Spec] = &[
             "`standin check --router` is answered on every host: it is then a risk if the route or the router's answers are",
             "missing for 30 s. With false nothing is watched. See docs/guides/reachability.md.",
         ])
-        .read(|value, parsed| {
-            let address = parsed.address().public.address;
-            value.yes_no().map(|is_set| _ = parsed.file.watch_router.insert(address, is_set))
-        }),
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.address().watch_router = Some(yes))),
     Spec::new("deprecated")
         .takes("true or false")
         .default("true")
@@ -142,10 +139,10 @@ pub(super) const ADDRESS: &[Spec] = &[
             "become the source of the host's own connections, which each move then breaks. IPv4 addresses ignore it.",
         ])
         .read(|value, parsed| {
-            let address = parsed.address().public.address;
+            let address = parsed.address();
             // IPv4 has no such state, so a list of both families may share the option.
-            if !value.yes_no()? && address.is_ipv6() {
-                parsed.file.preferred_addresses.insert(address);
+            if !value.yes_no()? && address.public.address.is_ipv6() {
+                address.is_preferred = true;
             }
             Ok(())
         }),
@@ -214,7 +211,7 @@ fn add(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
     let mut all =
         range.addresses().map(|address| PublicAddress { address, bits: range.bits, interfaces: Vec::new() });
     if is_first && let Some(first) = all.next() {
-        parsed.address().public = first;
+        parsed.set_address(first);
     }
     parsed.further_addresses.extend(all);
     Ok(())

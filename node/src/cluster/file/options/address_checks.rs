@@ -6,7 +6,7 @@ use standin_cluster::SCORES;
 use standin_core::address_options::is_link_local;
 use standin_core::text::nearest;
 
-use super::super::{Address, AddressChecks};
+use super::super::Address;
 use super::{Parsed, nodes};
 use crate::config::toml_value::{InvalidValue, Value};
 use crate::config::words::quoted;
@@ -15,7 +15,7 @@ const WEIGHT_MAX: i16 = 253;
 
 pub(super) fn required(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
     let name = check(value.text()?, parsed)?;
-    let required = &mut parsed.address_checks().required;
+    let required = &mut parsed.address().checks;
     if !required.contains(&name) {
         required.push(name);
     }
@@ -36,7 +36,7 @@ pub(super) fn priority(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Inv
         let priority = number.number(range).map_err(|wrong| wrong.at(&number))? as u8;
         agrees(parsed, priority, |other| other.priority.get(&node).copied())
             .map_err(|wrong| wrong.at(&number))?;
-        parsed.address_checks().priority.insert(node, priority);
+        parsed.address().priority.insert(node, priority);
     }
     Ok(())
 }
@@ -47,7 +47,7 @@ pub(super) fn weights(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Inva
         let weight = weight(&number).map_err(|wrong| wrong.at(&number))?;
         agrees(parsed, weight, |other| other.weights.get(&name).copied())
             .map_err(|wrong| wrong.at(&number))?;
-        parsed.address_checks().weights.insert(name, weight);
+        parsed.address().weights.insert(name, weight);
     }
     Ok(())
 }
@@ -55,7 +55,7 @@ pub(super) fn weights(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Inva
 pub(super) fn preempt(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
     let preempt = value.yes_no()?;
     agrees(parsed, preempt, |other| other.preempt)?;
-    parsed.address_checks().preempt = Some(preempt);
+    parsed.address().preempt = Some(preempt);
     Ok(())
 }
 
@@ -92,14 +92,14 @@ fn weight(value: &Value<'_>) -> Result<i16, InvalidValue> {
 fn agrees<T: PartialEq + Display + Copy>(
     parsed: &Parsed,
     value: T,
-    of: impl Fn(&AddressChecks) -> Option<T>,
+    of: impl Fn(&Address) -> Option<T>,
 ) -> Result<(), InvalidValue> {
     // The first address of a range has been compared with the group.
     let may_differ =
         |own: &&Address| own.group.is_some() && !parsed.is_repeating || is_link_local(own.public.address);
     let own = parsed.file.addresses.last().filter(may_differ);
-    let group = own.into_iter().flat_map(|own| parsed.file.checks_of_group(own));
-    let mut others = group.filter_map(|(address, checks)| Some((address, of(checks)?)));
+    let group = own.into_iter().flat_map(|own| parsed.file.group_of(own));
+    let mut others = group.filter_map(|member| Some((member.public.address, of(member)?)));
     others.find(|(_, other)| *other != value).map_or(Ok(()), |(address, other)| {
         Err(InvalidValue::says(format!(
             "{address} has {other} here, and one node serves both{}",

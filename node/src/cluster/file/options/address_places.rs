@@ -17,8 +17,7 @@ use crate::config::words::joined;
 pub(super) type CommonNodes = BTreeMap<Result<String, IpAddr>, (Vec<IpAddr>, usize)>;
 
 pub(super) fn interface(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
-    let index = parsed.file.addresses.len() - 1;
-    parsed.file.node_interfaces.remove(&index);
+    parsed.address().node_interfaces = None;
     if !value.value.is_table() {
         return names(value).map(|names| parsed.address().public.interfaces = names);
     }
@@ -33,7 +32,7 @@ pub(super) fn interface(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), In
             return Err(listed_twice(node, parsed).at(&key));
         }
     }
-    parsed.file.node_interfaces.insert(index, by_node);
+    parsed.address().node_interfaces = Some(by_node);
     Ok(())
 }
 
@@ -76,7 +75,7 @@ pub(super) fn limit(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Invali
     }
     let (section, file) = (parsed.address().clone(), &parsed.file);
     let address = section.public.address;
-    let ranked = file.address_checks.get(&address).into_iter().flat_map(|it| it.priority.keys());
+    let ranked = section.priority.keys();
     let mut named = section.prefer.iter().map(|it| (it, "prefer")).chain(ranked.map(|it| (it, "priority")));
     if let Some((node, option)) = named.find(|(node, _)| !own.contains(node)) {
         return Err(InvalidValue::says(format!(
@@ -107,9 +106,13 @@ pub(super) fn limit(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Invali
 impl Parsed {
     /// Gives each address the nodes that its group has in common, once all sections have been read.
     pub(in crate::cluster) fn apply_node_limits(&mut self) {
-        for one in &self.file.addresses {
-            if let Some((nodes, _)) = self.common_nodes.get(&one.group.clone().ok_or(one.public.address)) {
-                self.file.address_nodes.insert(one.public.address, nodes.clone());
+        let mut groups = BTreeMap::new();
+        for section in &mut self.file.addresses {
+            // The first section of a link-local address decides its group.
+            let address = section.public.address;
+            let group = groups.entry(address).or_insert_with(|| section.group.clone());
+            if let Some((nodes, _)) = self.common_nodes.get(&group.clone().ok_or(address)) {
+                section.nodes.clone_from(nodes);
             }
         }
     }

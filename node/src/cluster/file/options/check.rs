@@ -62,7 +62,7 @@ pub(super) const CHECK: &[Spec] = &[
         .takes("true or false")
         .default("false")
         .says(&["Whether a run that fails or times out counts as a success, and one that succeeds as a failure."])
-        .read(|value, parsed| value.yes_no().map(|yes| parsed.check_options().invert = yes)),
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.check().invert = yes)),
     Spec::new("alarm")
         .takes("\"all-down\", \"any-down\" or \"never\"")
         .unset("like \"all-down\", with the additions above", "\"all-down\"")
@@ -74,10 +74,7 @@ pub(super) const CHECK: &[Spec] = &[
             "Without this and `role`, and once the check has passed on several nodes at once, it is also a risk while it is down",
             "on the standbys, and a problem while it is down on the node that serves its address.",
         ])
-        .read(|value, parsed| {
-            parsed.check_options().alarm_is_explicit = true;
-            value.one_of(&Alarm::NAMES).map(|alarm| parsed.check_options().alarm = alarm)
-        }),
+        .read(|value, parsed| value.one_of(&Alarm::NAMES).map(|alarm| parsed.check().alarm = Some(alarm))),
     super::services::ONLY_ON_HOLDER,
     super::services::START_WITHIN,
     Spec::new("role")
@@ -89,11 +86,11 @@ pub(super) const CHECK: &[Spec] = &[
             "`every` + `timeout` + 5 s. For the opposite, set `alarm = \"any-down\"`. Release 0.5.0 rejects this option.",
         ])
         .read(|value, parsed| {
-            let options = parsed.check_options();
-            options.role = value.yes_no()?;
-            if options.role && options.alarm == Alarm::AnyDown {
+            let check = parsed.check();
+            check.role = value.yes_no()?;
+            if check.role && check.alarm == Some(Alarm::AnyDown) {
                 Err(InvalidValue::says("a role is down on all nodes but one, so `alarm` cannot be \"any-down\""))
-            } else if options.role && options.only_on_holder {
+            } else if check.role && check.only_on_holder {
                 Err(InvalidValue::says("a role must be checked on all nodes, so it cannot have `only-on-holder`"))
             } else {
                 Ok(())

@@ -54,9 +54,9 @@ pub(super) fn claim(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), Invali
         None => (claim.words, claim.shell) = (vec![command(value)?], true),
     }
     let address = parsed.address().public.address;
-    // A link-local address may have several sections. A wrong address is reported where it stands.
-    match parsed.file.claims.insert(address, claim.clone()) {
-        Some(other) if other != claim && !address.is_unspecified() => Err(InvalidValue::says(format!(
+    // A link-local address may have several sections.
+    match parsed.address().claim.replace(claim.clone()) {
+        Some(other) if other != claim => Err(InvalidValue::says(format!(
             "{address} has another claim in an earlier section{}",
             parsed.see_address(address)
         ))),

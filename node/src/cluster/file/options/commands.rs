@@ -1,11 +1,8 @@
 //! Options of `[commands]`, and the hooks of `[[address]]`.
 
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-
 use standin_core::time::Duration;
 
-use super::super::Commands;
+use super::super::Address;
 use super::super::option_values::{command, duration};
 use super::{Parsed, Spec};
 use crate::config::toml_value::{InvalidValue, Value};
@@ -81,17 +78,16 @@ pub(super) const COMMANDS: &[Spec] = &[
         .read(|value, parsed| value.number(1..=1024).map(|count| parsed.file.commands.at_once = Some(count as u32))),
 ];
 
-/// Reads a hook of the current address into the map that `of` selects.
+/// Reads a hook of the current address into the field that `field` selects.
 pub(super) fn own_hook(
     value: &Value<'_>,
     parsed: &mut Parsed,
-    of: fn(&mut Commands) -> &mut BTreeMap<IpAddr, String>,
+    field: fn(&mut Address) -> &mut Option<String>,
 ) -> Result<(), InvalidValue> {
-    let (address, command) = (parsed.address().public.address, command(value)?);
-    let all = of(&mut parsed.file.commands);
+    let command = command(value)?;
     // A link-local address may have several sections.
-    if all.insert(address, command.clone()).is_some_and(|other| other != command) && !address.is_unspecified()
-    {
+    if field(parsed.address()).replace(command.clone()).is_some_and(|other| other != command) {
+        let address = parsed.address().public.address;
         let see = parsed.see_address(address);
         return Err(InvalidValue::says(format!(
             "{address} has another such hook in an earlier section{see}"

@@ -79,7 +79,7 @@ pub(super) const PROBE: &[Spec] = &[
             if value.yes_no()? {
                 parsed.check().test = Test::Other(Probe::ProcessAnywhere(name));
             } else {
-                parsed.check_options().host_namespace_only = true;
+                parsed.check().host_namespace_only = true;
             }
             Ok(())
         }),

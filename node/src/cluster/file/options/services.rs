@@ -3,6 +3,7 @@
 use standin_cluster::Config;
 use standin_core::time::Duration;
 
+use super::super::ListedUnit;
 use super::super::option_values::duration;
 use super::{Parsed, Spec};
 use crate::config::toml_value::{InvalidValue, Value};
@@ -27,7 +28,7 @@ pub(super) const START_TIMEOUT: Spec = Spec::new("start-timeout")
     .says(&["If its `units` are not all active this long after the address has arrived, it moves on, as after a failure."])
     .read(|value, parsed| {
         let time = duration(value, Duration::from_secs(1)..=Duration::from_secs(86_400))?;
-        parsed.address_checks().start_timeout = Some(time);
+        parsed.address().start_timeout = Some(time);
         Ok(())
     });
 
@@ -37,7 +38,7 @@ pub(super) const STOP_TIMEOUT: Spec = Spec::new("stop-timeout")
     .says(&["How long the release of the address waits for its `units` to stop."])
     .read(|value, parsed| {
         let time = duration(value, Duration::from_secs(1)..=Duration::from_secs(600))?;
-        parsed.address_checks().stop_timeout = Some(time);
+        parsed.address().stop_timeout = Some(time);
         Ok(())
     });
 
@@ -50,10 +51,11 @@ pub(super) const ONLY_ON_HOLDER: Spec = Spec::new("only-on-holder")
     ])
     .read(|value, parsed| {
         let (yes, name) = (value.yes_no()?, parsed.check().name.clone());
-        parsed.check_options().only_on_holder = yes;
-        let weighing = parsed.file.address_checks.iter().find(|(_, it)| yes && it.weights.contains_key(&name));
-        weighing.map_or(Ok(()), |(address, _)| {
-            Err(InvalidValue::says(format!("this check is in the `weights` of {address}, so it must run on all nodes{}", parsed.see_address(*address))))
+        parsed.check().only_on_holder = yes;
+        let weighing = parsed.file.addresses.iter().find(|address| yes && address.weights.contains_key(&name));
+        weighing.map_or(Ok(()), |weighing| {
+            let address = weighing.public.address;
+            Err(InvalidValue::says(format!("this check is in the `weights` of {address}, so it must run on all nodes{}", parsed.see_address(address))))
         })
     });
 
@@ -63,7 +65,7 @@ pub(super) const START_WITHIN: Spec = Spec::new("start-within")
     .says(&["With `only-on-holder`: how long the check may take to pass once, after the address's units and hooks have run."])
     .read(|value, parsed| {
         let time = duration(value, Duration::from_millis(100)..=Duration::from_secs(3_600))?;
-        parsed.check_options().start_within = Some(time);
+        parsed.check().start_within = Some(time);
         Ok(())
     });
 
@@ -82,15 +84,16 @@ fn unit(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
             .or_meant((!name.contains('.')).then(|| format!("\"{name}.service\""))));
     };
     parsed.unit_names.insert(name.to_owned());
-    let (line, count) = (parsed.line, parsed.unit_names.len());
-    let units = &mut parsed.address_checks().units;
+    let count = parsed.unit_names.len();
+    let unit = ListedUnit { name: name.to_owned(), line: parsed.line };
+    let units = &mut parsed.address().units;
     let problem = match () {
         () if stem.ends_with('@') => "is a template, and needs an instance name after the `@`".into(),
         () if name == "standin.service" => "is this daemon itself".into(),
         () if count > UNITS_MAX => format!("is one too many: a cluster has at most {UNITS_MAX} units"),
-        () if units.contains(&(name.to_owned(), line)) => "is listed twice".into(),
+        () if units.contains(&unit) => "is listed twice".into(),
         () => {
-            units.push((name.to_owned(), line));
+            units.push(unit);
             return Ok(());
         }
     };
