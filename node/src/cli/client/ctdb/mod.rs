@@ -55,6 +55,10 @@ impl Backend for Ctdb {
             | Request::Unpin { .. } => Some("that needs a standind with a standin.toml".to_owned()),
             Request::Drain { .. }
             | Request::Undrain { .. }
+            | Request::Reload
+            | Request::ForceReload
+            | Request::ReloadEdited { .. }
+            | Request::ForceQuorum { .. }
             | Request::AddConnection(_)
             | Request::RemoveConnection(_)
             | Request::Connections { .. } => Some("this daemon does not support that".to_owned()),
