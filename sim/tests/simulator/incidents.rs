@@ -128,7 +128,15 @@ fn a_recording_of_0_8_0_keeps_its_account() {
     assert!(xz.status.success(), "{}", String::from_utf8_lossy(&xz.stderr));
 
     let (_, text) = replay(&xz.stdout, &["--other-build"]);
-    for part in ["moved from 10.89.0.1 to 10.89.0.2", "moved from 10.89.0.2 to 10.89.0.3"] {
+    for part in [
+        "for 68.178 s",
+        "9.525  14:26:04.958  --         check web fails: 10.89.0.1",
+        "18.253  14:26:13.686  --         daemon stalls: 10.89.0.2",
+        "23.302  14:26:18.736  10.89.0.2  has a lease",
+        "0.001 s at 6.598, moved from 10.89.0.2 to 10.89.0.1",
+        "<= 2.005 s at 9.021, moved from 10.89.0.1 to 10.89.0.2",
+        "1.001 s at 18.228, moved from 10.89.0.2 to 10.89.0.3",
+    ] {
         assert!(text.contains(part), "no {part:?} in\n{text}");
     }
 }

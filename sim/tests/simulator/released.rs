@@ -188,7 +188,7 @@ fn campaign_files_of_earlier_releases_are_merged() {
 fn the_shards_of_a_campaign_of_0_8_0_are_merged() {
     let shards = [1, 2].map(|part| format!("tests/frozen/files/aa9f721d/bursts-{part}-of-2.json"));
     let report = super::output(&format!("sim merge {}", shards.join(" ")));
-    for part in ["40 passed", "divided-pair", "pair-without-beacons"] {
+    for part in ["6df0258386544592", "40 passed", "divided-pair", "pair-without-beacons"] {
         assert!(report.contains(part), "no {part:?} in\n{report}");
     }
 }

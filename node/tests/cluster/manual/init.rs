@@ -93,7 +93,7 @@ fn a_refusal_changes_nothing() {
     }
     refuses(&reader, 0, &INIT.replace("10.0.0.1", "10.0.0.3"), 78, "this host is not listed");
 
-    let edited = format!("echo '{}' >standin.toml", TEMPLATE.replace("normal", "fast"));
+    let edited = format!("echo '{}' >standin.toml", TEMPLATE.replace("#timing", "timing"));
     for (prepare, message) in [
         (edited.as_str(), "standin.toml already has a configuration"),
         ("echo 'not TOML' >standin.toml", "standin.toml already has a configuration"),
