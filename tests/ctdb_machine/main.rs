@@ -7,6 +7,7 @@ mod database_recovery;
 mod invalid_requests;
 mod ipalloc;
 mod nodes_files;
+mod obsolete_peers;
 mod recorded_packets;
 #[path = "../recordings.rs"]
 mod recordings;

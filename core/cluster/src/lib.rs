@@ -70,6 +70,8 @@ mod shutdown;
 mod stored;
 #[cfg(test)]
 mod testing;
+#[cfg(test)]
+mod tests;
 mod transport;
 pub mod wire_text;
 
@@ -130,6 +132,7 @@ use self::node::Node;
 pub use self::placement::plan::{PlannedWait, plan, planned_waits};
 pub use self::redaction::Redactor;
 pub use self::report::holder_answer::HolderAnswer;
+pub use self::transport::datagram::finish as finish_datagram;
 
 /// For the model checker.
 pub mod pair_rule {

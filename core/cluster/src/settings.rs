@@ -23,9 +23,6 @@ pub(crate) struct Settings {
     /// The option `fence` at the start.
     pub(crate) configured_fence: Option<Fence>,
     pub(crate) plants: Plants,
-    /// [`Startup::watches_routes`].
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) watches_routes: bool,
     /// [`Startup::version`].
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) version: String,
@@ -44,7 +41,6 @@ impl Settings {
             configured_port: startup.config.port,
             configured_fence: startup.config.fence,
             plants: startup.plants,
-            watches_routes: startup.watches_routes,
             version: startup.version.clone(),
             indices: indices(&startup.config),
             limits: startup.config.node_limits(),

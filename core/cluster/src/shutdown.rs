@@ -162,7 +162,7 @@ impl Shutdown {
     ) -> bool {
         let Self::Confirming { deadline, repeat_at } = self else { return false };
         let is_awaited = |(at, peer): (IpAddr, &Peer)| {
-            let has_exited = peer.state.stopping && !transport.streams().is_open(at);
+            let has_exited = peer.state.stopping && !transport.streams().is_ready(at);
             // A voter that has just started has reserved nothing, and does not answer. One without a lease is hardly reached.
             peer.up
                 && !has_exited

@@ -1,7 +1,6 @@
-//! One node in virtual time, with scripted clients and peers.
+//! One node in virtual time, with scripted clients.
 
 use alloc::collections::VecDeque;
-use alloc::string::{String, ToString as _};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -10,9 +9,7 @@ use proptest::prelude::*;
 use standin_base::host::FileError;
 use standin_base::machine::{Endpoint, PortId};
 use standin_base::time::Duration;
-use standin_cluster::{AddressConfig, Config, Fence, PEER_PORT, PORT, Problem, Startup};
-use standin_leases::Member;
-use standin_leases::message::{Lists, Message, Report, Term, VERSION};
+use standin_cluster::{AddressConfig, Config, Fence, PEER_PORT, Startup};
 use standin_test_codecs::{any_bytes, few};
 
 use super::clients::{CLIENTS_MAX, Socket};
@@ -33,9 +30,6 @@ struct Host {
     now: Instant,
     sent: Vec<(LinkId, Vec<u8>)>,
     closed: Vec<LinkId>,
-    datagrams: Vec<Datagram>,
-    log: String,
-    has_added: bool,
 }
 
 impl Host {
@@ -44,8 +38,7 @@ impl Host {
         let mut config = Config::default();
         (config.nodes, config.fence, config.addresses) = (nodes.into(), Some(Fence::Guard), addresses);
         let machine = WithCtdbTools::new(Cluster::new(Startup::new(OWN, config)), "/run/c", "/run/s", 7);
-        let (sent, closed, datagrams, log) = Default::default();
-        let mut host = Self { machine, now: Instant(0), sent, closed, datagrams, log, has_added: false };
+        let mut host = Self { machine, now: Instant(0), sent: Vec::new(), closed: Vec::new() };
         host.input(Input::Fact(Fact::Host(host::Fact::Interface {
             name: "eth0".into(),
             index: 2,
@@ -63,7 +56,6 @@ impl Host {
 
     fn carry_out(&mut self, mut out: Outbox<WithCtdbTools>) {
         self.machine.check(Depth::Whole);
-        self.datagrams.extend(out.take_datagrams());
         let mut results = VecDeque::new();
         for effect in out.take() {
             match effect {
@@ -73,7 +65,6 @@ impl Host {
                 }
                 Effect::Send { link, bytes } => self.sent.push((link, bytes)),
                 Effect::Close { link, .. } => self.closed.push(link),
-                Effect::Notice(notice) => self.log += &(notice.to_string() + "\n"),
                 Effect::Start { job, what: Job::ReadNodeList } => {
                     results.push_back(Input::Job(job, Done::Read(Err(FileError::Missing))));
                 }
@@ -81,12 +72,12 @@ impl Host {
                     results.push_back(Input::Job(job, Done::Written(Ok(()))));
                 }
                 Effect::Start { job, what: Job::AddAddress(place) } => {
-                    self.has_added = true;
                     results.push_back(Input::Fact(Fact::Host(host::Fact::Appeared(place))));
                     results.push_back(Input::Job(job, Done::Address(Ok(()))));
                 }
                 Effect::Start { .. }
                 | Effect::Unlisten { .. }
+                | Effect::Notice(_)
                 | Effect::Cancel { .. }
                 | Effect::Exit { .. } => {}
             }
@@ -94,23 +85,11 @@ impl Host {
         results.into_iter().for_each(|input| self.input(input));
     }
 
-    /// Lets time pass. Every 100 ms `peer` sees the messages that it was sent, with their versions, and may send one of
-    /// version 1.
-    fn run(&mut self, seconds: u64, mut peer: impl FnMut(Vec<(u32, Message)>) -> Option<Message>) {
+    /// Lets time pass.
+    fn run(&mut self, seconds: u64) {
         for _ in 0..seconds * 10 {
             self.now += Duration::from_millis(100);
             self.input(Input::Wake);
-            let received = self.datagrams.drain(..).map(|one| Message::decode(&one.bytes).unwrap());
-            if let Some(message) = peer(received.map(|said| (said.version, said.message)).collect()) {
-                let (mut bytes, mut out) = (Vec::new(), Outbox::new());
-                message.encode_version_1(Member(1), 0x0123_4567, &mut bytes);
-                self.machine.datagram(
-                    self.now,
-                    &Datagram { peer: SocketAddr::new(PEER, PORT), bytes },
-                    &mut out,
-                );
-                self.carry_out(out);
-            }
         }
     }
 
@@ -138,48 +117,10 @@ impl Host {
 /// A node on its own that serves the address, with one client.
 fn with_client(socket: Socket) -> Host {
     let mut host = Host::start(&[OWN]);
-    host.run(5, |_| None);
+    host.run(5);
     assert_eq!(host.status().holder(FLOATING), Some(0));
     host.accept(CLIENT, PortId(socket as u32));
     host
-}
-
-/// Without its peer the node would serve alone, so it is the obsolete release that it stands back for.
-fn assert_stands_back_while(peer: impl FnMut(Vec<(u32, Message)>) -> Option<Message>) {
-    let mut host = Host::start(&[OWN, PEER]);
-    host.run(60, peer);
-    assert!(!host.has_added, "{}", host.log);
-    assert_eq!(host.log.matches("Upgrade all remaining nodes").count(), 1, "{}", host.log);
-    assert_eq!(host.status().nodes[1].problems, [Problem::ObsoleteVersion]);
-    host.run(30, |_| None);
-    assert!(host.has_added, "{}", host.log);
-}
-
-#[test]
-fn a_node_stands_back_while_a_pair_of_the_obsolete_release_serves() {
-    assert_stands_back_while(|received| {
-        let is_probe = |(version, message): &(u32, Message)| {
-            *version != VERSION && matches!(message, Message::Heartbeat { .. })
-        };
-        received.iter().any(is_probe).then_some(Message::ServedElsewhere { by_sender: true })
-    });
-}
-
-#[test]
-fn a_node_grants_nothing_to_heartbeats_of_the_obsolete_release() {
-    let mut number = 0;
-    assert_stands_back_while(|received| {
-        assert!(
-            !received
-                .iter()
-                .any(|(_, message)| matches!(message, Message::Answer { .. } | Message::Vote { .. }))
-        );
-        let lists = Some(Arc::new(Lists { holds: [FLOATING].into_iter().collect(), ..Lists::default() }));
-        let report = Report { life: 1, leased: true, lists, ..Report::default() };
-        number += 1;
-        let (asks, term, shuns) = (Duration::from_millis(600), Term::default(), Default::default());
-        Some(Message::Heartbeat { number, asks, term, report, shuns })
-    });
 }
 
 #[test]
@@ -187,7 +128,7 @@ fn a_peer_that_speaks_ctdb_gives_no_orders() {
     let mut host = Host::start(&[OWN, PEER]);
     host.accept(FROM_PEER, PEER_PORT);
     host.receive(FROM_PEER, Body::ControlRequest(ControlRequest::new(Opcode::DISABLE_NODE, &[])));
-    host.run(9, |_| None);
+    host.run(9);
     assert_eq!(host.status().nodes[0].drained(), None);
 }
 

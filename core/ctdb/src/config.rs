@@ -109,8 +109,6 @@ pub struct Config {
     /// Public addresses are served by leases of a majority, with these intervals; none for CTDB's rules.
     #[cfg_attr(feature = "serde", serde(default))]
     pub quorum: Option<Timing>,
-    /// For tests: it speaks of leases as version 0.2.0 does.
-    pub leases_version_1: bool,
     /// A bug planted on purpose.
     pub plants: Plants,
     /// A bug planted on purpose in the leases.
@@ -159,7 +157,6 @@ impl Default for Config {
             database_bytes_max: DATABASE_BYTES_MAX,
             fixes: Fixes::ALL,
             quorum: None,
-            leases_version_1: false,
             plants: Plants::default(),
             lease_plants: standin_leases::Plants::default(),
         }

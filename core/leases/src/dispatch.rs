@@ -165,7 +165,7 @@ impl Leases {
             return;
         };
         if !self.grants.is_active(now, of)
-            && leader.record_confirmation(now, from, of, (number, term.number == 0), self.voters.quorum())
+            && leader.record_confirmation(now, from, of, number, self.voters.quorum())
         {
             leader.revoke(now, of, &mut self.grants, out);
             self.lead(now, out);

@@ -91,6 +91,24 @@ impl Leases {
         (is_heartbeat && established).then_some(Message::ServedElsewhere { by_sender: true })
     }
 
+    /// Releases everything, and stays silent as behind a foreign list. The caller repeats this for as long as a node may
+    /// serve that this one cannot agree with.
+    pub fn stand_back(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        self.poll_lease(now, out);
+        let may_serve = !self.is_quarantined(now) || !self.lists().holds.is_empty();
+        if self.lease.is_held() && may_serve {
+            self.yield_to_foreign_list(now, out);
+        }
+        self.defer_to_foreign_list(now, true);
+    }
+
+    /// Begins the start-up silence again, if it still lasts.
+    pub fn prolong_silence(&mut self, now: Instant) {
+        if self.quarantine.is_starting(now, &self.timing) {
+            self.quarantine.defer(now, &self.timing, false);
+        }
+    }
+
     /// Whether this node is silent because it has learnt first-hand that nodes with a foreign voter list are serving.
     #[must_use]
     pub fn defers_to_foreign_list(&self, now: Instant) -> bool {

@@ -147,9 +147,9 @@ impl Leader {
         &self.unreachable
     }
 
-    /// Whether this is the leader's term. Version 1 carries only a term's incarnation.
+    /// Whether this is the leader's term.
     pub(super) fn leads_term(&self, term: Term) -> bool {
-        self.term == term || (term.number == 0 && term.life == self.term.life)
+        self.term == term
     }
 
     pub(super) fn set_goal(&mut self, goal: BTreeMap<IpAddr, Member>) {
@@ -271,13 +271,11 @@ impl Leader {
         now: Instant,
         by: Member,
         of: Member,
-        (number, by_version_1): (u64, bool),
+        number: u64,
         majority: usize,
     ) -> bool {
         let Some(query) = self.queries.get_mut(&of) else { return false };
-        // Version 1 does not receive the validity, and uses the initial one.
-        let validity = if by_version_1 { CONFIRMATION_VALIDITY.min(query.validity) } else { query.validity };
-        if query.number != number || now.since(query.started_at) >= validity {
+        if query.number != number || now.since(query.started_at) >= query.validity {
             return false;
         }
         query.confirmed_by.insert(by);

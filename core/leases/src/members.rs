@@ -10,8 +10,6 @@ pub struct Members(pub(super) [u64; 4]);
 impl Members {
     /// The number of bits.
     pub const MAX: u32 = 256;
-    /// The full set.
-    pub const ALL: Self = Self([u64::MAX; 4]);
 
     /// Whether the set contains a node.
     #[must_use]

@@ -109,7 +109,7 @@ pub struct Membership {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Advertisement {
-    /// The [`nodes_digest`] of its configuration; 0 if its release has no node lists.
+    /// The [`nodes_digest`] of its configuration.
     pub configured: u32,
     /// Whether its last attempt to store the list has failed.
     pub storage_failed: bool,

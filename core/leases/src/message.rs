@@ -1,10 +1,9 @@
 //! The messages between nodes: datagrams, any of which may be lost, delayed or duplicated.
 //!
-//! This is version 2. Releases up to 0.2.0 speak version 1 (`version_1`). Trailing bytes are ignored, so that later
-//! releases can append fields.
+//! This is version 2. Trailing bytes are ignored, so that later releases can append fields.
 
+mod obsolete;
 pub mod text;
-pub(super) mod version_1;
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -15,6 +14,7 @@ use standin_base::bytes::layout::{By, Form as _, layouts, variants};
 use standin_base::bytes::{DecodeError, Reader, Writer};
 use standin_base::time::Duration;
 
+pub use self::obsolete::ObsoleteHeartbeat;
 use super::Member;
 pub use super::lists::{Addresses, Lists};
 use super::lists::{CheckResults, put_addresses, take_addresses};
@@ -133,7 +133,7 @@ pub enum Message {
         of: Member,
         /// The query's number.
         number: u64,
-        /// The query's term. Version 1 carries only its incarnation.
+        /// The query's term.
         term: Term,
     },
     /// Requests a vote or a pre-vote.
@@ -207,13 +207,14 @@ pub enum Message {
 /// `SLEA`.
 const MAGIC: u32 = 0x534c_4541;
 /// The version of this format.
-pub const VERSION: u32 = 2;
+const VERSION: u32 = 2;
+const OBSOLETE_VERSION: u32 = 1;
+/// The kind of [`Message::ServedElsewhere`], which has the same layout in both versions.
+const SERVED_ELSEWHERE: u32 = 11;
 
 /// A decoded datagram: a message with its header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// The version of the wire format.
-    pub version: u32,
     /// The sender.
     pub from: Member,
     /// Identifies the sender's voter list.
@@ -242,25 +243,27 @@ impl Message {
         ))
     }
 
-    /// Decodes a datagram of either version.
+    /// Decodes a datagram.
     ///
     /// # Errors
-    /// If it is not of this protocol, or is truncated.
+    /// If it is not of this protocol and version, or is truncated.
     pub fn decode(datagram: &[u8]) -> Result<Envelope, DecodeError> {
         let mut from = Reader::new(datagram);
-        let (magic, version) = (from.u32_le()?, from.u32_le()?);
-        if magic != MAGIC || !matches!(version, version_1::VERSION | VERSION) {
-            return Err(DecodeError::BadValue { field: "version", value: version.into() });
+        let magic = from.u32_le()?;
+        let version = from.u32_le()?;
+        let unknown = DecodeError::BadValue { field: "version", value: version.into() };
+        if magic != MAGIC {
+            return Err(unknown);
         }
-        let (sender, voters) = (Member(from.u32_le()?), from.u64_le()?);
-        let message = if version == VERSION {
-            Version2.take(&mut from)?
-        } else {
-            let message = version_1::Version1.take(&mut from)?;
-            from.finish()?;
-            message
-        };
-        Ok(Envelope { version, from: sender, voters, message })
+
+        let sender = Member(from.u32_le()?);
+        let voters = from.u64_le()?;
+        // A pair of 0.8.0 in CTDB mode sends this warning only in version 1, and nodes with a longer nodes file must obey it.
+        let is_warning = version == OBSOLETE_VERSION && from.clone().u32_le() == Ok(SERVED_ELSEWHERE);
+        if version != VERSION && !is_warning {
+            return Err(unknown);
+        }
+        Ok(Envelope { from: sender, voters, message: Version2.take(&mut from)? })
     }
 }
 

@@ -113,7 +113,6 @@ fn start(
     startup.failed_starts = failed_starts::read();
     startup.cluster_started = started_mark::read();
     startup.version = crate::VERSION.into();
-    startup.watches_routes = true;
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);
     }

@@ -329,7 +329,6 @@ impl Translator<Cluster> for Layout {
             startup.keeps_permits = true;
         }
         startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));
-        startup.watches_routes = self.watches_routes;
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }

@@ -120,6 +120,8 @@ pub(crate) struct Scope<'a> {
     /// The interfaces that floating addresses may be on.
     pub(crate) interfaces: &'a [String],
     pub(crate) one_network: bool,
+    /// Addresses that do not set `watch-router` get `false`.
+    pub(crate) ignores_routes: bool,
 }
 
 /// Sets one of [`OPTIONS`]; `None` if the value is wrong.
@@ -277,7 +279,10 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
         }
         _ => return None,
     }
-    for AddressConfig { links, routes, rules, .. } in &mut config.addresses {
+    for AddressConfig { links, routes, rules, watch_router, .. } in &mut config.addresses {
+        if scope.ignores_routes {
+            watch_router.get_or_insert(false);
+        }
         if let Some(first) = links.first_mut() {
             (first.routes, first.rules) = (routes.clone(), rules.clone());
         }

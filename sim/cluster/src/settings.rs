@@ -37,10 +37,7 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
         "holder-route",
         "true or false: a host has its default route only while it holds an address, as hooks may arrange",
     ),
-    (
-        "watch-routes",
-        "true or false: holders watch the routes of addresses without `watch-router`, as real daemons do",
-    ),
+    ("watch-routes", "true, or false to give `watch-router false` to the addresses that do not set it"),
     (
         "router-limit",
         "the ARP packets a second that the client accepts, from 1 to 10000; it then trusts its cache for hours",
@@ -118,8 +115,8 @@ pub struct Layout {
     pub(super) routed_elsewhere: Vec<HostId>,
     /// Only holders have a default route.
     pub(super) holder_route: bool,
-    /// Addresses without `watch-router` are watched. Otherwise scenarios of earlier releases would change their traces.
-    pub(super) watches_routes: bool,
+    /// Addresses that do not set `watch-router` get `false`.
+    ignores_routes: bool,
     pub(super) plants: Plants,
     pub(super) keeps_permits: bool,
     pub(super) restraint: Restraint,
@@ -229,7 +226,7 @@ impl Layout {
             }
             "dual-stack" => self.dual_stack = switch(value)?,
             "routed-elsewhere" => self.routed_elsewhere = options::host_list(value, count)?,
-            "watch-routes" => self.watches_routes = switch(value)?,
+            "watch-routes" => self.ignores_routes = !switch(value)?,
             "holder-route" => self.holder_route = switch(value)?,
             "cables" => self.one_cable = choice(value, "2", "1")? || self.one_network,
             "provider-latency" => {
@@ -280,7 +277,13 @@ impl Layout {
 
     /// For editing the file of a host.
     pub(super) fn scope(&self, host: HostId) -> Scope<'_> {
-        Scope { host, hosts: &self.hosts, interfaces: &self.interfaces, one_network: self.one_network }
+        Scope {
+            host,
+            hosts: &self.hosts,
+            interfaces: &self.interfaces,
+            one_network: self.one_network,
+            ignores_routes: self.ignores_routes,
+        }
     }
 
     pub(super) fn address(&self, host: HostId) -> IpAddr {

@@ -410,7 +410,8 @@ fn edit(words: &mut Words<'_, '_>) -> Result<Edit, Problem> {
 /// Whether an option can have a value in a cluster of so many hosts.
 pub(crate) fn is_valid(option: &str, value: &str, hosts: u32) -> bool {
     let hosts: Vec<_> = (0..hosts).map(|host| usual_address(Net::Private, false, host)).collect();
-    let scope = Scope { one_network: false, host: HostId(0), hosts: &hosts, interfaces: &[] };
+    let scope =
+        Scope { one_network: false, ignores_routes: false, host: HostId(0), hosts: &hosts, interfaces: &[] };
     (option, value) == ("vips", "original")
         || options::apply(&mut Config::default(), scope, option, value).is_some()
 }

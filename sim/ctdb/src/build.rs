@@ -57,8 +57,6 @@ pub struct Cluster {
     pub wish: Wish,
     /// Hosts whose daemon knows no leases, while the others do.
     pub(super) no_quorum: Vec<u32>,
-    /// Hosts whose daemon speaks of leases as version 0.2.0 does.
-    pub(super) leases_version_1: Vec<u32>,
     pub(super) fence: Fence,
     /// Hosts that may not lead.
     pub(super) no_leader: Vec<u32>,
@@ -261,7 +259,6 @@ impl Boot<Ctdb> for Cluster {
         config.start_as_disabled = text(CONF).contains("start as disabled = true");
         config.capabilities = self.capabilities(host);
         config.databases = self.role(host);
-        config.leases_version_1 = self.leases_version_1.contains(&host.0);
         if let Ok(file) = disk.read(&config.tunables_file) {
             (config.tunables, _) = files::tunables::parse_lenient(file);
         }

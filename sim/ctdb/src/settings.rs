@@ -27,7 +27,6 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("return-home-after", "anything: only the protocol `cluster` uses it"),
     ("prefer", "anything: only the protocol `cluster` uses it"),
     ("groups", "anything: only the protocol `cluster` uses it"),
-    ("leases-version-1", "hosts, as n1 or n1,n3, or none"),
     ("no-quorum", "hosts, as n1 or n1,n3, or none"),
     ("listen", "auto or configured"),
     ("deleted", "numbers of deleted lines, as 1 or 1,3"),
@@ -125,6 +124,17 @@ impl Cluster {
         if let Some((known, expected)) = SETTINGS.iter().find(|(known, _)| *known == lower) {
             return self.set_own(known, value).ok_or_else(|| wrong(expected));
         }
+        if lower == "leases-version-1" {
+            return Err(WrongSetting {
+                name: name.to_owned(),
+                what: format!(
+                    "the setting {name} was removed, because no node speaks version 1 of the lease protocol"
+                ),
+                expected: "a scenario without it: remove the setting, or the scenario if it tests only that"
+                    .to_owned(),
+                nearest: None,
+            });
+        }
         if tunables::position(name).is_none() {
             let ours = SETTINGS.iter().map(|(name, _)| *name);
             let known = ours.clone().chain(tunables::TUNABLES.iter().map(|tunable| tunable.name));
@@ -158,7 +168,6 @@ impl Cluster {
             }
             "leases-only" => (!switch(value)?).then_some(())?,
             "return-home-after" | "prefer" | "groups" => {}
-            "leases-version-1" => self.leases_version_1 = host_numbers(value, HOST_MAX)?,
             "no-quorum" => self.no_quorum = host_numbers(value, HOST_MAX)?,
             "listen" => self.listen = choice(value, "auto", "configured")?,
             "deleted" => {

@@ -107,12 +107,19 @@ impl Run {
         self.is_disturbed = true;
         let cluster = &mut self.cluster;
         match kind {
-            6 => cluster
-                .datagram(to, Datagram { peer: (address(from), PORT).into(), bytes: input.many()?.into() }),
+            6 => {
+                // Only a datagram with a checksum gets past the first check.
+                let bare = input.many()?.to_vec();
+                let mut finished = bare.clone();
+                standin_cluster::finish_datagram(&mut finished, &[]);
+                for bytes in [bare, finished] {
+                    cluster.datagram(to, Datagram { peer: (address(from), PORT).into(), bytes });
+                }
+            }
             7 => _ = cluster.speak_as(from, to, true, &frame(input.many()?)),
             8 => _ = cluster.speak_as(from, to, input.one_of(&[true, false])?, input.many()?),
             9 => {
-                // A new stream that begins with a CTDB packet, as that of the previous release does.
+                // A new stream that begins with a CTDB packet.
                 cluster.cut(from, to);
                 cluster.dial_as(from, to, PEER_PORT);
                 cluster.speak_as(from, to, true, &control(from, input)?);

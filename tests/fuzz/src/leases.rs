@@ -1,25 +1,22 @@
-//! The lease protocol's datagrams, in both versions, and the node list that a node stores on disk.
+//! The lease protocol's datagrams, and the node list that a node stores on disk.
 
 use std::collections::BTreeSet;
 
 use standin_ctdb::files::node_list;
 use standin_leases::Member;
-use standin_leases::message::{Envelope, Message, Report, VERSION};
+use standin_leases::message::{Envelope, Message, ObsoleteHeartbeat, Report};
 use standin_leases::node_list::{NODES_MAX, NodeList};
 
 /// A datagram that decodes means the same after it is encoded again, and is rejected when it is cut short.
 pub(crate) fn datagram(bytes: &[u8]) {
+    let is_obsolete = ObsoleteHeartbeat::recognise(bytes).is_some();
     let received = match Message::decode(bytes) {
         Ok(received) => received,
         Err(error) => return assert!(!error.to_string().is_empty()),
     };
     let extended = Message::decode(&[bytes, b"more"].concat());
-    if received.version == VERSION {
-        assert_eq!(extended.as_ref(), Ok(&received), "version 2 ignores what a later release appends");
-    } else {
-        assert!(extended.is_err(), "version 1 has no trailing bytes");
-        assert!(received.message.has_version_1());
-    }
+    assert!(!is_obsolete, "an obsolete heartbeat is decoded");
+    assert_eq!(extended.as_ref(), Ok(&received), "what a later release appends is ignored");
 
     let encoded = encode(&received);
     assert!(encoded.len() <= bytes.len(), "a datagram grows when it is passed on");
@@ -36,15 +33,6 @@ pub(crate) fn datagram(bytes: &[u8]) {
     if let Message::Nodes { list, .. } = &received.message {
         is_consistent(list);
         assert_eq!(node_list::parse(&node_list::write(list)).as_ref(), Ok(&**list), "it cannot be stored");
-    }
-    if received.message.has_version_1() {
-        // Version 1 loses fields, but only once. Version 2 loses nothing of version 1.
-        let old = encode(&Envelope { version: 1, ..received });
-        // It also has a lower limit on addresses.
-        let Ok(old) = Message::decode(&old) else { return assert!(old.len() > 3_000 * 16) };
-        assert_eq!(Message::decode(&encode(&old)).as_ref(), Ok(&old));
-        let new = Envelope { version: VERSION, ..old };
-        assert_eq!(Message::decode(&encode(&new)), Ok(new));
     }
 }
 
@@ -67,7 +55,7 @@ pub(crate) fn node_list_file(file: &[u8]) {
 pub(crate) fn survives_disk_and_network(list: &NodeList) {
     assert_eq!(node_list::parse(&node_list::write(list)).as_ref(), Ok(list));
     let message = Message::Nodes { list: Box::new(list.clone()), in_use: true };
-    let sent = Envelope { version: VERSION, from: Member(0), voters: list.name(), message };
+    let sent = Envelope { from: Member(0), voters: list.name(), message };
     // A file has to open whatever its length; a datagram has a limit.
     let fits = list.iter().count() <= NODES_MAX;
     // What a node has promised is stored with its list, but not sent.
@@ -90,8 +78,7 @@ fn is_consistent(list: &NodeList) {
 
 fn encode(datagram: &Envelope) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let encode = if datagram.version == VERSION { Message::encode } else { Message::encode_version_1 };
-    encode(&datagram.message, datagram.from, datagram.voters, &mut bytes);
+    datagram.message.encode(datagram.from, datagram.voters, &mut bytes);
     bytes
 }
 

@@ -78,7 +78,7 @@ pub const TARGETS: &[Target] = &[
         gossip_cluster::commands,
     ),
     target("kernel_news", "netlink, ARP and the guard's socket", 1_024, kernel::news),
-    target("lease_datagram", "a datagram of the lease protocol, version 1 or 2", 1_024, leases::datagram),
+    target("lease_datagram", "a datagram of the lease protocol", 1_024, leases::datagram),
     target("node_list_file", "the committed node list, as stored on disk", 4_096, leases::node_list_file),
     target("sealed_datagrams", "three nodes with a key on a hostile network", 512, sealed_datagrams::run),
     target("cluster_file", "standin.toml", 2_048, cluster_file::read),

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::time::Instant;
 use standin_leases::membership::Membership;
-use standin_leases::message::{Envelope, Message, VERSION};
+use standin_leases::message::{Envelope, Message};
 use standin_leases::node_list::NodeList;
 use standin_leases::node_list_file::write;
 use standin_leases::{Effect, Input, Leases, Member};
@@ -49,7 +49,7 @@ impl World {
             .part
             .as_ref()
             .is_some_and(|leases| leases.lease_end().is_some() && !leases.is_active(sender_now));
-        let envelope = Envelope { version: VERSION, from: Member(0), voters: name, message: message.clone() };
+        let envelope = Envelope { from: Member(0), voters: name, message: message.clone() };
         self.agree(node, |now, members, part, out| {
             members.receive(now, (host(from), &envelope), says, part, out);
         });

@@ -215,8 +215,7 @@ pub enum Job {
         part: AnnouncementPart,
     },
     /// Look up the route from each address to other networks, and ping the first router where asked: [`Done::Routers`], within
-    /// 2.5 s. Only for addresses with `watch-router = true`, unless the host sets
-    /// [`Startup::watches_routes`](crate::Startup::watches_routes).
+    /// 2.5 s. Not for addresses with `watch-router = false`.
     WatchRouters(Vec<RouteQuery>),
 }
 

@@ -79,10 +79,10 @@ notices! {
         millionths.unsigned_abs() / 10_000,
         millionths.unsigned_abs() / 1_000 % 10,
         if *millionths < 0 { "slower than this node's, or has stalled" } else { "faster than this node's" };
-    /// A node runs an incompatible release. Upgrade the remaining nodes.
+    /// A node runs a release before 0.8.0. Upgrade it to 0.8.0 first, or stop all nodes and upgrade them together.
     "obsolete-version" Warn ObsoleteVersion { at: IpAddr } [at] =>
-        "node {at} runs release 0.2.0, which this release cannot work with: only one side serves addresses. \
-         Upgrade all remaining nodes now";
+        "node {at} runs a release before 0.8.0, which this release does not support: upgrade it to 0.8.0 first, or stop \
+         all nodes and upgrade them together";
     /// This node is waiting, because nodes with a different node list serve the addresses. Make the file the same on
     /// all hosts, and reload it.
     "served-elsewhere" Warn ServedElsewhere { at: IpAddr } [at] =>

@@ -41,8 +41,8 @@ problems! {
         "no_answer" NoAnswer => "connected, but not responding";
         /// Its heartbeats name another list of nodes.
         "other_node_list" OtherNodeList => "its `nodes` differ from this host's, in its file or as stored";
-        /// It runs release 0.2.0, which this release cannot work with.
-        "obsolete_version" ObsoleteVersion => "runs release 0.2.0: upgrade it (see the manual on upgrades)";
+        /// It runs a release before 0.8.0, which this release does not support.
+        "obsolete_version" ObsoleteVersion => "runs a release before 0.8.0: upgrade it to 0.8.0 first, or stop all nodes";
         /// Its checks have not all run yet.
         "starting" Starting => "still starting";
         /// It is handing its addresses over before it exits.

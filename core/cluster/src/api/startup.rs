@@ -60,9 +60,6 @@ pub struct Startup {
     /// if the kernel does not identify its boots; then each start of the daemon counts as a boot.
     #[cfg_attr(feature = "serde", serde(default))]
     pub cluster_started: Option<bool>,
-    /// Addresses that leave `watch-router` unset get [`Job::WatchRouters`](crate::Job::WatchRouters) too.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub watches_routes: bool,
     /// The daemon's version, which all nodes show in their status.
     #[cfg_attr(feature = "serde", serde(default))]
     pub version: String,
@@ -98,7 +95,6 @@ impl Startup {
             served_until: None,
             failed_starts: Vec::new(),
             cluster_started: None,
-            watches_routes: false,
             // Not the crate's version: a release would then change every simulated trace.
             version: "unknown".into(),
             stored_serial: Err(FileError::Missing),

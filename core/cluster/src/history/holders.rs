@@ -361,7 +361,7 @@ impl Moves {
             let heard_for = peer.heard.map_or(Duration::ZERO, |last| last.since(peer.up_since));
             let is_new = heard_for < quorum.leases().peer_timeout().times(2).max(HEARTBEAT_DELAY_MAX);
             let is_contested = self.contested.contains(&(address, member)) || peer.has_clone();
-            let is_confirmed = transport.streams().is_open(at) && !is_contested;
+            let is_confirmed = transport.streams().is_ready(at) && !is_contested;
             is_new && !is_confirmed || peer.lists_outdated
         })
     }

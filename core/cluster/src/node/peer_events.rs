@@ -13,7 +13,6 @@ use crate::api::node_flags::FlagsCause;
 use crate::api::notice::Notice;
 use crate::changes::Changed;
 use crate::context::Context;
-use crate::transport::heartbeat::Trailer;
 use crate::transport::peer_updates::Silence;
 use crate::transport::peers::is_served;
 
@@ -62,7 +61,6 @@ impl Node {
         report: &Report,
         fields: &[u8],
     ) -> Addresses {
-        let trailer = Trailer::of(fields);
         let Some(peer) = self.peers.get(at) else { return Addresses::new() };
         let (incarnation, heard) = (peer.incarnation(), peer.heard);
         let is_consecutive = peer.is_newest((report.life, number.wrapping_sub(1))) && !peer.lists_outdated;
@@ -76,14 +74,7 @@ impl Node {
         }
         let (member, node, state) = (peer.member, peer.member.0, peer.state);
         let lists = update.lists_before.map(|before| (before, peer.lists.clone()));
-        self.peers.watch_for_loss(
-            at,
-            report,
-            trailer.is_some(),
-            &self.settings,
-            self.quorum.leases(),
-            self.quorum.membership(),
-        );
+        self.peers.watch_for_loss(at, report, &self.settings, self.quorum.leases(), self.quorum.membership());
         if update.returned {
             self.transport.peer_returned(cx.now, at);
             self.addresses.reclaim_clients(cx, member, &self.quorum);
@@ -143,13 +134,10 @@ impl Node {
 
     /// Finds the peers that have fallen silent, and those of an obsolete release.
     pub(super) fn poll_peers(&mut self, cx: &mut Context<'_>) {
-        let Silence { lost, exclusions_changed, next_timeout, changed } =
+        let Silence { lost, next_timeout, changed } =
             self.peers.find_silent(cx, self.clock.grace_ends, self.quorum.leases());
         self.clock.peer_timeout = next_timeout;
         self.changes.record(changed);
-        if exclusions_changed {
-            self.transport.update_streams(cx, &self.settings, &self.peers);
-        }
         for (at, member, has_stopped, lists) in lost {
             let (up, all) = self.peers.counts();
             let node = member.0;
@@ -165,6 +153,8 @@ impl Node {
             self.addresses.peer_may_have_served(Some(at), &lists);
             self.peer_lists_changed(cx, member, &lists, &Lists::default());
         }
+
+        self.changes.record(self.peers.report_obsolete(cx));
     }
 
     /// Follows a change of what a peer holds and asks for.

@@ -3,14 +3,13 @@
 use core::net::{IpAddr, SocketAddr};
 
 use standin_base::machine::Datagram;
-use standin_base::time::Duration;
+use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Addresses;
 use standin_leases::membership::Advertisement;
-use standin_leases::message::{Envelope, Message, Report, VERSION};
+use standin_leases::message::{Envelope, Message, Report};
 use standin_leases::{Member, Plant};
 
 use super::Node;
-use super::sending::PROBE;
 use crate::addresses::kept_sockets::KeptSockets;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
@@ -18,8 +17,8 @@ use crate::changes::Changed;
 use crate::context::Context;
 use crate::transport::datagram::Counter;
 use crate::transport::heartbeat::{Advertised, Trailer, advertisement};
-use crate::transport::peers::Peer;
-use crate::transport::streams::{Event, Release};
+use crate::transport::obsolete::{CTDB_DIALS_WITHIN, Sign};
+use crate::transport::streams::Event;
 use crate::transport::{clones, datagram, wire};
 
 impl Node {
@@ -41,6 +40,8 @@ impl Node {
             Event::Redialled(peer) => _ = self.transport.send(cx, peer, &self.details_message(cx.now)),
             Event::Received(remote, message) => self.message_received(cx, remote, message),
             Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
+            Event::Closed(remote) => self.stream_closed(cx.now, remote),
+            Event::Unreadable(remote, sign) => self.sign_received(cx, remote, sign),
             Event::Unreachable(at, since, why) => {
                 let (node, at) = (number(at), SocketAddr::new(at, self.settings.endpoint.port()));
                 self.alerts.defer_unreachable(cx.now, at, since, why, &self.peers, &self.transport);
@@ -107,7 +108,12 @@ impl Node {
     }
 
     pub(crate) fn lease_by_udp(&mut self, cx: &mut Context<'_>, Datagram { peer, bytes }: &Datagram) {
-        let Some((message, counter, fields)) = datagram::split(bytes) else { return };
+        let Some((message, counter, fields)) = datagram::split(bytes) else {
+            if let Some(sign) = Sign::of_datagram(bytes) {
+                self.sign_received(cx, peer.ip(), sign);
+            }
+            return;
+        };
         let Ok(said) = &Message::decode(message) else { return };
         let (remote, from) = (peer.ip(), self.transport.paths().node_at(peer.ip()));
         self.changes.record(self.peers.heard_by_udp(cx.now, from));
@@ -144,15 +150,7 @@ impl Node {
         let is_known = self.peers.get(from).is_some() || self.settings.config.nodes.contains(&from);
         self.addresses.counter_received(cx.now, counter.filter(|_| is_known));
         let trailer = Trailer::of(fields);
-        if said.version != VERSION {
-            return self.obsolete_message(cx, from, said);
-        }
         let says = if let Message::Heartbeat { report, .. } = &said.message {
-            self.transport.set_release(
-                cx.now,
-                from,
-                if trailer.is_some() { Release::Current } else { Release::Previous },
-            );
             advertisement(report.word, trailer)
         } else {
             Advertisement::default()
@@ -160,7 +158,7 @@ impl Node {
         let is_complete = self.quorum.membership_message(cx.now, from, said, says);
         // The message may have made this node use another list.
         self.apply_lease_effects(cx);
-        let peer = self.peers.current_version_heard(cx.now, from);
+        let peer = self.peers.message_heard(from);
         if is_complete {
             return;
         }
@@ -192,11 +190,7 @@ impl Node {
         if let Message::Answer { number, life, .. } = said.message
             && life == self.quorum.leases().incarnation()
         {
-            // A grant that has lost its end would look like that of an earlier release, which refuses nothing.
-            let is_cut = counter.is_none() && self.peers.get(from).is_some_and(Peer::sends_checksums);
-            let Some([refused, taken]) = datagram::refused_and_taken(encoded).filter(|_| !is_cut) else {
-                return;
-            };
+            let Some([refused, taken]) = datagram::refused_and_taken(encoded) else { return };
             if !self.settings.plants.has(Plant::OldSocketsReturn) {
                 taken.iter().for_each(|address| self.addresses.address_taken(*address));
             }
@@ -287,20 +281,35 @@ impl Node {
         }
     }
 
-    /// Handles a message of release 0.2.0. This node grants such a peer nothing, and stands back while it serves.
-    #[inline(never)]
-    fn obsolete_message(&mut self, cx: &mut Context<'_>, from: IpAddr, said: &Envelope) {
-        let is_heartbeat = matches!(said.message, Message::Heartbeat { .. });
-        let is_probe = is_heartbeat && said.voters == PROBE;
-        if is_probe || !self.peers.obsolete_version_heard(cx.now, from) {
-            return;
+    /// A partner that closes its stream and has sent no heartbeat may be [unreadable](crate::transport::obsolete). A node that
+    /// starts stays silent until that would have shown.
+    fn stream_closed(&mut self, now: Instant, remote: IpAddr) {
+        let Some(peer) = self.peers.get(self.transport.paths().node_at(remote)) else { return };
+        let is_unheard_partner = peer.heard.is_none() && self.quorum.leases().partner() == Some(peer.member);
+        if is_unheard_partner && now < Instant::START + CTDB_DIALS_WITHIN {
+            self.quorum.leases_mut().prolong_silence(now);
         }
-        if is_heartbeat {
-            // No list of nodes changes while a node runs that could not follow.
-            self.quorum.record_heartbeat(cx.now, from, 0);
+    }
+
+    /// A node of a pair serves nothing while its partner is [unreadable](crate::transport::obsolete).
+    pub(super) fn avoid_unreadable_partner(&mut self, cx: &mut Context<'_>) {
+        let partner = self.quorum.leases().partner().and_then(|partner| self.peers.by_member(partner));
+        if let Some((at, peer)) = partner
+            && peer.is_unreadable(cx.now)
+        {
+            self.quorum.stand_back(cx, at);
+            self.apply_lease_effects(cx);
         }
-        if is_heartbeat || matches!(said.message, Message::ServedElsewhere { .. }) {
-            self.quorum.foreign_message(cx, (from, None), &said.message, false);
+    }
+
+    /// Handles something [unreadable](crate::transport::obsolete) from the address `remote`.
+    #[cold]
+    fn sign_received(&mut self, cx: &mut Context<'_>, remote: IpAddr, sign: Sign) {
+        let from = self.transport.paths().node_at(remote);
+        if self.peers.sign_heard(cx.now, from, sign) && sign.serves() {
+            // It may use another node list, whose majority does not intersect this node's.
+            let warning = Message::ServedElsewhere { by_sender: true };
+            self.quorum.foreign_message(cx, (from, None), &warning, false);
         }
     }
 }

@@ -5,7 +5,7 @@ use core::net::IpAddr;
 
 use standin_base::machine::Datagram;
 use standin_base::time::Instant;
-use standin_leases::message::{Message, Report};
+use standin_leases::message::Message;
 use standin_leases::{Effect, Plant};
 
 use super::Node;
@@ -13,9 +13,6 @@ use crate::context::Context;
 use crate::shutdown::Shutdown;
 use crate::transport::datagram;
 use crate::transport::peers::Peer;
-
-/// The list name in a probe for release 0.2.0; no real list has it.
-pub(super) const PROBE: u64 = 0;
 
 /// A longer datagram may need IP fragments, which some networks drop: IPv4's 576 bytes, without headers and encryption.
 const UNFRAGMENTED_MAX: usize = 460;
@@ -93,9 +90,6 @@ impl Node {
                 self.transport.streams().send_lease(cx, address, misses_udp, datagram.clone());
             }
             self.transport.send_datagram(cx, address, datagram, &self.settings);
-            if !peer.speaks_current_version(cx.now) && self.quorum.leases().voters().len() == 2 {
-                self.probe(cx, address, message);
-            }
         }
     }
 
@@ -152,28 +146,12 @@ impl Node {
         bytes
     }
 
-    /// In a pair, release 0.2.0 serves without leases and sends no heartbeats. But it replies to one of its own version
-    /// that it serves, and releases what the sender holds.
-    #[inline(never)]
-    fn probe(&self, cx: &mut Context<'_>, to: IpAddr, message: &Message) {
-        if let &Message::Heartbeat { number, asks, term, ref report, shuns } = message {
-            let report = Report { lists: Some(self.quorum.leases().lists()), ..report.clone() };
-            let mut bytes = Vec::new();
-            Message::Heartbeat { number, asks, term, report, shuns }.encode_version_1(
-                self.quorum.me(),
-                PROBE,
-                &mut bytes,
-            );
-            cx.out.send_datagram(self.settings.socket_of(to), bytes);
-        }
-    }
-
     fn stream_needed(&self, now: Instant, peer: IpAddr) -> Option<bool> {
         self.peers
             .get(peer)?
             .path
             .stream_needed(now, self.pace.timing().lease)
-            .filter(|_| self.transport.streams().is_open(peer))
+            .filter(|_| self.transport.streams().is_ready(peer))
     }
 
     pub(crate) fn death_notice(&self) -> Vec<Datagram> {

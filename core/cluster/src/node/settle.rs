@@ -179,6 +179,7 @@ impl Node {
     fn housekeeping(&mut self, cx: &mut Context<'_>) {
         self.clock.last_housekeeping = cx.now;
         self.poll_peers(cx);
+        self.avoid_unreadable_partner(cx);
         self.addresses.poll_problems(cx);
         self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);

@@ -179,11 +179,26 @@ impl Quorum {
     ) -> Option<Message> {
         let waited = self.leases.defers_to_foreign_list(cx.now);
         let reply = self.leases.handle_foreign(cx.now, (member, message), prevail, &mut self.effects);
-        if !waited && self.leases.defers_to_foreign_list(cx.now) {
+        if !waited {
+            self.log_wait(cx, at);
+        }
+        reply
+    }
+
+    /// Leaves all addresses to the node `at`, for a moment.
+    pub(crate) fn stand_back(&mut self, cx: &mut Context<'_>, at: IpAddr) {
+        let waited = self.leases.defers_to_foreign_list(cx.now);
+        self.leases.stand_back(cx.now, &mut self.effects);
+        if !waited {
+            self.log_wait(cx, at);
+        }
+    }
+
+    fn log_wait(&mut self, cx: &mut Context<'_>, at: IpAddr) {
+        if self.leases.defers_to_foreign_list(cx.now) {
             cx.notice(Notice::ServedElsewhere { at });
             self.logged.served_elsewhere = Some((at, cx.now));
         }
-        reply
     }
 
     /// Whether this node has begun to wait for nodes with another list, and has not logged that again.
@@ -342,12 +357,6 @@ impl Quorum {
     #[inline]
     pub(crate) fn poll_list_write(&mut self, cx: &mut Context<'_>) {
         self.list_write.poll(cx);
-    }
-
-    /// Records a heartbeat of which only the digest of its sender's configuration is known.
-    #[inline]
-    pub(crate) fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
-        self.membership.record_heartbeat(now, from, digest);
     }
 
     /// Whether the list has changed since the last call.

@@ -140,7 +140,7 @@ impl Alerts {
         let (deferred, paths, streams) = (&mut self.deferred, transport.paths(), transport.streams());
         deferred.unreachable.retain(|remote, (began, why)| {
             let (node, since) = (paths.node_at(*remote), cx.now.since(*began));
-            let Some(peer) = peers.get(node).filter(|_| !streams.is_open(node)) else { return false };
+            let Some(peer) = peers.get(node).filter(|_| !streams.is_ready(node)) else { return false };
             if since >= PROCEDURE {
                 let at = SocketAddr::new(*remote, settings.endpoint.port());
                 cx.notice(Notice::NodeUnreachable { node: peer.member.0, at, since, why: *why });

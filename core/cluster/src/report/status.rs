@@ -30,7 +30,7 @@ impl Overview<'_> {
         let mut nodes: Vec<NodeStatus> = views.iter().map(|view| view.status(now, most)).collect();
         for (address, peer) in self.peers.iter().filter(|(_, peer)| !peer.up) {
             let problem = match peer.has_other_list(now) {
-                _ if peer.excluded => Problem::ObsoleteVersion,
+                _ if peer.is_reported_obsolete => Problem::ObsoleteVersion,
                 true if self.cannot_receive_list(address, peer, transport) => {
                     Problem::CannotVote { port: self.settings.endpoint.port() }
                 }
@@ -50,6 +50,9 @@ impl Overview<'_> {
         nodes.sort_by_key(|node| node.number);
         for node in &mut nodes {
             node.host_name = self.settings.config.names.get(&node.address).copied();
+            if node.up && self.peers.get(node.address).is_some_and(|peer| peer.is_reported_obsolete) {
+                node.problems.push(Problem::ObsoleteVersion);
+            }
             // In a cluster without addresses every node reports that it has none to serve.
             node.witness &= !addresses.is_empty() || self.settings.config.witnesses.contains(&node.address);
             node.votes = self.quorum.leases().voters().contains(&Member(node.number));

@@ -141,7 +141,6 @@ impl Watched {
 fn mode_of(settings: &Settings, address: IpAddr) -> Option<Mode> {
     let option = settings.address_of(settings.endpoint.ip(), address)?.watch_router;
     let mode = match option {
-        None if !settings.watches_routes => return None,
         _ if is_link_local(address) => Mode::Off,
         None => Mode::LostRoute,
         Some(true) => Mode::Router,

@@ -22,7 +22,7 @@ impl Holder {
         let mut startup = startup();
         let config =
             |at| AddressConfig { watch_router: option, ..AddressConfig::new(address(at), 16, Vec::new()) };
-        (startup.config.addresses, startup.watches_routes) = ((0..count).map(config).collect(), true);
+        startup.config.addresses = (0..count).map(config).collect();
         let (settings, watch, harness) =
             (Settings::new(&startup), RouterWatch::default(), Harness::default());
         let mut holder = Self { watch, settings, harness, seconds: 0 };

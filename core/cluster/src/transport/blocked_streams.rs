@@ -41,7 +41,7 @@ impl BlockedStreams {
         for (at, peer) in peers.iter().filter(|(_, peer)| peer.up) {
             let (outgoing, incoming) =
                 (BlockedStream { from: own, to: at }, BlockedStream { from: at, to: own });
-            let both = [(outgoing, streams.is_open(at)), (incoming, streams.has_incoming(at))];
+            let both = [(outgoing, streams.is_ready(at)), (incoming, streams.has_incoming(at))];
             for ((stream, is_open), last) in
                 both.into_iter().zip(self.last_open.entry(at).or_insert([cx.now; 2]))
             {

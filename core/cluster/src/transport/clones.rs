@@ -9,8 +9,7 @@
 //!    knows, and ignores the heartbeats and votes of any other. This holds for followers too, so it survives an
 //!    election.
 //! 2. That ends with the known daemon's death notice, with its report that it is stopping, or when it is silent and its
-//!    grant has expired. A restart without either message costs as much as a power loss. Daemons older than 0.3.0 send
-//!    neither, and are not waited for.
+//!    grant has expired. A restart without either message costs as much as a power loss.
 //! 3. While heartbeats show that the other daemon receives this node's messages, grants and confirmations from that
 //!    address do not count.
 //!
@@ -100,9 +99,7 @@ impl Peer {
     }
 
     fn may_still_serve(&self, now: Instant, leases: &Leases) -> bool {
-        // Releases that send no clock announce neither their death nor their stop.
-        let announces_its_end = self.sent > 0;
-        announces_its_end
+        self.heard.is_some()
             && !self.state.stopping
             && !self.is_dead()
             && (self.up || leases.is_live(now, self.member))

@@ -1,13 +1,12 @@
 //! The end of every lease datagram: the serial counter, optional fields, their length, a checksum and a magic.
 //!
-//! UDP's own checksum is weak, and offloads and middleboxes may recompute it over damaged bytes. Earlier releases ignore
-//! what follows a lease message, and append nothing.
+//! UDP's own checksum is weak, and offloads and middleboxes may recompute it over damaged bytes.
 
 use alloc::vec::Vec;
 
 use standin_base::bytes::{Reader, Writer};
 use standin_leases::lists::{Addresses, put_addresses, take_addresses};
-use standin_leases::message::{Envelope, Message, VERSION};
+use standin_leases::message::{Envelope, Message};
 
 const MAGIC: [u8; 4] = *b"STDN";
 
@@ -64,7 +63,7 @@ fn counter_after(message: &[u8]) -> Option<Counter> {
 }
 
 /// Ends a datagram with these fields, of at most 255 bytes.
-pub(crate) fn finish(datagram: &mut Vec<u8>, fields: &[u8]) {
+pub fn finish(datagram: &mut Vec<u8>, fields: &[u8]) {
     let start = datagram.len();
     datagram.extend(fields);
     finish_from(datagram, start);
@@ -77,7 +76,7 @@ pub(crate) fn finish_from(datagram: &mut Vec<u8>, start: usize) {
     datagram.extend(MAGIC);
 }
 
-/// The message of a datagram and what follows it; none if it is damaged. An earlier release sends only the message.
+/// The message of a datagram and what follows it; none if it is damaged.
 #[inline]
 pub(crate) fn open(datagram: &[u8]) -> Option<(Envelope, Option<Counter>, &[u8])> {
     let (message, counter, fields) = split(datagram)?;
@@ -86,25 +85,14 @@ pub(crate) fn open(datagram: &[u8]) -> Option<(Envelope, Option<Counter>, &[u8])
 
 /// The same, with the message still encoded.
 pub(crate) fn split(datagram: &[u8]) -> Option<(&[u8], Option<Counter>, &[u8])> {
-    let checked = datagram.strip_suffix(&MAGIC).and_then(<[u8]>::split_last_chunk);
-    if let Some((covered, _)) = checked.filter(|(covered, sum)| checksum(covered) == **sum) {
-        let (length, rest) = covered.split_last()?;
-        let (message, fields) = rest.split_at(rest.len().checked_sub(usize::from(*length))?);
-        return Some((message, counter_after(message), fields));
+    let (covered, sum) = datagram.strip_suffix(&MAGIC)?.split_last_chunk()?;
+    if checksum(covered) != *sum {
+        return None;
     }
-    is_bare_message(datagram).then_some((datagram, None, &[]))
-}
 
-#[cold]
-fn is_bare_message(datagram: &[u8]) -> bool {
-    Message::decode(datagram).is_ok_and(|envelope| {
-        envelope.version != VERSION || {
-            // Bytes after the message are what is left of a damaged end.
-            let mut exact = Vec::with_capacity(datagram.len());
-            envelope.message.encode(envelope.from, envelope.voters, &mut exact);
-            exact == datagram
-        }
-    })
+    let (length, rest) = covered.split_last()?;
+    let (message, fields) = rest.split_at(rest.len().checked_sub(usize::from(*length))?);
+    Some((message, counter_after(message), fields))
 }
 
 /// Appends a tagged field, of at most 255 bytes.
@@ -165,9 +153,8 @@ mod tests {
     }
 
     #[test]
-    fn a_datagram_of_an_earlier_release_has_no_fields() {
-        let bytes = message();
-        assert_eq!(open(&bytes), Some((Message::decode(&bytes).expect("a message"), None, &[][..])));
+    fn a_datagram_without_a_checksum_is_dropped() {
+        assert_eq!(open(&message()), None);
     }
 
     #[test]

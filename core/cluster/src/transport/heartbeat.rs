@@ -1,6 +1,4 @@
 //! What the cluster machine adds to a lease heartbeat: the report's free 64-bit field, and a trailer.
-//!
-//! Earlier releases send no trailer, so it also tells the releases apart.
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::membership::Advertisement;
@@ -101,7 +99,7 @@ impl Trailer {
         fields.get(17..).unwrap_or_default()
     }
 
-    /// Decodes the fields after a heartbeat; none if an earlier release sent it.
+    /// Decodes the fields after a heartbeat; none if they are too short, as those of other messages are.
     pub(crate) fn of(fields: &[u8]) -> Option<Self> {
         let (clock, fields) = fields.split_first_chunk()?;
         let (bits, fields) = fields.split_first()?;

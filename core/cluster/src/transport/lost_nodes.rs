@@ -15,12 +15,11 @@ use super::peers::Peers;
 use crate::settings::Settings;
 
 impl Peers {
-    /// Takes in a heartbeat that the peer's record has accepted. Earlier releases do not say when they stop.
+    /// Takes in a heartbeat that the peer's record has accepted.
     pub(crate) fn watch_for_loss(
         &mut self,
         at: IpAddr,
         report: &Report,
-        reports_stops: bool,
         settings: &Settings,
         leases: &Leases,
         membership: &Membership,
@@ -30,7 +29,7 @@ impl Peers {
         if peer.state.stopping && !settings.plants.has(Plant::StopCountsAsLoss) {
             peer.loss.stopped = peer.loss.stopped.max(report.life);
         }
-        if !reports_stops || !has_majorities {
+        if !has_majorities {
             peer.loss.leased = 0;
         } else if report.leased {
             peer.loss.leased = peer.loss.leased.max(report.life);

@@ -1,8 +1,6 @@
 //! How nodes reach each other: wire formats, heartbeat paths and TCP streams, and what is known of each peer.
 
 mod blocked_streams;
-#[cfg(test)]
-mod captures;
 mod clock_lead;
 pub(crate) mod clones;
 pub(crate) mod datagram;
@@ -10,6 +8,7 @@ mod hearing;
 pub(crate) mod heartbeat;
 pub(crate) mod listeners;
 mod lost_nodes;
+pub(crate) mod obsolete;
 mod path_events;
 mod paths;
 pub(crate) mod peer_updates;
@@ -34,7 +33,7 @@ use self::listeners::Listeners;
 use self::paths::Paths;
 use self::peers::Peers;
 use self::stalled_streams::StalledStreams;
-use self::streams::{Event, Release, Streams};
+use self::streams::{Event, Streams};
 use self::wire::{BlockedStream, Message};
 use crate::changes::Changed;
 use crate::context::Context;
@@ -159,16 +158,10 @@ impl Transport {
         self.listeners.poll(cx);
     }
 
-    /// Dials, gives up on slow dials, and reports streams that have become ready.
+    /// Dials, and gives up on slow dials.
     #[inline]
     pub(crate) fn poll_streams(&mut self, cx: &mut Context<'_>, events: &mut Vec<Event>) {
         self.streams.poll(cx, events);
-    }
-
-    /// A heartbeat has shown a peer's release.
-    #[inline]
-    pub(crate) fn set_release(&mut self, now: Instant, peer: IpAddr, release: Release) {
-        self.streams.set_release(now, peer, release);
     }
 
     /// A peer has been heard after a silence or a restart: there is no point in waiting to dial it.

@@ -29,16 +29,13 @@ impl Transport {
         self.paths.configure(cx.now, settings.endpoint.ip(), &settings.config, &members);
         let own: SortedSet<IpAddr> = self.paths.additional().iter().map(|path| path.local).collect();
         self.listeners.set_additional(cx, &Vec::from_iter(own));
-        self.update_streams(cx, settings, peers);
-    }
 
-    pub(crate) fn update_streams(&mut self, cx: &mut Context<'_>, settings: &Settings, peers: &Peers) {
         self.paths_revision += 1;
         let ends = |peer| {
             let additional = self.paths.additional_to(peer).iter().map(|path| (path.local, path.remote));
             (peer, [(settings.endpoint.ip(), peer)].into_iter().chain(additional).collect())
         };
-        let peers = peers.iter().filter(|(_, peer)| !peer.excluded).map(|(address, _)| ends(address));
+        let peers = peers.iter().map(|(address, _)| ends(address));
         self.streams.set_peers(cx, &peers.collect());
     }
 

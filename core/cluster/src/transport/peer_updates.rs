@@ -11,6 +11,7 @@ use standin_leases::timing::peer_silence;
 use standin_leases::{Leases, Member, Members};
 
 use super::heartbeat::{Advertised, NodeState, Trailer};
+use super::obsolete::{Sign, Signs};
 use super::peers::{Peer, Peers, Update};
 use super::wire::{AddressSerial, Details};
 use crate::api::notice::Notice;
@@ -21,7 +22,6 @@ use crate::context::Context;
 pub(crate) struct Silence {
     /// The peers that are down now, each with whether it has stopped gracefully, and its last lists.
     pub(crate) lost: Vec<(IpAddr, Member, bool, Arc<Lists>)>,
-    pub(crate) exclusions_changed: bool,
     /// When the next peer counts as lost unless it is heard again.
     pub(crate) next_timeout: Instant,
     pub(crate) changed: Changed,
@@ -107,17 +107,32 @@ impl Peers {
         Changed::STATE.when(is_newly_blocked)
     }
 
-    /// Returns the sender's number, if it is a peer.
-    pub(crate) fn current_version_heard(&mut self, now: Instant, from: IpAddr) -> Option<Member> {
-        self.get_mut(from).map(|peer| {
-            peer.current_version = Some(now);
-            peer.member
-        })
+    /// An intact lease message has arrived. Returns the sender's number, if it is a peer.
+    pub(crate) fn message_heard(&mut self, from: IpAddr) -> Option<Member> {
+        let peer = self.get_mut(from)?;
+        peer.signs = None;
+        Some(peer.member)
     }
 
-    /// Returns whether the message counts.
-    pub(crate) fn obsolete_version_heard(&mut self, now: Instant, from: IpAddr) -> bool {
-        self.get_mut(from).is_some_and(|peer| peer.obsolete_message(now))
+    /// Records a sign. Returns whether its sender is a peer that is [unreadable](Peer::is_unreadable).
+    pub(crate) fn sign_heard(&mut self, now: Instant, from: IpAddr, sign: Sign) -> bool {
+        let Some(peer) = self.get_mut(from) else { return false };
+        peer.signs = Some(Signs::add(peer.signs, now, sign));
+        peer.is_unreadable(now)
+    }
+
+    /// Logs the peers that have turned out to run an obsolete release.
+    pub(crate) fn report_obsolete(&mut self, cx: &mut Context<'_>) -> Changed {
+        let mut has_changed = false;
+        for (at, peer) in self.iter_mut() {
+            let is_obsolete = peer.is_obsolete(cx.now);
+            if is_obsolete && !peer.is_reported_obsolete {
+                cx.notice(Notice::ObsoleteVersion { at });
+            }
+            has_changed |= is_obsolete != peer.is_reported_obsolete;
+            peer.is_reported_obsolete = is_obsolete;
+        }
+        Changed::STATUS.when(has_changed)
     }
 
     pub(crate) fn other_list_heard(&mut self, now: Instant, from: IpAddr, message: &Message) -> Changed {
@@ -162,7 +177,7 @@ impl Peers {
         is_news
     }
 
-    /// Marks silent peers as down, none before `grace_ends`, and excludes those of an obsolete release.
+    /// Marks silent peers as down, none before `grace_ends`.
     pub(crate) fn find_silent(
         &mut self,
         cx: &mut Context<'_>,
@@ -170,7 +185,7 @@ impl Peers {
         leases: &Leases,
     ) -> Silence {
         let (now, timeout) = (cx.now, leases.peer_timeout());
-        let (mut lost, mut exclusions_changed) = (Vec::new(), false);
+        let mut lost = Vec::new();
         let mut next_timeout = Instant::NEVER;
         for (at, peer) in self.iter_mut() {
             let timeout = peer_silence(timeout, peer.requested);
@@ -181,15 +196,9 @@ impl Peers {
                 Some(deadline) => next_timeout = next_timeout.min(deadline),
                 None => {}
             }
-            if peer.excluded != peer.is_obsolete(now) {
-                (peer.excluded, exclusions_changed) = (!peer.excluded, true);
-                if peer.excluded {
-                    cx.notice(Notice::ObsoleteVersion { at });
-                }
-            }
         }
-        let changed = Changed::STATUS.when(exclusions_changed || !lost.is_empty());
-        Silence { lost, exclusions_changed, next_timeout, changed }
+        let changed = Changed::STATUS.when(!lost.is_empty());
+        Silence { lost, next_timeout, changed }
     }
 }
 

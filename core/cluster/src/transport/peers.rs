@@ -17,11 +17,12 @@ use super::clock_lead::ClockLead;
 use super::clones::is_same_daemon;
 use super::hearing::Hearing;
 use super::heartbeat::{Advertised, NodeState, Trailer};
+use super::obsolete::{REPORTED_AFTER, Signs, is_obsolete_version};
 use super::releases::Releases;
 use super::round_trip::RoundTrip;
 use super::wire::Details;
 
-/// For how long a sign of another node list, an obsolete release or missing datagrams counts.
+/// For how long a sign of another node list or of missing datagrams counts.
 const RECENT: Duration = Duration::from_secs(1);
 /// Heartbeats that arrive only by TCP for this long are logged.
 const UDP_BLOCKED_AFTER: Duration = Duration::from_secs(3);
@@ -71,12 +72,12 @@ pub(crate) struct Peer {
     pub(crate) details: Option<(Details, Instant)>,
     /// When a heartbeat that names another list last arrived.
     pub(crate) other_list: Option<Instant>,
-    /// When a message of the current protocol version last arrived.
-    pub(crate) current_version: Option<Instant>,
-    /// When the first and the last of a run of messages of the obsolete version arrived.
-    obsolete: Option<(Instant, Instant)>,
-    /// It has been logged as obsolete, and has no streams.
-    pub(crate) excluded: bool,
+    /// What has arrived from it that this node cannot read.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) signs: Option<Signs>,
+    /// It has been logged as [obsolete](super::obsolete), and still is.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) is_reported_obsolete: bool,
     pub(crate) path: Path,
     clock: ClockRate,
     /// Until then an answer shows that its messages wait in no long queue. A growing one would look like a slow clock.
@@ -158,7 +159,7 @@ pub(crate) struct Update {
 }
 
 impl Peer {
-    /// Takes in a heartbeat; none if a newer one is known.
+    /// Takes in a heartbeat; none if a newer one is known, or it has no trailer.
     pub(crate) fn heartbeat(
         &mut self,
         now: Instant,
@@ -166,7 +167,7 @@ impl Peer {
         report: &Report,
         fields: &[u8],
     ) -> Option<Update> {
-        let trailer = Trailer::of(fields);
+        let trailer = Trailer::of(fields)?;
         if self.dead == Some(report.life) {
             return None;
         }
@@ -175,8 +176,8 @@ impl Peer {
         if (self.up || is_same_process) && (report.life, number) <= self.newest {
             return None;
         }
-        (self.sent, self.late_since) = (trailer.map_or(0, |trailer| trailer.clock), None);
-        if is_same_process && trailer.is_some() {
+        (self.sent, self.late_since) = (trailer.clock, None);
+        if is_same_process {
             self.clock_lead.sample(now, self.sent);
         } else {
             self.clock_lead = ClockLead::default();
@@ -209,22 +210,17 @@ impl Peer {
                 && counts.is_some_and(|(count, earlier)| count.are_shown_since(earlier, before, &self.lists))
         };
         let may_have_served = !before.coming.is_empty() && !are_releases_shown();
-        if trailer.is_none() && returned {
-            self.details = None;
-        }
         (self.heard, self.newest) = (Some(now), (report.life, number));
         Some(Update {
             returned,
             restarted,
             is_first: !self.up && !is_same_process,
             was_up: core::mem::replace(&mut self.up, true),
-            state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, trailer)),
+            state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, Some(trailer))),
             lists_before,
             may_have_served,
             lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,
-            clock_apart: trailer
-                .filter(|_| now < self.prompt_until)
-                .and_then(|trailer| self.clock.heard(now, trailer.clock)),
+            clock_apart: if now < self.prompt_until { self.clock.heard(now, trailer.clock) } else { None },
         })
     }
 
@@ -266,11 +262,6 @@ impl Peer {
     /// Whether the heartbeat with this incarnation and number is the newest that was taken in.
     pub(crate) fn is_newest(&self, heartbeat: (u64, u64)) -> bool {
         self.newest == heartbeat
-    }
-
-    /// Whether its release ends each datagram with a checksum, so that one without is damaged.
-    pub(crate) const fn sends_checksums(&self) -> bool {
-        self.sent > 0
     }
 
     /// The incarnation that its lists are from.
@@ -326,27 +317,25 @@ impl Peer {
         is_recent(now, self.other_list)
     }
 
-    pub(crate) fn speaks_current_version(&self, now: Instant) -> bool {
-        is_recent(now, self.current_version)
+    /// Whether a daemon runs there whose messages this node [cannot read](super::obsolete).
+    pub(crate) fn is_unreadable(&self, now: Instant) -> bool {
+        !self.up && self.signs.is_some_and(|signs| signs.show_unreadable(now))
     }
 
-    /// A message of the obsolete version has arrived. Returns whether the peer speaks no other: the previous release sends
-    /// both until it has heard from us.
-    pub(crate) fn obsolete_message(&mut self, now: Instant) -> bool {
-        if self.speaks_current_version(now) {
-            return false;
+    /// Whether it runs a release before 0.8.0.
+    pub(super) fn is_obsolete(&self, now: Instant) -> bool {
+        if !self.up {
+            return self.signs.is_some_and(|signs| signs.show_obsolete(now));
         }
-        let run = self.obsolete.filter(|(_, last)| is_recent(now, Some(*last)));
-        self.obsolete = Some((run.map_or(now, |(first, _)| first), now));
-        true
-    }
 
-    /// Whether only the obsolete version has arrived for a while, until recently.
-    pub(crate) fn is_obsolete(&self, now: Instant) -> bool {
-        !self.up
-            && self
-                .obsolete
-                .is_some_and(|(first, last)| last.since(first) >= RECENT && is_recent(now, Some(last)))
+        // After an upgrade the details are those of the previous daemon at first.
+        let reports_obsolete_version = self.details.as_ref().is_some_and(|(details, arrived)| {
+            now >= self.appeared + REPORTED_AFTER
+                && *arrived + RECENT >= self.appeared
+                && is_obsolete_version(&details.version)
+        });
+        // Every heartbeat of a supported release has the count.
+        self.releases.is_none() || reports_obsolete_version
     }
 }
 

@@ -2,9 +2,6 @@
 //!
 //! There is a stream on each path to a peer. If there are several, each gets a numbered copy of every message, and the
 //! first copy that arrives counts: a path that fails loses nothing.
-//!
-//! A node of an earlier release speaks another protocol on the same port. Its links are kept open, because it hands its
-//! addresses over at a shutdown only while they are; but nothing is written to it, and what it sends is discarded.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -15,6 +12,7 @@ use standin_base::machine::{Effect, How, LinkId, LinkInput, Why};
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
+use super::obsolete::Sign;
 use super::wire::{Frames, Message};
 use crate::api::notice::Notice;
 use crate::context::Context;
@@ -25,24 +23,12 @@ const REDIAL_MAX: Duration = Duration::from_secs(1);
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The rest of it, once the peer is heard again.
 const DIAL_TIMEOUT_AFTER_RETURN: Duration = Duration::from_millis(300);
-/// A peer that has shown nothing of its release for this long after a link opened is taken for a current one.
-const RELEASE_TIMEOUT: Duration = Duration::from_millis(250);
 /// A link that opened longer than this before a daemon's first heartbeat may lead to an earlier boot of its host.
 const STALE_AFTER: Duration = Duration::from_secs(1);
 /// A node that cannot be dialled for this long is logged.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 /// A stranger is logged at most this often.
 const STRANGER_EVERY: Duration = Duration::from_secs(60);
-
-/// Which stream protocol a peer speaks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) enum Release {
-    #[default]
-    Unknown,
-    Current,
-    Previous,
-}
 
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -54,11 +40,8 @@ enum Outgoing {
         link: LinkId,
         until: Instant,
     },
-    /// Nothing has been written yet. If the peer's release is still unknown at `until`, it counts as current.
-    Open {
-        link: LinkId,
-        until: Instant,
-    },
+    // Recordings of 0.8.0 have `Open` for a link on which nothing has been written yet.
+    #[cfg_attr(feature = "serde", serde(alias = "Open"))]
     Ready {
         link: LinkId,
     },
@@ -69,8 +52,6 @@ enum Outgoing {
 struct Incoming {
     link: LinkId,
     frames: FrameBuffer<Frames>,
-    /// What the link's first bytes have shown.
-    release: Release,
 }
 
 #[derive(Clone, Debug)]
@@ -83,7 +64,6 @@ struct Stream {
     /// When the outgoing link last opened.
     opened: Instant,
     incoming: Option<Incoming>,
-    release: Release,
     pause: Duration,
     /// Since when dialling fails; never, once that has been logged.
     failing_since: Option<Instant>,
@@ -91,14 +71,12 @@ struct Stream {
 
 impl Stream {
     const fn new(now: Instant, (local, remote): (IpAddr, IpAddr)) -> Self {
-        let (outgoing, opened, release) = (Outgoing::Idle { until: now }, now, Release::Unknown);
         Self {
             local,
             remote,
-            outgoing,
-            opened,
+            outgoing: Outgoing::Idle { until: now },
+            opened: now,
             incoming: None,
-            release,
             pause: REDIAL_MIN,
             failing_since: None,
         }
@@ -115,17 +93,13 @@ impl Stream {
     const fn outgoing_link(&self) -> Option<LinkId> {
         match self.outgoing {
             Outgoing::Idle { .. } => None,
-            Outgoing::Dialling { link, .. } | Outgoing::Open { link, .. } | Outgoing::Ready { link } => {
-                Some(link)
-            }
+            Outgoing::Dialling { link, .. } | Outgoing::Ready { link } => Some(link),
         }
     }
 
     const fn deadline(&self) -> Instant {
         match self.outgoing {
-            Outgoing::Idle { until } | Outgoing::Dialling { until, .. } | Outgoing::Open { until, .. } => {
-                until
-            }
+            Outgoing::Idle { until } | Outgoing::Dialling { until, .. } => until,
             Outgoing::Ready { .. } => Instant::NEVER,
         }
     }
@@ -138,13 +112,13 @@ impl Stream {
         }
     }
 
-    /// Gives the outgoing link up, and returns the time of the next dial. The peer may be of another release by then.
+    /// Gives the outgoing link up, and returns the time of the next dial.
     fn redial(&mut self, cx: &mut Context<'_>, close: bool) -> Instant {
         if let Some(link) = self.outgoing_link().filter(|_| close) {
             cx.out.push(Effect::Close { link, how: How::Abort });
         }
         let until = cx.now + self.pause;
-        (self.outgoing, self.release) = (Outgoing::Idle { until }, Release::Unknown);
+        self.outgoing = Outgoing::Idle { until };
         self.pause = self.pause.times(2).min(REDIAL_MAX);
         until
     }
@@ -155,34 +129,26 @@ impl Stream {
         }
     }
 
-    /// Decodes what has arrived. Returns the peer's release, if the link has shown it.
-    fn receive(
-        &mut self,
-        cx: &mut Context<'_>,
-        mut bytes: &[u8],
-        copies: &mut Copies,
-        events: &mut Vec<Event>,
-    ) -> Option<Release> {
-        let incoming = self.incoming.as_mut()?;
-        while incoming.release != Release::Previous {
-            let frame = incoming.frames.next_frame(&mut bytes);
+    /// Decodes what has arrived.
+    fn receive(&mut self, cx: &mut Context<'_>, bytes: &[u8], copies: &mut Copies, events: &mut Vec<Event>) {
+        let Some(incoming) = &mut self.incoming else { return };
+        let mut rest = bytes;
+        loop {
+            let frame = incoming.frames.next_frame(&mut rest);
             match frame.and_then(|frame| frame.map(|frame| copies.first(&frame)).transpose()) {
-                Ok(None) => break,
+                Ok(None) => return,
                 Ok(Some(message)) => {
-                    incoming.release = Release::Current;
-                    events.extend(message.map(|message| Event::Received(self.remote, message)));
-                }
-                Err(DecodeError::BadValue { field: "magic", .. }) if incoming.release == Release::Unknown => {
-                    incoming.release = Release::Previous;
+                    events.extend(message.map(|message| Event::Received(self.remote, message)))
                 }
                 Err(error) => {
                     self.close_incoming(cx);
-                    events.push(Event::Undecodable(self.remote, error));
-                    return None;
+                    return events.push(match Sign::of_stream(bytes) {
+                        Some(sign) => Event::Unreadable(self.remote, sign),
+                        None => Event::Undecodable(self.remote, error),
+                    });
                 }
             }
         }
-        Some(incoming.release).filter(|release| *release != Release::Unknown)
     }
 }
 
@@ -234,6 +200,10 @@ pub(crate) enum Event {
     Redialled(IpAddr),
     Received(IpAddr, Message),
     Undecodable(IpAddr, DecodeError),
+    /// The peer has closed the link that this node had dialled, without the reset with which a node refuses a link.
+    Closed(IpAddr),
+    /// The peer speaks another protocol.
+    Unreadable(IpAddr, Sign),
     /// A peer could not be dialled for so long.
     Unreachable(IpAddr, Duration, Why),
 }
@@ -317,20 +287,11 @@ impl Streams {
                 Outgoing::Idle { until } => (until, REDIAL_MIN),
                 // Its SYN may have been lost, and TCP repeats that only after a second.
                 Outgoing::Dialling { until, .. } => (until, DIAL_TIMEOUT_AFTER_RETURN),
-                Outgoing::Open { .. } | Outgoing::Ready { .. } => continue,
+                Outgoing::Ready { .. } => continue,
             };
             *until = (*until).min(now + wait);
             self.due = self.due.min(*until);
             stream.pause = REDIAL_MIN;
-        }
-    }
-
-    /// A heartbeat has shown a peer's release.
-    pub(crate) fn set_release(&mut self, now: Instant, peer: IpAddr, release: Release) {
-        for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
-            if core::mem::replace(&mut stream.release, release) != release {
-                self.due = now;
-            }
         }
     }
 
@@ -341,11 +302,6 @@ impl Streams {
     /// The far ends of the links on which a peer is written to.
     pub(super) fn ready_remotes(&self, peer: IpAddr) -> impl Iterator<Item = IpAddr> {
         self.to(peer).iter().filter(|stream| stream.ready_link().is_some()).map(|stream| stream.remote)
-    }
-
-    /// Whether a link to a peer is open, whatever its release.
-    pub(crate) fn is_open(&self, peer: IpAddr) -> bool {
-        self.to(peer).iter().any(|one| matches!(one.outgoing, Outgoing::Open { .. } | Outgoing::Ready { .. }))
     }
 
     /// Whether a link that a peer has dialled is open.
@@ -405,33 +361,26 @@ impl Streams {
         self.due
     }
 
-    /// Dials, gives up on slow dials, and reports streams that have become ready.
+    /// Dials, and gives up on slow dials.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, events: &mut Vec<Event>) {
         if cx.now < self.due {
             return;
         }
         self.due = Instant::NEVER;
-        for (address, stream) in all(&mut self.peers) {
+        for (_, stream) in all(&mut self.peers) {
             let is_due = cx.now >= stream.deadline();
-            match (stream.outgoing, stream.release) {
-                (Outgoing::Idle { .. }, _) if is_due => {
+            match stream.outgoing {
+                Outgoing::Idle { .. } if is_due => {
                     self.last_link += 2;
                     let (link, to) = (LinkId(self.last_link), SocketAddr::new(stream.remote, self.port));
                     cx.out.push(Effect::Dial { link, from: Some(stream.local), to });
                     stream.outgoing = Outgoing::Dialling { link, until: cx.now + DIAL_TIMEOUT };
                 }
-                (Outgoing::Dialling { .. }, _) if is_due => {
+                Outgoing::Dialling { .. } if is_due => {
                     stream.dial_failed(cx.now, Why::TimedOut, events);
                     stream.redial(cx, true);
                 }
-                (Outgoing::Open { link, .. }, Release::Previous) => {
-                    stream.outgoing = Outgoing::Open { link, until: Instant::NEVER };
-                }
-                (Outgoing::Open { link, .. }, release) if is_due || release == Release::Current => {
-                    stream.outgoing = Outgoing::Ready { link };
-                    events.push(Event::Ready(address));
-                }
-                _ => {}
+                Outgoing::Idle { .. } | Outgoing::Dialling { .. } | Outgoing::Ready { .. } => {}
             }
             self.due = self.due.min(stream.deadline());
         }
@@ -455,12 +404,18 @@ impl Streams {
         let Some((peer, stream, copies)) = found else { return };
         match (input, stream.outgoing_link() == Some(link)) {
             (LinkInput::Opened { .. }, true) => {
-                stream.outgoing = Outgoing::Open { link, until: cx.now + RELEASE_TIMEOUT };
-                (stream.failing_since, stream.opened, self.due) = (None, cx.now, cx.now);
+                stream.outgoing = Outgoing::Ready { link };
+                stream.failing_since = None;
+                stream.opened = cx.now;
+                // The deadline of the dial has gone.
+                self.due = cx.now;
+                events.push(Event::Ready(peer));
             }
             (LinkInput::Closed(why), true) => {
                 if matches!(stream.outgoing, Outgoing::Dialling { .. }) {
                     stream.dial_failed(cx.now, why, events);
+                } else if why == Why::Eof {
+                    events.push(Event::Closed(stream.remote));
                 }
                 self.due = self.due.min(stream.redial(cx, false));
             }
@@ -471,11 +426,7 @@ impl Streams {
                     self.redial_old_links(cx, peer);
                 }
             }
-            (LinkInput::Bytes(bytes), false) => {
-                if let Some(release) = stream.receive(cx, bytes, copies, events) {
-                    self.set_release(cx.now, peer, release);
-                }
-            }
+            (LinkInput::Bytes(bytes), false) => stream.receive(cx, bytes, copies, events),
             _ => {}
         }
     }
@@ -494,7 +445,7 @@ impl Streams {
         };
         // A peer that dials again has given its previous link up.
         stream.close_incoming(cx);
-        stream.incoming = Some(Incoming { link, frames: FrameBuffer::new(), release: Release::Unknown });
+        stream.incoming = Some(Incoming { link, frames: FrameBuffer::new() });
         if stream.ready_link().is_some() && cx.now.since(stream.opened) > STALE_AFTER {
             events.push(Event::Redialled(peer));
         }

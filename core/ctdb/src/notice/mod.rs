@@ -312,6 +312,10 @@ notices! {
     "quorum-off" Warn QuorumOff { seconds: u32 } [seconds] =>
         "without --quorum, the addresses of a lost host are down for about {seconds} s, and a partition can cause \
          split brain";
+    /// A node runs a release before 0.8.0. Upgrade it to 0.8.0 first, or stop all nodes and upgrade them together.
+    "obsolete-version" Warn ObsoleteVersion { at: IpAddr } [at] =>
+        "node {at} runs a release before 0.8.0, which this release does not support: upgrade it to 0.8.0 first, or stop \
+         all nodes and upgrade them together";
 }
 
 /// `4.17`.

@@ -85,7 +85,7 @@ impl Gossip {
         if self.lacks_hostname() && !core::mem::replace(&mut self.reachability.told_of_hostname, true) {
             out.notice(Notice::HostnameMissing);
         }
-        // `redis-cli --cluster create` deals slots out before the nodes meet, and an earlier release took any number.
+        // `redis-cli --cluster create` deals slots out before the nodes meet, and a stored table may have any number.
         let slots = self.table.me().slots().len();
         let too_many = self.config.role == Role::Witness && slots > 1;
         if !core::mem::replace(&mut self.reachability.told_of_slots, too_many) && too_many {

@@ -172,9 +172,6 @@ impl Membership {
 
     /// The nodes of the next list; `None` if the committed one needs no change, or none can be made now.
     fn next_list(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
-        if self.peers.values().any(|peer| peer.says.configured == 0) {
-            return None;
-        }
         if self.is_blank() || self.list.identity.is_none() || self.is_unstated_pair() {
             return Some(self.list.clone());
         }

@@ -4,29 +4,10 @@ use core::net::IpAddr;
 
 use standin_base::time::Instant;
 
-use super::{Advertisement, Membership, PEER_TIMEOUT, Peer};
+use super::{Membership, PEER_TIMEOUT, Peer};
 use crate::node_list::NODES_MAX;
 
 impl Membership {
-    /// Records a heartbeat of which only the [`nodes_digest`] of its sender's configuration is known.
-    pub fn record_heartbeat(&mut self, now: Instant, from: IpAddr, digest: u32) {
-        // A node that has just started also sends version 1, which carries no digest.
-        let configured = if digest == 0 { self.digest_of(now, from).unwrap_or(0) } else { digest };
-        let says = Advertisement { configured, ..Advertisement::default() };
-        self.record(
-            from,
-            Peer {
-                at: now,
-                sequence: (0, 0),
-                list: self.name,
-                leased: false,
-                generation: 0,
-                hears_me: false,
-                says,
-            },
-        );
-    }
-
     pub(super) fn record(&mut self, from: IpAddr, peer: Peer) {
         match self.peers.get_mut(&from) {
             // A delayed heartbeat must not make its sender look active again.

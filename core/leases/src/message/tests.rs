@@ -74,7 +74,7 @@ proptest! {
     fn messages_read_back_as_written(message in message(), voters: u64, more: Vec<u8>) {
         let mut datagram = Vec::new();
         message.encode(Member(3), voters, &mut datagram);
-        let said = Envelope { version: VERSION, from: Member(3), voters, message };
+        let said = Envelope { from: Member(3), voters, message };
         prop_assert_eq!(Message::decode(&datagram), Ok(said.clone()));
         // A later version may say more.
         let whole = datagram.len();
@@ -85,22 +85,14 @@ proptest! {
     }
 
     #[test]
-    fn version_1_reads_back_what_it_can_say(message in message(), voters: u64) {
-        let mut datagram = Vec::new();
-        message.encode_version_1(Member(3), voters, &mut datagram);
-        let Ok(said) = Message::decode(&datagram) else { return Err(TestCaseError::fail("not read")) };
-        prop_assert_eq!((said.version, said.from, said.voters), (version_1::VERSION, Member(3), voters));
-        let mut again = Vec::new();
-        said.message.encode_version_1(Member(3), voters, &mut again);
-        prop_assert_eq!(again, datagram);
-    }
-
-    #[test]
     fn any_datagram_is_read_or_refused(bytes: Vec<u8>, version in 1..4_u32, kind in 0..13_u32) {
         let mut datagram = Vec::new();
         Writer::new(&mut datagram).all_u32_le([MAGIC, version, 0, 0, 0, kind]);
         datagram.extend(bytes);
-        let _ = Message::decode(&datagram);
+        if let Ok(envelope) = Message::decode(&datagram) {
+            let is_warning = matches!(envelope.message, Message::ServedElsewhere { .. });
+            prop_assert!(version == VERSION || (version == OBSOLETE_VERSION && is_warning));
+        }
     }
 }
 
@@ -113,4 +105,35 @@ fn five_thousand_neighbours_fit_into_a_few_packets() {
     let bytes = lists.to_bytes();
     assert!(bytes.len() < 2_000, "{} bytes", bytes.len());
     assert_eq!(*Lists::decode(&bytes).unwrap().1, lists);
+}
+
+/// A datagram of version 1 from node 3.
+fn version_1(voters: u64, kind: u32, fields: &[u8]) -> Vec<u8> {
+    [b"AELS\x01\0\0\0\x03\0\0\0", &voters.to_le_bytes()[..], &kind.to_le_bytes(), fields].concat()
+}
+
+/// The fields of a heartbeat of version 1 that holds so many addresses, and neither releases nor offers any.
+fn heartbeat_fields(held: u8) -> Vec<u8> {
+    [&[7; 52][..], &[held, 0, 0, 0], &[9; 16].repeat(held.into()), &[0; 8]].concat()
+}
+
+#[test]
+fn the_warning_of_a_pair_is_decoded_in_version_1() {
+    let message = Message::ServedElsewhere { by_sender: true };
+    let decoded = Message::decode(&version_1(0, 11, &[1, 0, 0, 0]));
+    assert_eq!(decoded, Ok(Envelope { from: Member(3), voters: 0, message }));
+}
+
+#[test]
+fn a_heartbeat_of_version_1_is_recognised_but_not_decoded() {
+    for (held, serves) in [(0, false), (2, true)] {
+        let datagram = version_1(5, 1, &heartbeat_fields(held));
+        assert_eq!(ObsoleteHeartbeat::recognise(&datagram), Some(ObsoleteHeartbeat { voters: 5, serves }));
+        assert!(Message::decode(&datagram).is_err());
+    }
+}
+
+#[test]
+fn the_probe_for_a_silent_partner_is_not_obsolete() {
+    assert_eq!(ObsoleteHeartbeat::recognise(&version_1(0, 1, &heartbeat_fields(1))), None);
 }

@@ -10,11 +10,9 @@ const STREAM: u64 = 1_701;
 /// Perhaps adds [`lost_router`] to the first sequences of a run; always if no other is wanted.
 pub(super) fn draw(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
     let mut rng = Rng::new(seed, STREAM);
-    let is_watched =
-        it.layout.watches_routes || it.config().addresses.iter().any(|one| one.watch_router.is_some());
     // It takes a minute, which only small clusters can afford.
     let is_small = it.nodes.len() <= 3 && it.config().addresses.len() < 20;
-    if wanted.contains(&NAME) && (wanted.len() == 1 || is_watched && is_small && rng.chance(150_000)) {
+    if wanted.contains(&NAME) && (wanted.len() == 1 || is_small && rng.chance(50_000)) {
         it.begin(NAME, rng);
         lost_router(it);
         it.end();

@@ -133,7 +133,7 @@ const STAGES: [&[Row]; 5] = [
         }),
         ("state-hooks", 5, |_, it| word("all").filter(|_| it.layout.files[0].addresses.len() < 20)),
         ("omit-interface", 25, |_, it| word("true").filter(|_| it.layout.interfaces.len() == 1)),
-        ("watch-routes", 20, |_, _| word("true")),
+        ("watch-routes", 5, |_, _| word("false")),
         ("watch-router", 10, |rng, it| {
             let one = format!("{} {}", it.address(rng)?, rng.chance(700_000));
             word(pick(rng, &["true", "true", &one]))

@@ -223,6 +223,19 @@ const TABLE: &[Row] = &[
     Row { module: "cluster::redaction", may: &[&["cluster::api", "cluster::transport"]] },
     Row { module: "cluster::wire_text", may: &[&["cluster::transport", "cluster::beacons"]] },
     Row { module: "cluster::fence_instructor", may: &[&["cluster::api", "cluster::Cluster"]] },
+    Row {
+        module: "cluster::tests",
+        may: &[
+            CLUSTER_SHARED,
+            &[
+                "cluster::transport",
+                "cluster::beacons",
+                "cluster::Cluster",
+                "cluster::PEER_PORT",
+                "cluster::PORT",
+            ],
+        ],
+    },
     Row { module: "cluster::*", may: &[] },
     Row { module: "recording", may: &[] },
     Row { module: "ctdb-tools", may: &[] },

@@ -7,7 +7,7 @@ use core::net::SocketAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
-use standin_leases::message::{Envelope, Message, Report, VERSION};
+use standin_leases::message::Message;
 
 use super::super::super::keepalive::Keepalive;
 use super::super::super::notice::Notice;
@@ -21,6 +21,11 @@ use super::placement::member;
 /// For so long counts what a node has said of the datagrams that it misses.
 const WORD: Duration = Duration::from_secs(1);
 
+/// A node of 0.8.0 may send each heartbeat in both versions. After so many of version 1 in a row, loss is an unlikely reason
+/// why the others are missing, and after so many it is none.
+const OBSOLETE_SUSPECTED: u32 = 3;
+const OBSOLETE_CERTAIN: u32 = 40;
+
 /// Room for a heartbeat with short lists.
 const USUAL_BYTES: usize = 320;
 
@@ -32,8 +37,8 @@ pub(in super::super) struct LeasePaths {
     silent: SortedMap<Pnn, (Instant, bool)>,
     /// When each node last said that it misses ours.
     missed: SortedMap<Pnn, Instant>,
-    /// Nodes that know version 2 of what leases say, and the life that has said so; none of one that speaks version 1.
-    versions: SortedMap<Pnn, Option<u64>>,
+    /// How many heartbeats of version 1 each node has sent since its last message that could be decoded.
+    obsolete_heartbeats: SortedMap<Pnn, u32>,
 }
 
 impl LeasePaths {
@@ -47,24 +52,21 @@ impl LeasePaths {
         self.silent.iter().filter(|(_, (_, logged))| *logged).map(|(pnn, _)| *pnn)
     }
 
-    /// Whether to take what a node says. A node says all by both versions until it knows that others know version 2.
-    pub(in super::super) fn takes(&mut self, from: Pnn, said: &Envelope) -> bool {
-        let Message::Heartbeat { report, .. } = &said.message else {
-            return said.version == VERSION || !self.knows_version_2(from);
-        };
-        let known = self.versions.entry(from).or_default();
-        if said.version == VERSION {
-            *known = Some(report.life);
-            return true;
-        }
-        // The node may have been started as an older one.
-        *known = known.filter(|life| *life >= report.life);
-        known.is_none()
+    /// A message of a node has been decoded.
+    pub(super) fn decoded(&mut self, from: Pnn) {
+        self.obsolete_heartbeats.remove(&from);
     }
 
-    /// Whether a node has said something by version 2.
-    fn knows_version_2(&self, pnn: Pnn) -> bool {
-        self.versions.get(&pnn).is_some_and(Option::is_some)
+    /// Counts a heartbeat of version 1. Returns true once, when it is certain that its sender is of an obsolete release.
+    pub(super) fn count_obsolete(&mut self, from: Pnn) -> bool {
+        let count = self.obsolete_heartbeats.entry(from).or_default();
+        *count = count.saturating_add(1);
+        *count == OBSOLETE_CERTAIN
+    }
+
+    /// Whether a node is probably of an obsolete release, so that the leases know nothing of what it serves.
+    pub(super) fn seems_obsolete(&self, pnn: Pnn) -> bool {
+        self.obsolete_heartbeats.get(&pnn).is_some_and(|count| *count >= OBSOLETE_SUSPECTED)
     }
 
     /// A node says whether it misses ours.
@@ -86,27 +88,11 @@ impl Daemon {
 }
 
 impl Quorum {
-    /// What this node says, as it travels to nodes that know version 2.
+    /// Encodes a message of this node.
     pub(super) fn datagram(&self, me: Pnn, message: &Message) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(USUAL_BYTES);
         message.encode(member(me), self.voters, &mut bytes);
         bytes
-    }
-
-    /// What this node says, as it travels to nodes that may know version 1 only.
-    pub(super) fn old_datagram(&self, me: Pnn, message: &Message) -> Vec<u8> {
-        let mut old = Vec::with_capacity(USUAL_BYTES);
-        if let Message::Heartbeat { number, asks, term, report, shuns } = message
-            && report.lists.is_none()
-        {
-            let report = Report { lists: Some(self.leases.lists()), ..report.clone() };
-            let whole =
-                Message::Heartbeat { number: *number, asks: *asks, term: *term, report, shuns: *shuns };
-            whole.encode_version_1(member(me), self.voters, &mut old);
-        } else {
-            message.encode_version_1(member(me), self.voters, &mut old);
-        }
-        old
     }
 
     /// Sends what leases say to each of these nodes.
@@ -116,32 +102,25 @@ impl Quorum {
         // Before a lease ends for want of datagrams.
         let soon = Duration(timing.lease.0 / 2);
         let me = daemon.state.own();
-        // Lists may be long, and old nodes are rare.
-        let (whole, old) = (OnceCell::new(), OnceCell::new());
+        // Lists may be long, so they are encoded only once.
+        let whole = OnceCell::new();
         let short = message.without_lists();
         for pnn in daemon.state.all().filter(|pnn| to(*pnn)) {
             let Some(peer) = daemon.lease_peer(pnn) else { continue };
-            let new = || match &short {
+            let bytes = match &short {
                 None => self.datagram(me, message),
                 Some((digest, short)) if self.leases.knows_lists(now, member(pnn), *digest) => {
                     self.datagram(me, short)
                 }
                 Some(_) => whole.get_or_init(|| self.datagram(me, message)).clone(),
             };
-            let both = [
-                (!daemon.config.leases_version_1).then(new),
-                (!self.paths.knows_version_2(pnn) && message.has_version_1())
-                    .then(|| old.get_or_init(|| self.old_datagram(me, message)).clone()),
-            ];
             let misses = self.paths.silent.get(&pnn).is_some_and(|(since, _)| now.since(*since) >= soon);
             let is_missed = self.paths.missed.get(&pnn).is_some_and(|at| now.since(*at) < WORD);
-            for bytes in both.into_iter().flatten() {
-                if misses || is_missed {
-                    let data = [&[u8::from(misses)], &*bytes].concat();
-                    daemon.tell(out, pnn, &MessageData::Raw { srvid: SrvId::LEASES, data });
-                }
-                out.send_datagram(peer, bytes);
+            if misses || is_missed {
+                let data = [&[u8::from(misses)], &*bytes].concat();
+                daemon.tell(out, pnn, &MessageData::Raw { srvid: SrvId::LEASES, data });
             }
+            out.send_datagram(peer, bytes);
         }
     }
 

@@ -9,7 +9,7 @@ use core::net::{IpAddr, SocketAddr};
 use standin_base::host::Job;
 use standin_base::machine::Datagram;
 use standin_base::time::{Duration, Instant};
-use standin_leases::message::{Addresses, Envelope, Lists, Message, VERSION};
+use standin_leases::message::{Addresses, Envelope, Lists, Message, ObsoleteHeartbeat};
 use standin_leases::timing::{EXTERNAL_GRANT, LONGEST, Timing};
 use standin_leases::{Config, Effect, Input, Leases, Member};
 
@@ -117,12 +117,31 @@ impl Quorum {
 impl Ctdb {
     /// A lease message has arrived by UDP.
     pub(in super::super) fn lease_datagram(&mut self, now: Instant, out: Out<'_>, datagram: &Datagram) {
-        let Ok(envelope) = Message::decode(&datagram.bytes) else { return };
+        let Ok(envelope) = Message::decode(&datagram.bytes) else {
+            return self.undecodable_datagram(now, out, datagram);
+        };
         let from = self.daemon.state.find(datagram.peer.ip());
         if let (Some(quorum), Some(from)) = (&mut self.quorum, from) {
             quorum.paths.heard(from);
         }
         self.leases_heard(now, out, from, datagram.peer, envelope);
+    }
+
+    /// Reports a node that sends only obsolete heartbeats, and waits while it serves under another nodes file.
+    #[cold]
+    fn undecodable_datagram(&mut self, now: Instant, out: Out<'_>, datagram: &Datagram) {
+        let Some(heartbeat) = ObsoleteHeartbeat::recognise(&datagram.bytes) else { return };
+        let Some(from) = self.daemon.state.find(datagram.peer.ip()) else { return };
+        let Some(quorum) = &mut self.quorum else { return };
+
+        if quorum.paths.count_obsolete(from) {
+            out.notice(Notice::ObsoleteVersion { at: datagram.peer.ip() });
+        }
+        if heartbeat.serves && heartbeat.voters != quorum.voters && quorum.paths.seems_obsolete(from) {
+            let message = Message::ServedElsewhere { by_sender: true };
+            let warning = Envelope { from: member(from), voters: heartbeat.voters, message };
+            quorum.heard_by_other_list(via!(self, now, out), Some(from), datagram.peer, &warning);
+        }
     }
 
     /// A lease message has arrived by TCP, after a byte that says whether its sender misses this node's datagrams.
@@ -203,7 +222,8 @@ impl Ctdb {
         peer: SocketAddr,
         said: Envelope,
     ) {
-        if let (Some(from), Some(_)) = (from, &self.quorum) {
+        if let (Some(from), Some(quorum)) = (from, &mut self.quorum) {
+            quorum.paths.decoded(from);
             self.daemon.heartbeat_heard(from);
         }
         match (self.is_of_two(), &mut self.quorum, from) {
@@ -284,6 +304,10 @@ impl Quorum {
         let calm = was
             && self.leases.majority_is_live(now)
             && !in_a_run
+            && !daemon
+                .state
+                .all()
+                .any(|pnn| daemon.state.is_connected(pnn) && self.paths.seems_obsolete(pnn))
             && daemon.timers.at(Wake::TakeoverRunsOn).is_none()
             && !daemon.addresses.iter().any(Entry::is_changing);
         let by_ctdb = daemon.goes_by_ctdb(now, via.out, self.leases.voters(), leased, calm);
@@ -307,10 +331,6 @@ impl Quorum {
 
     /// What such a node says.
     fn heard(&mut self, via: &mut Access<'_>, from: Pnn, said: Envelope) {
-        let is_old = via.daemon.config.leases_version_1 && said.version == VERSION;
-        if is_old || !self.paths.takes(from, &said) {
-            return;
-        }
         let says = matches!(said.message, Message::Heartbeat { .. });
         self.input(via, Input::Heard(said.from, said.message));
         // What it has is what the tools are told.
@@ -352,7 +372,6 @@ impl Quorum {
             (Some(answer), None) => {
                 let me = via.daemon.state.own();
                 via.out.send_datagram(peer, self.datagram(me, &answer));
-                via.out.send_datagram(peer, self.old_datagram(me, &answer));
             }
             (None, _) => {}
         }
@@ -474,7 +493,7 @@ impl Daemon {
         if self.addresses.iter().any(|entry| entry.is_held() || takes && entry.holder().is_some()) {
             let mut bytes = Vec::new();
             let said = Message::ServedElsewhere { by_sender: true };
-            said.encode_version_1(member(self.state.own()), 0, &mut bytes);
+            said.encode(member(self.state.own()), 0, &mut bytes);
             out.send_datagram(peer, bytes);
         }
     }

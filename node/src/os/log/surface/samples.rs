@@ -106,7 +106,7 @@ enums! {
         HeartbeatsMissing { pnn, at }, ClockApart { pnn, millionths }, VotersEven { nodes },
         VotersInSteps { changes }, ServedByLeases { at }, ServedElsewhere { at }, NodesWait { at },
         NodesNotKept { error }, LeftCluster, LeasesOff { without }, LeasesOn, HandingOver { held, ban },
-        LockHangs { lock }, QuorumOff { seconds };
+        LockHangs { lock }, QuorumOff { seconds }, ObsoleteVersion { at };
     ctdb::notice::AddRefused => Duplicate, NoInterface, Malformed, TooMany, NodesOwn;
     ctdb::notice::AddressFault => Missing, Foreign, Unassigned, Abandoned, Outdated;
     ctdb::notice::BanCause => Told(what), Conflict, ElectionLock, RecoveryLock;

@@ -7,7 +7,7 @@ use standin_base::machine::Datagram;
 use standin_base::time::Instant;
 use standin_cluster::Cluster;
 use standin_leases::Plants;
-use standin_leases::message::{Envelope, Message, VERSION};
+use standin_leases::message::{Envelope, Message};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::disk::Disk;
 use standin_sim_engine::world::ids::HostId;
@@ -59,7 +59,7 @@ fn read(seen: &Observer, readers: &[Reader], world: &World<impl Simulated>, host
     let Some((daemon, clock)) = daemon(world, host) else { return };
     let (life, is_caught_up, disk) = (there.lives, there.caught_up(), &there.disk);
     for copies in all.chunk_by(|one, next| one.bytes == next.bytes) {
-        let Ok(envelope @ Envelope { version: VERSION, .. }) = &Message::decode(&copies[0].bytes) else {
+        let Ok(envelope) = &Message::decode(&copies[0].bytes) else {
             continue;
         };
         // The copies for a second path have no node address.

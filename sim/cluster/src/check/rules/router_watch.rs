@@ -113,9 +113,7 @@ impl Rule for RouterWatch {
         for host in seen.hosts.steady(now).iter() {
             let (it, mut cached) = (seen.hosts.get(host), None);
             let is_watched = |one: &&AddressConfig| {
-                (seen.layout.watches_routes || one.watch_router.is_some())
-                    && !is_link_local(one.address)
-                    && world.host(host).kernel.holds(one.address)
+                !is_link_local(one.address) && world.host(host).kernel.holds(one.address)
             };
             for one in it.file.addresses.iter().take(FOLLOWED).filter(is_watched) {
                 let is_unbroken = |known: &Tenure| {

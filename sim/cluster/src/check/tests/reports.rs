@@ -39,7 +39,7 @@ fn status_differs_from_the_hosts() -> Option<&'static str> {
 
 /// The file has `option`, and the daemons use another value.
 fn watch_differs(option: &str, used: Option<bool>, fault: &str) -> Option<&'static str> {
-    let mut cluster = CalmCluster::new(&[("watch-routes", "true"), ("watch-router", option)]);
+    let mut cluster = CalmCluster::new(&[("watch-router", option)]);
     assert_eq!(cluster.broken_within(35), None);
     for host in (0..3).map(HostId) {
         cluster.configure_secretly(host, |config| {

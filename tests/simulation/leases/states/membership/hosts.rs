@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::time::{Duration, Instant};
 use standin_leases::membership::{Advertisement, Membership, Refusal};
-use standin_leases::message::{Envelope, Message, Term, VERSION};
+use standin_leases::message::{Envelope, Message, Term};
 use standin_leases::node_list::{Entry, ListVersion, NodeList};
 use standin_leases::timing::Timing;
 use standin_leases::{Effect, Input, Leases, Member, Plants, node_list_file};
@@ -396,7 +396,7 @@ impl Hosts {
         let side = if has(self.apart, from) { self.apart } else { !self.apart };
         for to in members(to & side).filter(|to| *to != from) {
             if self.hosts.get(to).is_some_and(|host| host.daemon.is_some()) {
-                let envelope = Envelope { version: VERSION, from: member, voters, message: message.clone() };
+                let envelope = Envelope { from: member, voters, message: message.clone() };
                 self.after(MESSAGE_TIME, to, Event::Arrives { from, envelope: Box::new(envelope), says });
             }
         }

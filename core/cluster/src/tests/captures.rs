@@ -6,11 +6,13 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr};
 
-use standin_leases::message::{Message, VERSION};
+use standin_leases::message::{Message, ObsoleteHeartbeat};
 
-use super::datagram;
-use super::heartbeat::Trailer;
 use crate::beacons::frame::{self, Mark};
+use crate::transport::datagram;
+use crate::transport::heartbeat::Trailer;
+use crate::transport::obsolete::Sign;
+use crate::transport::releases::Releases;
 
 macro_rules! capture {
     ($name:literal) => {
@@ -44,7 +46,7 @@ fn datagrams(capture: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 /// Those in the current version of the lease protocol. Until 0.8.0 has heard a peer, it may send version 1 too.
 fn current_datagrams(capture: &[u8]) -> impl Iterator<Item = &[u8]> {
-    datagrams(capture).filter(|bytes| bytes[4..8] == VERSION.to_le_bytes())
+    datagrams(capture).filter(|bytes| bytes[4..8] == 2_u32.to_le_bytes())
 }
 
 /// Asserts that so many nodes send heartbeats and grants, and that one of them holds the address.
@@ -74,6 +76,7 @@ fn open(bytes: &[u8]) -> (u32, Message) {
     if matches!(envelope.message, Message::Heartbeat { .. }) {
         assert!(counter.is_some());
         assert!(Trailer::of(fields).is_some());
+        assert!(Releases::of(Trailer::tagged(fields)).is_some(), "its sender would count as obsolete");
     }
     (envelope.from.0, envelope.message)
 }
@@ -116,4 +119,32 @@ fn the_heartbeats_of_ctdb_mode_are_decoded() {
 fn the_answer_of_a_pair_in_ctdb_mode_is_decoded() {
     let mut decoded = datagrams(capture!("ctdb-beside-a-pair.pcap")).flat_map(Message::decode);
     assert!(decoded.any(|envelope| envelope.message == Message::ServedElsewhere { by_sender: true }));
+}
+
+#[test]
+fn no_datagram_of_a_cluster_is_a_sign_of_an_obsolete_release() {
+    for bytes in datagrams(capture!("pair-heartbeats.pcap")).chain(datagrams(capture!("three-nodes.pcap"))) {
+        assert_eq!(Sign::of_datagram(bytes), None);
+    }
+}
+
+#[test]
+fn ctdb_mode_is_told_from_an_obsolete_release() {
+    let signs: Vec<Sign> =
+        current_datagrams(capture!("ctdb-quorum.pcap")).filter_map(Sign::of_datagram).collect();
+    assert!(signs.contains(&Sign::CtdbMode { serves: true }));
+    assert!(signs.iter().all(|sign| matches!(sign, Sign::CtdbMode { .. })), "{signs:?}");
+}
+
+/// CTDB mode sends them beside those of version 2.
+#[test]
+fn heartbeats_of_version_1_are_recognised() {
+    let all = || datagrams(capture!("ctdb-beside-a-pair.pcap"));
+    let lists: BTreeSet<u64> = all().flat_map(Message::decode).map(|envelope| envelope.voters).collect();
+    let heartbeats: Vec<_> = all().filter_map(ObsoleteHeartbeat::recognise).collect();
+    assert!(!heartbeats.is_empty());
+    for heartbeat in heartbeats {
+        assert!(lists.contains(&heartbeat.voters));
+        assert!(!heartbeat.serves, "the third node waits for the pair");
+    }
 }
