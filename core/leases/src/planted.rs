@@ -62,8 +62,6 @@ plants! {
     ClocksAreNotCompared "clocks-are-not-compared",
     /// A node goes on serving when a node of an older cluster tells it to stop.
     RivalIgnoresTheVerdict "rival-ignores-the-verdict",
-    /// Has no effect: the rule that it broke is gone.
-    RemovedNodesAreNotHeard "removed-nodes-are-not-heard",
     /// The leader of a pair excludes a silent partner until its lease expires, which it never does once that is back.
     PartnerStaysExcluded "partner-stays-excluded",
     /// A node uses a serial before a majority knows it.
@@ -102,8 +100,6 @@ plants! {
     OutdatedListIsRevived "outdated-list-is-revived",
     /// A node with a committed list follows no other cluster.
     StuckListsWait "stuck-lists-wait",
-    /// Has no effect: the rule that it broke is gone.
-    RemovedNodeIsSilent "removed-node-is-silent",
     /// A node ignores the heartbeats of one that has another fence: in a pair too, and although it leads.
     OtherFenceIsIgnored "other-fence-is-ignored",
     /// A peer's outdated report that it holds an address is recorded as a move.
@@ -142,14 +138,6 @@ plants! {
     PlacementOutlivesRestart "placement-outlives-restart",
     /// An expiry query that has overtaken a death notice is repeated only after the usual interval.
     EarlyQueryWaits "early-query-waits",
-    /// Has no effect: the rule that it broke is gone.
-    AbandonedListIsKept "abandoned-list-is-kept",
-    /// Has no effect: the rule that it broke is gone.
-    RemovedNodeKeepsItsList "removed-node-keeps-its-list",
-    /// Has no effect: breaking its rule no longer changed the result of any run.
-    PairYieldsToStaleHeartbeat "pair-yields-to-stale-heartbeat",
-    /// Has no effect: the rule that it broke is gone.
-    UnnamedVotersAreIgnored "unnamed-voters-are-ignored",
     /// A node ignores `new-cluster = false`.
     JoiningNodeFounds "joining-node-founds",
     /// A node with a committed list waits for any cluster that serves, whatever its addresses.

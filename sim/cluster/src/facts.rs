@@ -217,8 +217,6 @@ pub(crate) enum Claim {
     ShutDown(HostId, HostId),
     Response(HostId, fn(&Response) -> bool),
     Noticed(HostId, String),
-    /// Each of these claims holds (true) or does not.
-    All(Vec<(Self, bool)>),
 }
 
 /// How an address stands on the clients' network.
@@ -231,21 +229,15 @@ pub(crate) enum Served {
     AnswersRouted,
 }
 
-/// Reads a fact in the words of an earlier release, if it is one; its first word has been taken.
-pub(super) type Alias = fn(Piece<'_>, &mut Words<'_, '_>) -> Result<Option<Claim>, Problem>;
-
-pub(super) fn parse(pieces: &[Piece<'_>], hosts: u32, alias: Alias) -> Result<Fact, Problem> {
+pub(super) fn parse(pieces: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
     let mut words = Words::new(pieces, hosts);
     let first = words.take("a fact")?;
-    let claim = match alias(first, &mut words)? {
-        Some(claim) => claim,
-        None => claim(first, &mut words)?,
-    };
+    let claim = claim(first, &mut words)?;
     words.end()?;
     Ok(Fact { words: pieces.iter().map(|word| word.text).collect::<Vec<_>>().join(" "), claim })
 }
 
-pub(crate) fn count(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
+fn count(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
     words.number(0, u32::MAX.into()).map(|number| number as u32)
 }
 
@@ -504,7 +496,6 @@ impl<M: Simulated> View<'_, M> {
             Claim::LogDropped(host) => status(host).is_some_and(|status| status.log_lines_dropped > 0),
             Claim::Response(host, is) => activity(host).and_then(|it| it.response.as_ref()).is_some_and(is),
             Claim::Noticed(host, kind) => (self.seen)(*host, kind),
-            Claim::All(all) => all.iter().all(|(claim, holds)| self.holds(claim) == *holds),
         }
     }
 

@@ -45,9 +45,9 @@ use super::hooks::state_of;
 use super::provider::{self, Provider, ProviderFault};
 use super::remedy::Remedy;
 use super::settings::Layout;
-use crate::compat::leases_only;
 use crate::daemon::{RunsCluster as _, Simulated, daemon};
 use crate::oracle::{Orders, Turn};
+use crate::script_faults;
 
 /// The stored node list, on the world's disk.
 pub(super) const NODE_LIST: &str = "nodes";
@@ -451,7 +451,7 @@ impl<M: Simulated> HostModel<M> for Layout {
             Job::FindHolders(places) => Some((PROBING, find_holders(world, host, &places))),
             Job::AddAddress(_) => {
                 systemd::expect_address(world, host);
-                let Some(after) = leases_only::refuses_addresses(&world.host(host).scripts) else {
+                let Some(after) = script_faults::refuses_addresses(&world.host(host).scripts) else {
                     return Some(what);
                 };
                 Some((after + world.draw_effort(QUICK), Done::Address(Err(host::AddressError::Other))))

@@ -15,7 +15,6 @@ mod beacons;
 pub mod bursts;
 mod check;
 mod clients;
-pub mod compat;
 pub mod daemon;
 mod downtime;
 pub(crate) mod facts;
@@ -32,6 +31,7 @@ pub mod player;
 pub mod provider;
 mod reach;
 mod remedy;
+mod script_faults;
 mod seeds;
 pub(crate) mod settings;
 #[cfg(test)]
@@ -61,7 +61,6 @@ use standin_sim_engine::world::{Translator, World};
 pub use self::facts::Fact;
 use self::settings::Layout;
 pub use self::verbs::Action;
-use crate::compat::leases_only;
 use crate::daemon::{RunsCluster as _, Simulated};
 
 /// The kit for [`Cluster`].
@@ -88,11 +87,7 @@ impl Kit for ClusterKit {
     const NAME: &'static str = "cluster";
     const VERBS: &'static [&'static str] = verbs::VERBS;
     const FACTS: &'static [&'static str] = facts::FACTS;
-    const FORMER_VERBS: &'static [&'static str] = leases_only::VERBS;
-    const FORMER_FACTS: &'static [&'static str] = leases_only::FACTS;
-    const FORMERLY: Option<(&'static str, (&'static str, &'static str))> =
-        Some(("ctdb", leases_only::SETTING));
-    const EVENTS: &'static [&'static str] = leases_only::EVENTS;
+    const EVENTS: &'static [&'static str] = script_faults::EVENTS;
     const SPARED: &'static [&'static str] = &["scripts", "lock-lost", "lock-stall", "lock-reach"];
     const SIZES: [u32; 8] = seeds::HOSTS;
     const ALWAYS_DENSE: bool = true;
@@ -211,14 +206,6 @@ impl Kit for ClusterKit {
         Plant::LifetimesFollowTheLease.name(),
         Plant::LeaseOutlastsPermit.name(),
     ];
-    const FORMER_PLANTS: &'static [&'static str] = &[
-        Plant::RemovedNodesAreNotHeard.name(),
-        Plant::RemovedNodeIsSilent.name(),
-        Plant::AbandonedListIsKept.name(),
-        Plant::RemovedNodeKeepsItsList.name(),
-        Plant::UnnamedVotersAreIgnored.name(),
-        Plant::PairYieldsToStaleHeartbeat.name(),
-    ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         Ok(Self { layout: Rc::new(Layout::new(setup)?) })
@@ -270,11 +257,11 @@ impl Kit for ClusterKit {
     }
 
     fn parse_action(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
-        verbs::parse(words, hosts, leases_only::action)
+        verbs::parse(words, hosts)
     }
 
     fn parse_fact(words: &[Piece<'_>], hosts: u32) -> Result<Fact, Problem> {
-        facts::parse(words, hosts, leases_only::fact)
+        facts::parse(words, hosts)
     }
 
     fn families() -> &'static [Family<Action>] {

@@ -376,7 +376,7 @@ pub(super) fn units_of(config: &Config, address: IpAddr) -> impl Iterator<Item =
 }
 
 /// `10.1.0.10/16`.
-pub(crate) fn cidr(text: &str) -> Option<(IpAddr, u8)> {
+fn cidr(text: &str) -> Option<(IpAddr, u8)> {
     let (address, prefix) = text.split_once('/')?;
     let address: IpAddr = address.parse().ok()?;
     let prefix = number(prefix, 0..=if address.is_ipv4() { 32 } else { 128 })?;

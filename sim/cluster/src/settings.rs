@@ -9,14 +9,13 @@ use standin_cluster::Config;
 use standin_leases::timing::Timing;
 use standin_leases::{Plant, Plants};
 use standin_sim_engine::kit::WrongSetting;
-use standin_sim_engine::kit_helpers::{SECOND_INTERFACE, choice, switch, usual_address};
+use standin_sim_engine::kit_helpers::{SECOND_INTERFACE, choice, refuse_leases_only, switch, usual_address};
 use standin_sim_engine::plan::Setup;
 use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::{HostId, Net};
 
 use super::options::{self, OPTIONS, Scope};
 use crate::check::PROMISES;
-use crate::compat::leases_only;
 use crate::oracle::Harm;
 use crate::seeds::Restraint;
 
@@ -64,15 +63,21 @@ pub(super) const HOST_SETTINGS: &[(&str, &str)] = &[
 ];
 
 /// Floating addresses for each host, unless `vips` is set.
-pub(crate) const VIPS_PER_NODE: u32 = 2;
+const VIPS_PER_NODE: u32 = 2;
 
-/// A setting under its present name.
-#[derive(Clone, Debug)]
-pub(crate) struct Setting {
-    pub(crate) name: String,
-    pub(crate) value: String,
-    /// The name and the value as they were written, for messages.
-    pub(crate) given: (String, String),
+/// A setting of a run.
+struct Setting<'a> {
+    /// Its position in [`HOST_SETTINGS`] and [`OPTIONS`]. Settings are applied in that order.
+    place: usize,
+    name: &'static str,
+    value: &'a str,
+    expected: &'static str,
+}
+
+impl Setting<'_> {
+    fn wrong(&self) -> WrongSetting {
+        WrongSetting::value(self.name, self.value, self.expected)
+    }
 }
 
 /// The hosts as a run begins; `heal` returns to this.
@@ -134,6 +139,8 @@ impl Layout {
     }
 
     fn build(setup: &Setup, digest: fn(&mut Config)) -> Result<Self, WrongSetting> {
+        refuse_leases_only(setup)?;
+
         let mut layout = Self {
             hosts: (0..setup.nodes).map(|host| usual_address(Net::Private, false, host)).collect(),
             interfaces: vec![interface_name(Net::Public).to_owned()],
@@ -142,30 +149,30 @@ impl Layout {
         };
         let known = || HOST_SETTINGS.iter().chain(OPTIONS);
         let mut ordered = Vec::new();
-        for setting in leases_only::settings(setup)? {
-            let Some(place) = known().position(|(name, _)| *name == setting.name) else {
+        for (written, value) in &setup.settings {
+            let Some((place, &(name, expected))) =
+                known().enumerate().find(|(_, (name, _))| name.eq_ignore_ascii_case(written))
+            else {
                 let names: Vec<_> = known().map(|(name, _)| *name).collect();
-                return Err(WrongSetting::unknown(&setting.given.0, &names));
+                return Err(WrongSetting::unknown(written, &names));
             };
-            ordered.push((place, setting));
+            ordered.push(Setting { place, name, value, expected });
         }
-        ordered.sort_by_key(|(place, _)| *place);
-        let wrong = |(place, Setting { given: (name, value), .. }): &(usize, Setting)| {
-            WrongSetting::value(name, value, known().nth(*place).map_or("", |(_, expected)| expected))
-        };
+        ordered.sort_by_key(|setting| setting.place);
+
         let (of_hosts, of_files) =
-            ordered.split_at(ordered.partition_point(|one| one.0 < HOST_SETTINGS.len()));
-        for one in of_hosts {
-            layout.set(&one.1.name, &one.1.value).ok_or_else(|| wrong(one))?;
+            ordered.split_at(ordered.partition_point(|setting| setting.place < HOST_SETTINGS.len()));
+        for setting in of_hosts {
+            layout.set(setting.name, setting.value).ok_or_else(|| setting.wrong())?;
         }
         let usual_vips = (setup.nodes * VIPS_PER_NODE).to_string();
         for host in (0..setup.nodes).map(HostId) {
             let mut config = Config::default();
             (config.nodes, config.file) = (layout.hosts.clone(), "/etc/standin/standin.toml".to_owned());
             options::apply(&mut config, layout.scope(host), "vips", &usual_vips).expect("within the limit");
-            for one in of_files {
-                options::apply(&mut config, layout.scope(host), &one.1.name, &one.1.value)
-                    .ok_or_else(|| wrong(one))?;
+            for setting in of_files {
+                options::apply(&mut config, layout.scope(host), setting.name, setting.value)
+                    .ok_or_else(|| setting.wrong())?;
             }
             // The digests follow from the rest, and are costly.
             config.sections = layout.files.last().map(|last| last.sections.clone()).unwrap_or_default();

@@ -81,42 +81,27 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
 }
 
 #[test]
-fn the_verbs_of_earlier_releases_are_aliases() {
-    for (former, present) in [
-        ("renodes all n0 -n1 blank n2", "reconfigure all nodes n0 n2"),
-        ("write-nodes n0 n0 nonsense", "edit n0 broken"),
-        ("restart-nodes n0 n0 n1", "edit n0 nodes n0 n1 and restart n0"),
-        (
-            "renew-addresses all 10.1.0.10/16@eth1 10.1.0.77/24@eth1",
-            "reconfigure all vips 10.1.0.10/16,10.1.0.77/24",
-        ),
-        ("write-addresses n0 original", "edit n0 vips original"),
-        ("addip n1 10.1.0.77/16 eth1", "reconfigure n1 add-vip 10.1.0.77/16"),
-        ("delip n1 10.1.0.10", "reconfigure n1 remove-vip 10.1.0.10"),
-        ("disable leader", "drain leader force"),
-        ("ban n1 60s and continue n2", "drain n1 as banned for 60s force and undrain n2 as stopped"),
-        ("moveip 10.1.0.10 n1", "move 10.1.0.10 n1"),
-        ("start-as n0 disabled", "start-as n0 drained"),
-    ] {
-        assert_eq!(action(former).map(|read| read.to_string()), Ok(present.to_owned()));
-    }
-    let facts = "set leases-only 1\nat 2s stop-node n1 and ban n1 9s\nexpect within 1s flags n0 n1 stopped|banned\n\
-                 expect flags n0 n2 ok\nexpect banned n1\nexpect pnn n2 2\nexpect runstate n0 RUNNING\nend 3s";
-    assert_eq!(play(facts).verdict, Verdict::Passed);
+fn a_node_may_be_drained_in_several_ways_at_once() {
+    let scenario = "at 2s drain n1 as stopped force and drain n1 as banned for 9s force\n\
+                    expect within 1s problem n0 n1 stopped\nexpect within 1s problem n0 n1 banned\nend 3s";
+    assert_eq!(play(scenario).verdict, Verdict::Passed);
 }
 
 #[test]
-fn words_that_only_ctdb_has_are_refused_with_the_reason() {
-    for text in [
-        "set lock 1\nat 1s look",
-        "set KeepaliveLimit 3\nat 1s look",
-        "at 1s recover n0",
-        "expect mode n0 normal",
+fn the_words_of_ctdb_are_refused() {
+    for (text, problem) in [
+        ("set public 3\nat 1s look", "there is no setting `public`"),
+        ("at 1s disable n0", "`disable` is not a verb"),
+        ("expect pnn n0 0", "`pnn` is not a fact"),
     ] {
-        assert!(refusal(text).contains("belongs to CTDB"), "{}", refusal(text));
+        assert!(refusal(text).contains(problem), "{}", refusal(text));
     }
+}
+
+#[test]
+fn a_wrong_setting_is_refused_with_the_reason() {
     assert!(refusal("set witneses n1\nat 1s look").contains("did you mean `witnesses`?"));
-    assert!(refusal("set publicless 7\nat 1s look").contains("`publicless` cannot be `7`"));
+    assert!(refusal("set witnesses 7\nat 1s look").contains("`witnesses` cannot be `7`"));
     assert!(refusal("at 1s edit n0 timing slow").contains("`normal`, `fast`, or a time"));
 }
 
@@ -126,9 +111,7 @@ fn every_setting_verb_and_fact_is_in_the_manual() {
         MANUAL.split("<!-- cluster -->").nth(1).and_then(|rest| rest.split("<!-- /cluster -->").next());
     let manual = manual.expect("the manual has a part on this kit");
     let settings = HOST_SETTINGS.iter().chain(options::OPTIONS).map(|(name, _)| name);
-    for word in
-        settings.chain(verbs::VERBS).chain(facts::FACTS).chain(leases_only::VERBS).chain(leases_only::FACTS)
-    {
+    for word in settings.chain(verbs::VERBS).chain(facts::FACTS) {
         assert!(manual.contains(&format!("`{word} ")) || manual.contains(&format!("`{word}`")), "{word}");
     }
 }

@@ -236,11 +236,8 @@ pub(crate) enum Edit {
     Original,
 }
 
-/// Reads a verb of another name; the verb itself has been taken.
-pub(super) type Alias = fn(Piece<'_>, &mut Words<'_, '_>) -> Result<Vec<Verb>, Problem>;
-
 /// Reads an action: verbs with `and` between them.
-pub(super) fn parse(words: &[Piece<'_>], hosts: u32, alias: Alias) -> Result<Action, Problem> {
+pub(super) fn parse(words: &[Piece<'_>], hosts: u32) -> Result<Action, Problem> {
     let (mut all, mut from) = (Vec::new(), 0);
     for part in words.split(|word| word.text == "and") {
         if part.is_empty() {
@@ -249,26 +246,20 @@ pub(super) fn parse(words: &[Piece<'_>], hosts: u32, alias: Alias) -> Result<Act
         from += part.len() + 1;
         let mut words = Words::new(part, hosts);
         let first = words.take("a verb")?;
-        match VERBS.contains(&first.text) {
-            true => all.push(verb(first, &mut words)?),
-            false => all.extend(alias(first, &mut words)?),
-        }
+        all.push(verb(first, &mut words)?);
         words.end()?;
     }
     Ok(Action(all))
 }
 
-/// That a word is no verb of this kit.
-pub(crate) fn not_a_verb(word: Piece<'_>) -> Problem {
-    unknown(word, "a verb", VERBS)
-}
-
 fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
     Ok(match first.text {
         "stop" => Verb::Stop(whom(words)?),
+        // The engine's fault, which may follow a verb in one action: `edit n0 vips 3 and restart n0`.
+        "restart" => Verb::Restart(words.who()?),
         "restart-gracefully" => Verb::RestartGracefully(whom(words)?),
         "start-as" => {
-            let ways = [(true, "drained"), (false, "normal"), (true, "disabled"), (true, "stopped")];
+            let ways = [(true, "drained"), (false, "normal")];
             Verb::StartDrained(words.who()?, words.one_of("a way to start", &ways)?)
         }
         "edit" => Verb::Edit(words.who()?, edit(words)?),
@@ -386,7 +377,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         }
         "udp" => Verb::Udp(words.who()?, words.one_of("a switch", &kit_helpers::SWITCH)?),
         "firewall" => Verb::Firewall(words.who()?, firewall::read(words)?),
-        _ => return Err(not_a_verb(first)),
+        _ => return Err(unknown(first, "a verb", VERBS)),
     })
 }
 
@@ -408,7 +399,7 @@ fn edit(words: &mut Words<'_, '_>) -> Result<Edit, Problem> {
 }
 
 /// Whether an option can have a value in a cluster of so many hosts.
-pub(crate) fn is_valid(option: &str, value: &str, hosts: u32) -> bool {
+fn is_valid(option: &str, value: &str, hosts: u32) -> bool {
     let hosts: Vec<_> = (0..hosts).map(|host| usual_address(Net::Private, false, host)).collect();
     let scope =
         Scope { one_network: false, ignores_routes: false, host: HostId(0), hosts: &hosts, interfaces: &[] };
@@ -416,7 +407,7 @@ pub(crate) fn is_valid(option: &str, value: &str, hosts: u32) -> bool {
         || options::apply(&mut Config::default(), scope, option, value).is_some()
 }
 
-pub(crate) fn whom(words: &mut Words<'_, '_>) -> Result<Whom, Problem> {
+fn whom(words: &mut Words<'_, '_>) -> Result<Whom, Problem> {
     Ok(if words.take_if("leader") { Whom::Leader } else { Whom::Hosts(words.who()?) })
 }
 
@@ -426,7 +417,7 @@ fn state(words: &mut Words<'_, '_>) -> Result<Maintenance, Problem> {
 }
 
 /// `on n0`, or the end of the line.
-pub(crate) fn on(words: &mut Words<'_, '_>) -> Result<Option<HostId>, Problem> {
+fn on(words: &mut Words<'_, '_>) -> Result<Option<HostId>, Problem> {
     optional(words, |words| words.literal("on").and_then(|()| words.host()))
 }
 
@@ -435,7 +426,7 @@ fn address_list(words: &mut Words<'_, '_>) -> Result<Vec<IpAddr>, Problem> {
     list.split(',').map(|one| ip_address(&mut Words::new(&[one], hosts))).collect()
 }
 
-pub(crate) fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
+fn whole_seconds(words: &mut Words<'_, '_>) -> Result<u32, Problem> {
     let (rest, span) = (words.rest(), words.span()?);
     let seconds = u32::try_from(span.0 / 1_000_000).ok();
     let whole = seconds.filter(|&seconds| seconds > 0 && Duration::from_secs(seconds.into()) == span);

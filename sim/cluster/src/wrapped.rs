@@ -44,9 +44,6 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
     const NAME: &'static str = ClusterKit::NAME;
     const VERBS: &'static [&'static str] = ClusterKit::VERBS;
     const FACTS: &'static [&'static str] = ClusterKit::FACTS;
-    const FORMER_VERBS: &'static [&'static str] = ClusterKit::FORMER_VERBS;
-    const FORMER_FACTS: &'static [&'static str] = ClusterKit::FORMER_FACTS;
-    const FORMERLY: Option<(&'static str, (&'static str, &'static str))> = ClusterKit::FORMERLY;
     const EVENTS: &'static [&'static str] = ClusterKit::EVENTS;
     const SPARED: &'static [&'static str] = ClusterKit::SPARED;
     const SIZES: [u32; 8] = ClusterKit::SIZES;
@@ -62,7 +59,6 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
     const FAULT_DESCRIPTIONS: &'static str = ClusterKit::FAULT_DESCRIPTIONS;
     const PLANTS: &'static [(&'static str, u64)] = ClusterKit::PLANTS;
     const RARE_PLANTS: &'static [&'static str] = ClusterKit::RARE_PLANTS;
-    const FORMER_PLANTS: &'static [&'static str] = ClusterKit::FORMER_PLANTS;
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         Ok(Self(ClusterKit::new(setup)?, PhantomData))

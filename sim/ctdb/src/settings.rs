@@ -11,7 +11,9 @@ use standin_ctdb::tunables;
 use standin_leases as leases;
 use standin_leases::timing::Timing;
 use standin_sim_engine::kit::WrongSetting;
-use standin_sim_engine::kit_helpers::{choice, host_numbers, number, switch, usual_address, whole_time};
+use standin_sim_engine::kit_helpers::{
+    choice, host_numbers, number, refuse_leases_only, switch, usual_address, whole_time,
+};
 use standin_sim_engine::plan::Setup;
 use standin_sim_engine::world::ids::Net;
 
@@ -23,10 +25,6 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("strict", "true or false: every fault of ctdbd as it is"),
     ("quorum", "true, false or fast: addresses by leases of a majority"),
     ("fence", "packets, guard or kernel: what holds a host to its lease's end"),
-    ("leases-only", "0: with 1 the protocol is `cluster`"),
-    ("return-home-after", "anything: only the protocol `cluster` uses it"),
-    ("prefer", "anything: only the protocol `cluster` uses it"),
-    ("groups", "anything: only the protocol `cluster` uses it"),
     ("no-quorum", "hosts, as n1 or n1,n3, or none"),
     ("listen", "auto or configured"),
     ("deleted", "numbers of deleted lines, as 1 or 1,3"),
@@ -84,6 +82,8 @@ pub(super) fn tunable_value(name: &str, value: &str) -> Option<u32> {
 impl Cluster {
     /// Reads the settings.
     pub(crate) fn new(setup: &Setup) -> Result<Self, WrongSetting> {
+        refuse_leases_only(setup)?;
+
         let mut cluster = Self {
             members: setup.nodes,
             addresses: (0..setup.nodes).map(|host| usual_address(Net::Private, false, host)).collect(),
@@ -166,8 +166,6 @@ impl Cluster {
                 let all = [("packets", Fence::Packets), ("guard", Fence::Guard), ("kernel", Fence::Kernel)];
                 self.fence = all.into_iter().find(|(name, _)| *name == value)?.1;
             }
-            "leases-only" => (!switch(value)?).then_some(())?,
-            "return-home-after" | "prefer" | "groups" => {}
             "no-quorum" => self.no_quorum = host_numbers(value, HOST_MAX)?,
             "listen" => self.listen = choice(value, "auto", "configured")?,
             "deleted" => {

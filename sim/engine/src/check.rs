@@ -95,11 +95,6 @@ pub trait Checker<M: Machine> {
     /// Its name, as reports print it.
     fn name(&self) -> &'static str;
 
-    /// A former name, by which programs that read a campaign's JSON still find it.
-    fn former_name(&self) -> Option<&'static str> {
-        None
-    }
-
     /// What must hold, in a sentence for `sim --checks list`.
     fn promise(&self) -> &'static str {
         ""
@@ -187,10 +182,6 @@ const LINKS_PER_HOST_MAX: usize = 32;
 impl<M: Machine> Checker<M> for BoundedWork {
     fn name(&self) -> &'static str {
         "bounded-work"
-    }
-
-    fn former_name(&self) -> Option<&'static str> {
-        Some("manners")
     }
 
     fn promise(&self) -> &'static str {

@@ -43,14 +43,6 @@ pub trait Kit: Sized {
     const VERBS: &'static [&'static str] = &[];
     /// The first words of its facts.
     const FACTS: &'static [&'static str] = &[];
-    /// Further first words that [`parse_action`](Self::parse_action) is given, and that no message lists: aliases, and
-    /// words that it refuses with an explanation.
-    const FORMER_VERBS: &'static [&'static str] = &[];
-    /// The same for [`parse_fact`](Self::parse_fact).
-    const FORMER_FACTS: &'static [&'static str] = &[];
-    /// The protocol and the setting (name, value) by which earlier releases selected this one. Scenarios and command lines
-    /// that name both run on this kit.
-    const FORMERLY: Option<(&'static str, (&'static str, &'static str))> = None;
     /// What its scripts are run for; none, if it runs none.
     const EVENTS: &'static [&'static str] = &[];
     /// The numbers of nodes a seed may draw, each as likely as the others.
@@ -73,8 +65,6 @@ pub trait Kit: Sized {
     const FAULT_DESCRIPTIONS: &'static str = "";
     /// Planted bugs that need a scenario, because random seeds hardly ever find them.
     const RARE_PLANTS: &'static [&'static str] = &[];
-    /// Planted bugs of earlier releases that are still accepted, but have no effect.
-    const FORMER_PLANTS: &'static [&'static str] = &[];
     /// The promises of its checkers, where they have names of their own or are explained somewhere.
     const PROMISES: &'static [Promise] = &[];
     /// Settings that bring checkers of their own: (name, value).

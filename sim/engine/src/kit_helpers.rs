@@ -8,11 +8,31 @@ use standin_base::machine::Machine;
 use standin_base::text::{Piece, Problem, parse_duration};
 use standin_base::time::{Duration, Instant};
 
+use crate::kit::WrongSetting;
 use crate::plan::Setup;
 use crate::scenario::words::Words;
 use crate::world::World;
 use crate::world::fault::Target;
 use crate::world::ids::{HostId, Net};
+
+/// Refuses the setting `leases-only`, which no kit has, and tells the user how to rewrite the scenario.
+///
+/// # Errors
+/// If the run has that setting.
+pub fn refuse_leases_only(setup: &Setup) -> Result<(), WrongSetting> {
+    let Some((name, _)) = setup.settings.iter().find(|(name, _)| name.eq_ignore_ascii_case("leases-only"))
+    else {
+        return Ok(());
+    };
+    Err(WrongSetting {
+        name: name.clone(),
+        what: "`leases-only` was removed: write `protocol cluster`, and replace the aliases".to_owned(),
+        expected:
+            "the settings, verbs and facts of that protocol; CHANGELOG.md has the replacement of each alias"
+                .to_owned(),
+        nearest: None,
+    })
+}
 
 /// Inside an `impl Checker`: its `name`, its `promise`, and `looked`, which answers the field of that name.
 #[doc(hidden)]

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use standin_cluster::{Config, Fence};
 use standin_core::time::Duration;
 use standin_leases::timing::Timing;
-use standin_sim_cluster::compat::leases_only;
 use standin_sim_cluster::options::{is_for_addresses, members_of_group, needs_units};
 use standin_sim_cluster::player::Player;
 use standin_sim_cluster::{ClusterKit, provider};
@@ -41,7 +40,6 @@ impl Rehearsable for ClusterKit {
 
     fn profile(&self) -> Profile {
         let (layout, config) = (&self.layout, &*self.layout.files[0]);
-        let monitor = config.checks.iter().find(|check| leases_only::is_monitor(&config.checks, &check.name));
         let mut suggestions = Vec::new();
         let timing = config.lease_timing(layout.hosts[0], Fence::Guard);
         if timing.lease > Timing::FAST.lease {
@@ -66,7 +64,7 @@ impl Rehearsable for ClusterKit {
             suggestions.push(Suggestion::new(what, &[LOOSE_CABLE], &[("return-home-after", "40s")]));
         }
         suggestions.extend(rehearsed_checks::suggestions(config));
-        if !layout.one_cable && monitor.is_none() {
+        if !layout.one_cable {
             suggestions.extend(rehearsed_checks::missing_gateway(config));
         }
         let settles = if config.fence == Some(Fence::Kernel) { 15_000 } else { 6_000 };
@@ -82,14 +80,13 @@ impl Rehearsable for ClusterKit {
         let settles = settles + claims.as_ref().map_or(0, |claims| 5 * claims.round);
         let home = if config.return_home { millis(config.return_home_after).min(AT * 1_000) } else { 0 };
         let heartbeat = millis(timing.heartbeat);
-        let monitor_every = Some(monitor.map_or(1_000, |check| millis(check.every)));
         let is_witness = |host: &u32| config.only_votes(layout.hosts[*host as usize]);
         Profile {
             header: "protocol cluster\n",
             hosts: layout.hosts.clone(),
             addresses: layout.vips(),
             witnesses: (0..layout.hosts.len() as u32).filter(is_witness).collect(),
-            times: Times { at: settles, settles, heartbeat, home, monitor_every },
+            times: Times { at: settles, settles, heartbeat, home, monitor_every: Some(1_000) },
             restart: "restart-gracefully",
             services: rehearsed_checks::services(config),
             one_cable: layout.one_cable,

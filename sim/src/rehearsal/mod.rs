@@ -39,7 +39,6 @@ use crate::outcome::Outcome;
 use crate::plan::{Setup, StepAction};
 use crate::run::Run;
 use crate::scenario::command::prepare;
-use crate::scenario::parse::{protocol, sets};
 use crate::scenario::run::play_in;
 use crate::world::availability::history::Sighting;
 use crate::world::time::Moment;
@@ -270,12 +269,6 @@ impl<K: Rehearsable> Rehearsal<K> {
     pub fn json(&self, report: &Report) -> Value {
         report.json_with(&self.cluster, self.profile.header)
     }
-}
-
-/// Whether a scenario is for this kit rather than for the one that it came from, or the default.
-#[must_use]
-pub fn is_for<K: Kit>(text: &str) -> bool {
-    protocol(text) == Some(K::NAME) || K::FORMERLY.is_some_and(|(_, setting)| sets(text, setting))
 }
 
 impl Cluster {

@@ -3,7 +3,6 @@
 use standin_cluster::{AddressConfig, CheckConfig, Config, Probe};
 use standin_core::time::Duration;
 use standin_sim_cluster::bursts::stage::gateway_check;
-use standin_sim_cluster::compat::leases_only;
 use standin_sim_cluster::options::{
     awaits_an_answer, is_for_addresses, members_of_group, names, needs_units,
 };
@@ -100,18 +99,13 @@ fn slowest<T: Ord>(config: &Config, time: fn(&CheckConfig) -> T) -> Vec<&CheckCo
     let of_addresses = config.addresses.iter().filter_map(|address| {
         let counts =
             |check: &&CheckConfig| names(address, &check.name) || !is_for_addresses(config, &check.name);
-        own_checks(config).filter(counts).max_by_key(|check| time(check))
+        config.all_checks().filter(counts).max_by_key(|check| time(check))
     });
     let mut all: Vec<_> = of_addresses.collect();
     all.sort_by(|one, other| (time(other), &one.name).cmp(&(time(one), &other.name)));
     all.dedup_by(|one, other| one.name == other.name);
     all.truncate(SERVICES_MAX);
     all
-}
-
-/// Without the checks that stand for the event `monitor`.
-fn own_checks(config: &Config) -> impl Iterator<Item = &CheckConfig> {
-    config.all_checks().filter(|check| !leases_only::is_monitor(&config.checks, &check.name))
 }
 
 /// The exit of a process is its check's first failure.
@@ -157,7 +151,7 @@ fn changed(
     change: impl Fn(&mut CheckConfig),
 ) -> Option<Suggestion> {
     let meant: Vec<_> =
-        own_checks(config).filter(|check| is_meant(check)).map(|check| &*check.name).collect();
+        config.all_checks().filter(|check| is_meant(check)).map(|check| &*check.name).collect();
     let place = match meant[..] {
         [] => return None,
         [one] => format!(" in check {one}"),

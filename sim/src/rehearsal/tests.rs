@@ -8,7 +8,10 @@ use crate::cluster::ClusterKit;
 use crate::scenario::command::prepare;
 
 fn cluster(nodes: u32, more: &str) -> Rehearsal<ClusterKit> {
-    let head = format!("nodes {nodes}\nset leases-only 1\nset public-addresses 10.9.0.1/24\n{more}");
+    let head = format!(
+        "protocol cluster\nnodes {nodes}\nset vips 10.9.0.1/24\nset checks web down-after=1 up-after=1\n\
+         set return-home true\nset return-home-after 0s\n{more}"
+    );
     Rehearsal::read(&head).expect("it is well formed").0
 }
 
@@ -23,7 +26,7 @@ fn worst(cluster: &Rehearsal<ClusterKit>, name: &str) -> Seen {
 fn of_two_hosts_both_serve_what_a_third_would_forbid() {
     let split = "heartbeats and beacons both fail";
     assert!(worst(&cluster(2, ""), split).twice_until_mended);
-    assert_eq!(worst(&cluster(3, "set publicless 2\n"), split).twice, Duration::ZERO);
+    assert_eq!(worst(&cluster(3, "set witnesses n2\n"), split).twice, Duration::ZERO);
 }
 
 #[test]
@@ -32,7 +35,7 @@ fn a_lost_host_costs_an_address_a_moment_where_another_can_serve_it() {
     let home = "set prefer 10.9.0.1@0\n";
     let out = worst(&cluster(3, home), lost).out;
     assert!(out > Outage::For(Duration::ZERO) && out < Outage::For(Duration::from_secs(1)), "{out:?}");
-    assert_eq!(worst(&cluster(3, &format!("{home}set publicless 1,2\n")), lost).out, Outage::UntilMended);
+    assert_eq!(worst(&cluster(3, &format!("{home}set witnesses n1,n2\n")), lost).out, Outage::UntilMended);
 }
 
 #[test]
@@ -53,7 +56,7 @@ fn a_sample_of_splits_has_the_halves_that_leave_no_majority() {
 
 #[test]
 fn a_delay_and_a_second_link_keep_an_address_from_following_a_loose_cable() {
-    let cluster = cluster(3, "set prefer 10.9.0.1@0\nset scripts builtin\nset MonitorInterval 1\n");
+    let cluster = cluster(3, "set prefer 10.9.0.1@0\n");
     let moves = |cluster: &Rehearsal<ClusterKit>| worst(cluster, LOOSE_CABLE).moves;
     let changes = cluster.changes(None);
     let with = |word| {
@@ -65,6 +68,6 @@ fn a_delay_and_a_second_link_keep_an_address_from_following_a_loose_cable() {
 
 #[test]
 fn a_head_that_is_wrong_says_where() {
-    let why = Rehearsal::<ClusterKit>::read("nodes 2\nset leases-only 1\nset prefer 10.9.0.1\n").unwrap_err();
+    let why = Rehearsal::<ClusterKit>::read("protocol cluster\nnodes 2\nset prefer 10.9.0.1\n").unwrap_err();
     assert!(why.render("head", "").contains("prefer"), "{why:?}");
 }

@@ -37,12 +37,10 @@ fn every_check_of_every_protocol_has_a_name_of_its_own_and_a_sentence() {
 }
 
 #[test]
-fn a_check_is_found_by_its_present_and_its_former_name() {
+fn a_check_is_found_by_its_name_or_that_of_an_invariant() {
     let checks = |names| output(&format!("sim --protocol both --checks {names}"));
     let line = "  duplicate-addresses  Two hosts serve one address only while a rule of CTDB allows it.\n";
-    for name in ["duplicate-addresses", "twice"] {
-        assert_eq!(checks(name), format!("ctdb\n{line}"));
-    }
+    assert_eq!(checks("duplicate-addresses"), format!("ctdb\n{line}"));
     let refused = Command::new(env!("CARGO_BIN_EXE_standin-sim")).args(["sim", "--checks", "vote"]).output();
     let why = String::from_utf8(refused.unwrap().stderr).unwrap();
     assert!(why.contains("did you mean `votes`?"), "{why}");

@@ -1,6 +1,5 @@
 //! What the built-in kits draw from a seed.
 
-use standin_core::machine::Noticed;
 use standin_core::rng::Rng;
 use standin_core::text::{Piece, lines};
 use standin_core::time::Duration;
@@ -10,7 +9,6 @@ use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
 use standin_sim::plan::{Overrides, Plan, Setup, StepAction, general_names};
 use standin_sim::scenario::parse::parse;
-use standin_sim_cluster::compat::ctdb_names;
 
 /// Of each seed's families, `idle` at most may have nothing to do.
 fn round_trip<K: Kit>(nodes: u32, idle: usize) {
@@ -126,10 +124,4 @@ fn tunes<K: Kit>() {
 fn tunables_are_drawn_beside_what_a_seed_draws_anyway() {
     tunes::<CtdbKit>();
     tunes::<GossipKit>();
-}
-
-#[test]
-fn the_cluster_kit_knows_the_names_of_the_ctdb_machine() {
-    assert_eq!(ctdb_names::TUNABLES, standin_ctdb::tunables::TUNABLES.map(|tunable| tunable.name));
-    assert_eq!(ctdb_names::NOTICES, standin_ctdb::notice::Notice::KINDS);
 }

@@ -152,7 +152,7 @@ fn an_address_that_is_never_served_has_a_likely_cause() {
             "check a tests",
         ),
         (format!("{three}at 10s power-off n1\nat 10s power-off n2"), "2 of 3 nodes are down"),
-        (format!("{PAIR}at 10s disable n0\nat 10s disable n1"), "every permitted node is down"),
+        (format!("{PAIR}at 10s drain n0 force\nat 10s drain n1 force"), "every permitted node is down"),
         (format!("{PAIR}set checks db\nset address-checks 10.1.0.10 db\n{down}"), "such as db"),
         (format!("{PAIR}set claims all\nset provider-latency 60s"), "`claim` times out"),
     ] {

@@ -11,8 +11,8 @@ use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
 use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
+use standin_sim::rehearsal::Rehearsal;
 use standin_sim::rehearsal::deep::Deep;
-use standin_sim::rehearsal::{Rehearsal, is_for};
 use standin_sim::scenario::parse::{parse, protocol};
 use standin_sim::scenario::parse_fault;
 
@@ -96,8 +96,8 @@ fn json_fields_of_campaigns_stay() {
 
 #[test]
 fn json_fields_of_scenarios_and_rehearsals_stay() {
-    let cluster = "nodes 1\nset leases-only 1\nset public 1\n";
-    let question = "nodes 2\nset leases-only 1\nset public 2\nat 60s power-off n0\nend 70s\n";
+    let cluster = "protocol cluster\nnodes 1\nset vips 1\nset checks web\n";
+    let question = "protocol cluster\nnodes 2\nset vips 2\nat 60s power-off n0\nend 70s\n";
     let scenario = "# Title.\nnodes 2\nset public 1\nat 20s crash n0\nexpect within 5s dead n0\nend 30s\n";
     let problem = include_str!("../../../tests/captures/ipalloc/x.001.json");
     check_json(
@@ -157,7 +157,7 @@ fn words<K: Kit>() -> Entries {
 fn the_scenario_language_stays() {
     let problems = |text: &str| match protocol(text) {
         Some(GossipKit::NAME) => problems::<GossipKit>(text),
-        _ if is_for::<ClusterKit>(text) => problems::<ClusterKit>(text),
+        Some(ClusterKit::NAME) => problems::<ClusterKit>(text),
         _ => problems::<CtdbKit>(text),
     };
     let is_known = |entry: &str| {
@@ -191,4 +191,26 @@ fn the_shards_of_a_campaign_of_0_8_0_are_merged() {
     for part in ["6df0258386544592", "40 passed", "divided-pair", "pair-without-beacons"] {
         assert!(report.contains(part), "no {part:?} in\n{report}");
     }
+}
+
+/// Such a scenario may reach either kit, depending on its header and its directory.
+#[test]
+fn a_scenario_with_leases_only_is_refused_with_its_line_and_the_upgrade_step() {
+    let directory =
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("leases-only-{}", std::process::id()));
+    fs::create_dir_all(&directory).unwrap();
+
+    for header in ["", "protocol ctdb", "protocol cluster"] {
+        let scenario = format!("{header}\nnodes 3\nset leases-only 1\nset public 3\nat 5s disable n0\n");
+        fs::write(directory.join("old.scn"), scenario).unwrap();
+        let output =
+            simulator().args(["scenario", "run", "old.scn"]).current_dir(&directory).output().unwrap();
+
+        let report = String::from_utf8_lossy(&output.stdout);
+        let expected =
+            "old.scn:3:5: `leases-only` was removed: write `protocol cluster`, and replace the aliases";
+        assert!(report.contains(expected), "{header}: {output:?}");
+        assert_eq!(output.status.code(), Some(65));
+    }
+    fs::remove_dir_all(directory).unwrap();
 }

@@ -156,8 +156,13 @@ fn as_it_is(rehearsal: &mut Rehearsal, now: &Status) {
         let Some(host) = rehearsal.nodes.iter().position(|(_, address)| *address == node.address) else {
             continue;
         };
-        let steps: &[&str] =
-            if node.up { &["disable n#", "start-as n# disabled"] } else { &["power-off n#"] };
+        let steps: &[&str] = if !node.up {
+            &["power-off n#"]
+        } else if rehearsal.has_standin_toml() {
+            &["drain n# force", "start-as n# drained"]
+        } else {
+            &["disable n#", "start-as n# disabled"]
+        };
         for step in steps {
             let _ = writeln!(rehearsal.head, "at 10s {}", step.replace('#', &host.to_string()));
         }
@@ -211,9 +216,11 @@ fn question(args: &Rehearse, cluster: &Rehearsal) -> Outcome<String> {
             steps.push((at + noticed, "look".into()));
         } else {
             // Clients wait from when it stops on.
-            let has_services = cluster.head.lines().any(|line| line == "protocol cluster");
-            let stop =
-                if has_services { format!("service-stop n{node} without-a-check") } else { "look".into() };
+            let stop = if cluster.has_standin_toml() {
+                format!("service-stop n{node} without-a-check")
+            } else {
+                "look".into()
+            };
             steps.push((at, stop));
             steps.push((at + noticed, format!("script-fail n{node} monitor 1")));
         }

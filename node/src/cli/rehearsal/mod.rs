@@ -61,6 +61,11 @@ pub struct Rehearsal {
 }
 
 impl Rehearsal {
+    /// Whether the cluster has a `standin.toml`, and not CTDB's files.
+    fn has_standin_toml(&self) -> bool {
+        self.head.lines().any(|line| line == "protocol cluster")
+    }
+
     /// `interfaces` has those of each floating address.
     fn new(header: &str, nodes: Vec<(u32, IpAddr)>, interfaces: &[&Vec<String>]) -> Self {
         let mut new = Self { head: format!("{header}nodes {}\n", nodes.len()), nodes, ..Self::default() };

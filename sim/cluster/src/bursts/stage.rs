@@ -13,7 +13,6 @@ use standin_sim_engine::world::time::Moment;
 
 use super::burst::{Fault, steps};
 use super::table::{CHECK, CLIENTS, ELIGIBILITY, KINDS, Kind, PEERS, UNIT};
-use crate::compat::leases_only;
 use crate::oracle::lasting_harm;
 pub use crate::oracle::{Damage, LastingHarm};
 use crate::player::Player;
@@ -309,10 +308,7 @@ fn services<'c>(config: &'c Config, kind: &Kind) -> BTreeSet<&'c str> {
     match kind.needs {
         Some(CHECK) => {
             let names = config.all_checks().map(|check| check.name.as_str());
-            let is_service = |name: &&str| {
-                Some(*name) != gateway_check(config) && !leases_only::is_monitor(&config.checks, name)
-            };
-            names.filter(is_service).collect()
+            names.filter(|name| Some(*name) != gateway_check(config)).collect()
         }
         // An address needs all its units alike, so one stands for the others.
         Some(UNIT) => {

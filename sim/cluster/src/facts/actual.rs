@@ -139,10 +139,6 @@ impl<M: Simulated> View<'_, M> {
             | Claim::Risk(at, _)
             | Claim::NoRisk(at)
             | Claim::ShutDown(at, _) => self.shown(at, |status| self.findings(status)),
-            Claim::All(ref all) => {
-                let wrong = all.iter().find(|(claim, holds)| self.holds(claim) != *holds);
-                wrong.or(all.first()).map(|(claim, _)| self.actual(claim)).unwrap_or_default()
-            }
         }
     }
 

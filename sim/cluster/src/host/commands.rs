@@ -7,10 +7,10 @@ use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::{News, World};
 
 use super::{COMMAND, HOOKS_KEPT, QUICK, active_config, activity_mut, faults};
-use crate::compat::leases_only;
 use crate::daemon::Simulated;
 use crate::options::{is_inverted, is_mistyped, needs_units};
 use crate::oracle::Turn;
+use crate::script_faults;
 
 pub(super) fn run_check(
     world: &mut World<impl Simulated>,
@@ -30,11 +30,7 @@ pub(super) fn run_check(
         (takes, Done::Command(end, String::new()))
     } else {
         let fault = faults.checks.get(name).copied();
-        command(
-            takes,
-            fault.or_else(|| leases_only::check_fault(&world.host(host).scripts, checks, name)),
-            timeout,
-        )
+        command(takes, fault.or_else(|| script_faults::of_checks(&world.host(host).scripts)), timeout)
     };
     // An inverted check looks for something that a healthy host does not have, such as a maintenance flag.
     if let Done::Command(end, _) = &done
@@ -74,7 +70,7 @@ pub(super) fn run_hook(
     timeout: Duration,
 ) -> (Duration, Done) {
     let fault = faults(world, host).hooks.get(&name).copied();
-    let fault = fault.or_else(|| leases_only::hook_fault(&world.host(host).scripts, &name));
+    let fault = fault.or_else(|| script_faults::of_hook(&world.host(host).scripts, &name));
     if name == "address-up" {
         super::systemd::count_service_start(world, host);
     }

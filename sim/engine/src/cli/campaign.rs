@@ -9,7 +9,6 @@ use standin_base::time::Duration;
 use super::assumptions::Assumptions;
 use super::campaign_file::{CampaignFile, ClusterSize, ProtocolResult, RunKind, Runs, Seeds, turn};
 use super::checkpoint::{Output, share};
-use super::checks::{self, Check};
 use super::options::Sim;
 use super::output_file::AtomicFile;
 use super::report::{
@@ -34,7 +33,6 @@ type Repeat = fn(&Outcome, &Overrides) -> Result<Option<String>, WrongSetting>;
 pub(super) struct Participant {
     name: &'static str,
     plants: &'static [(&'static str, u64)],
-    checks: Vec<Check>,
     overrides: Overrides,
     run: RunSeed,
     /// None if `run` does that.
@@ -60,7 +58,6 @@ impl Participant {
         Ok(Self {
             name: K::NAME,
             plants: K::PLANTS,
-            checks: checks::of::<K>()?,
             overrides,
             run,
             repeat,
@@ -94,8 +91,8 @@ pub(super) fn run(
     let file_of = |tallies: &[Tally]| {
         let results = participants.iter().zip(tallies).map(
             |(participant, Tally { totals, hashes, sizes, assumptions })| {
-                let Participant { name: protocol, checks, overrides, .. } = participant;
-                let runs = Runs { program, args, protocol, checks, overrides };
+                let Participant { name: protocol, overrides, .. } = participant;
+                let runs = Runs { program, args, protocol, overrides };
                 let result = ProtocolResult::new(
                     &runs,
                     ours.from,
@@ -213,7 +210,7 @@ pub(super) fn write_single<K: Kit>(
     let assumptions = Assumptions::of(&outcome, evidence);
     let mut totals = Totals::new();
     totals.add(outcome);
-    let runs = Runs { program, args, protocol: K::NAME, checks: &checks::of::<K>()?, overrides };
+    let runs = Runs { program, args, protocol: K::NAME, overrides };
     let result = ProtocolResult { sizes, assumptions, ..ProtocolResult::new(&runs, from, &totals, None) };
     let single = CampaignFile::new(RunKind::Seeds, Seeds::new(from, 1)?, None, vec![result]);
     file.finish(|out| single.write(out))

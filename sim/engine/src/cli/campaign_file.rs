@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 use standin_base::time::Duration;
 
 use super::assumptions::Assumptions;
-use super::checks::Check;
 use super::option_values::Part;
 use super::options::Sim;
 use super::report::{as_shown, grouped};
@@ -163,7 +162,7 @@ pub(super) struct ProtocolResult {
     pub(super) failures: Vec<FailureEntry>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) merge: Option<MergeData>,
-    /// The checks' present names, in the order of reports.
+    /// The checks' names, in the order of reports.
     #[serde(skip)]
     pub(super) check_order: Vec<String>,
 }
@@ -227,14 +226,13 @@ pub(super) struct Runs<'a> {
     pub(super) program: Program<'a>,
     pub(super) args: &'a Sim,
     pub(super) protocol: &'static str,
-    pub(super) checks: &'a [Check],
     pub(super) overrides: &'a Overrides,
 }
 
 impl ProtocolResult {
     /// The result of the seeds from `from` on; with each one's hash if it is to be merged.
     pub(super) fn new(runs: &Runs<'_>, from: u64, totals: &Totals, hashes: Option<&[u64]>) -> Self {
-        let Runs { program, args, protocol, checks, overrides } = *runs;
+        let Runs { program, args, protocol, overrides } = *runs;
         let args = args.bare();
         let entry = |failure: &Failure| FailureEntry {
             failure: failure.clone(),
@@ -245,11 +243,6 @@ impl ProtocolResult {
         let named = |all: &[(&'static str, u64)]| -> BTreeMap<String, u64> {
             all.iter().map(|&(name, times)| (name.to_owned(), times)).collect()
         };
-        // Programs may still ask for a check by its former name.
-        let renamed = checks.iter().filter_map(|check| {
-            let (_, times) = totals.checks.iter().find(|(name, _)| *name == check.name)?;
-            Some((check.former_name?.to_owned(), *times))
-        });
         let figures = totals.figures.iter();
         let check_order: Vec<_> = totals.checks.iter().map(|(name, _)| (*name).to_owned()).collect();
         Self {
@@ -267,7 +260,7 @@ impl ProtocolResult {
             kinds: named(&totals.kinds),
             never_noticed: totals.never_noticed().into_iter().map(str::to_owned).collect(),
             faults: totals.faults.clone(),
-            checks: named(&totals.checks).into_iter().chain(renamed).collect(),
+            checks: named(&totals.checks),
             figures_us: figures
                 .filter_map(|(&what, samples)| Some((what.to_owned(), Percentiles::of(samples)?)))
                 .collect(),

@@ -10,18 +10,11 @@ use crate::check::{BoundedWork, OF_EVERY_RUN, Promise};
 use crate::kit::Kit;
 use crate::plan::Setup;
 
-/// A check, as people and programs find it.
+/// A check, and what it promises.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Check {
-    pub(super) name: &'static str,
-    pub(super) former_name: Option<&'static str>,
+    name: &'static str,
     promise: &'static str,
-}
-
-impl Check {
-    fn is_called(self, name: &str) -> bool {
-        self.name == name || self.former_name == Some(name)
-    }
 }
 
 /// What no checker looks after.
@@ -30,32 +23,6 @@ const WITHOUT_CHECKER: [(&str, &str); 4] = [
     ("error-notice", "No daemon reports an error."),
     ("exits", "In a scenario with `exits none`: no daemon exits with an error."),
     ("expect", "A scenario's expectations are met in time."),
-];
-
-/// Checks that were renamed: protocol, former name, present name. Programs that read a campaign's JSON find both.
-const RENAMED: &[(&str, &str, &str)] = &[
-    ("ctdb", "repaired", "address-repair"),
-    ("ctdb", "served", "addresses-served"),
-    ("ctdb", "announced", "announcements"),
-    ("ctdb", "links", "connections"),
-    ("ctdb", "twice", "duplicate-addresses"),
-    ("ctdb", "detection", "failure-detection"),
-    ("ctdb", "numbers", "node-numbers"),
-    ("ctdb", "asks", "operator-questions"),
-    ("ctdb", "order", "takeover-order"),
-    ("ctdb", "moves", "takeover-plans"),
-    ("ctdb", "unfit", "unfit-nodes"),
-    ("ctdb", "maps", "vnn-maps"),
-    ("gossip", "kept", "acknowledged-writes"),
-    ("gossip", "epochs", "config-epochs"),
-    ("gossip", "whole", "convergence"),
-    ("gossip", "failure", "failure-detection"),
-    ("gossip", "strangers", "membership"),
-    ("gossip", "minority", "minority-stops"),
-    ("gossip", "copies", "replica-data"),
-    ("gossip", "service", "slot-availability"),
-    ("gossip", "claims", "slot-ownership"),
-    ("gossip", "told", "slot-updates"),
 ];
 
 /// The checks of a protocol's runs, in the order of its reports.
@@ -71,13 +38,11 @@ pub(super) fn of<K: Kit>() -> Result<Vec<Check>, Refusal> {
     let mut checks: Vec<Check> = Vec::new();
     for checker in checkers {
         let name = checker.name();
-        let renamed = RENAMED.iter().find(|(of, _, now)| (*of, *now) == (K::NAME, name));
-        let former_name = renamed.map(|(_, former, _)| *former).or(checker.former_name());
         if !checks.iter().any(|check| check.name == name) {
-            checks.push(Check { name, former_name, promise: checker.promise() });
+            checks.push(Check { name, promise: checker.promise() });
         }
     }
-    checks.extend(WITHOUT_CHECKER.map(|(name, promise)| Check { name, former_name: None, promise }));
+    checks.extend(WITHOUT_CHECKER.map(|(name, promise)| Check { name, promise }));
     Ok(checks)
 }
 
@@ -91,7 +56,7 @@ pub(super) fn told(protocols: &[Protocol], asked: &str) -> Result<String, Refusa
     let names: Vec<&str> = if asked == "list" { Vec::new() } else { asked.split(',').collect() };
     let checks = || all.iter().flat_map(|(_, checks, _)| checks);
     let promises: BTreeSet<_> = all.iter().flat_map(|(.., promises)| promises).map(|it| it.0).collect();
-    let known = |name: &str| promises.contains(name) || checks().any(|check| check.is_called(name));
+    let known = |name: &str| promises.contains(name) || checks().any(|check| check.name == name);
     if let Some(name) = names.iter().find(|name| !known(name)) {
         return Err(unknown(name, &checks().map(|check| check.name).collect(), &promises));
     }
@@ -104,7 +69,7 @@ pub(super) fn told(protocols: &[Protocol], asked: &str) -> Result<String, Refusa
                 .iter()
                 .filter(|(promise, of, _)| *of == check.name && *promise != *of && names.contains(promise))
                 .collect();
-            if asked == "list" || !named.is_empty() || names.iter().any(|name| check.is_called(name)) {
+            if asked == "list" || !named.is_empty() || names.contains(&check.name) {
                 rows.push((check.name, check.promise.to_owned()));
             }
             rows.extend(named.iter().map(|(promise, _, place)| (*promise, format!("explained in {place}"))));

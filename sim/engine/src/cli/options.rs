@@ -246,9 +246,7 @@ impl Sim {
     pub(crate) fn overrides<K: Kit>(&self) -> Result<Overrides, Refusal> {
         let plants: Vec<&str> =
             K::PLANTS.iter().map(|(name, _)| name).chain(K::RARE_PLANTS).copied().collect();
-        if let Some(plant) =
-            self.plant.as_deref().filter(|plant| !plants.contains(plant) && !K::FORMER_PLANTS.contains(plant))
-        {
+        if let Some(plant) = self.plant.as_deref().filter(|plant| !plants.contains(plant)) {
             return Err(Refusal::unknown("--plant", plant, "planted bug", &plants));
         }
         let known = families::<K>(self);

@@ -131,22 +131,6 @@ impl<'p> Program<'p> {
         }
     }
 
-    /// The protocol that has replaced the one that is asked for, or the default, with these settings.
-    pub(super) fn replacement(
-        self,
-        asked: Option<&str>,
-        settings: &[(String, String)],
-    ) -> Option<&'static str> {
-        let asked = asked.or(self.protocols.first().map(|first| first.name))?;
-        let replaces = |protocol: &&Protocol| {
-            protocol.played.formerly.is_some_and(|(former, (name, value))| {
-                former == asked
-                    && settings.iter().any(|(one, is)| one.eq_ignore_ascii_case(name) && is == value)
-            })
-        };
-        self.protocols.iter().find(replaces).map(|protocol| protocol.name)
-    }
-
     pub(super) fn protocol(self, name: &str) -> Result<Protocol, Refusal> {
         let found = self.protocols.iter().find(|protocol| protocol.name == name);
         found.copied().ok_or_else(|| Refusal::unknown("--protocol", name, "protocol", &self.names()))

@@ -18,7 +18,6 @@ use crate::run::Run;
 use crate::scenario::command::{
     FOLDER, Protocol, Show, Verb, accept_as, carry_out, draw, open, prepare, ran, run_seeds, scenarios,
 };
-use crate::scenario::files::locate;
 use crate::scenario::report::report_on;
 use crate::scenario::snapshot::Form;
 use crate::snapshots::Snapshots;
@@ -219,7 +218,6 @@ fn run_closely(
             return Err(Refusal::usage(format!("{option} requires exactly one scenario file")));
         }
     };
-    let file = &locate(file).map_err(|why| Refusal { status: BAD_FILE, said: why.to_string() })?;
     let (protocol, text) = open(file, played).map_err(refused)?;
     (program.protocol(protocol.name)?.closely)(program, file, &text, asked)
 }

@@ -16,10 +16,6 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
         Some(Verb::Bench(args)) => return plant_bench::run(program, args),
         None => {}
     }
-    let replacement = program.replacement(args.protocol.as_deref(), &args.settings).map(str::to_owned);
-    let mut args = args.clone();
-    args.protocol = replacement.or(args.protocol);
-    let args = &args;
     let asked = args.protocol.as_deref();
     let several = asked.map_or(Some(program.protocols), |word| program.several(word));
     if args.checks.is_some() || args.plant.as_deref() == Some("list") {

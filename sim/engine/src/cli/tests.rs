@@ -122,7 +122,7 @@ fn a_scenario_ends_with_its_verdict() {
         ("early.scn", "nodes 2; expect ticked n0 1; end 5s"),
         ("late.scn", "nodes 2; start none; expect within 5s ticked n0 1; end 5s"),
         ("bad.scn", "nodes 2; expect within 5s tiked n0 1; end 5s"),
-        ("links/moved.scn", "nodes 2; expect within 5s ticked n0 1; end 5s"),
+        ("links/nested.scn", "nodes 2; expect within 5s ticked n0 1; end 5s"),
     ] {
         std::fs::write(folder.join(name), text).unwrap();
     }
@@ -152,17 +152,17 @@ fn a_scenario_ends_with_its_verdict() {
         ("accept", "late.scn", 2),
         ("run", "bad.scn", 65),
         ("check", "missing.scn", 65),
-        ("run", "moved.scn", 0),
-        ("run --only n1", "moved.scn", 0),
-        ("list", "moved.scn", 0),
-        ("accept", "moved.scn", 0),
-        ("check", "moved.scn", 0),
+        ("run", "links/nested.scn", 0),
+        ("run --only n1", "links/nested.scn", 0),
+        ("list", "links/nested.scn", 0),
+        ("accept", "links/nested.scn", 0),
+        ("check", "links/nested.scn", 0),
         ("check", ".", 65),
     ] {
         assert_eq!(scenario(word, name), status, "{word} {name}");
     }
     assert!(!folder.join("late.snap").exists(), "a failing run is not accepted");
-    assert!(folder.join("links/moved.snap").exists(), "a snapshot lies beside its scenario");
+    assert!(folder.join("links/nested.snap").exists(), "a snapshot lies beside its scenario");
     std::fs::remove_dir_all(&root).unwrap();
 }
 

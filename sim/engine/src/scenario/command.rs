@@ -9,7 +9,7 @@ use standin_base::text::{Piece, Problems, decode};
 
 pub use super::files::{FOLDER, scenarios};
 use super::json::tell;
-use super::parse::{SIZE_MAX, ScenarioOf, parse, protocol, sets, title};
+use super::parse::{SIZE_MAX, ScenarioOf, parse, protocol, title};
 pub use super::report::Report;
 use super::report::{default_protocol_note, ended, report_on};
 use super::series;
@@ -56,7 +56,6 @@ pub enum Show {
 #[derive(Clone, Copy, Debug)]
 pub struct Protocol {
     pub(crate) name: &'static str,
-    pub(crate) formerly: Option<(&'static str, (&'static str, &'static str))>,
     play: fn(&str, Show, u64) -> Result<Report, Problems>,
     record: fn(&str) -> Result<Report, Problems>,
     tell: fn(&str, &str) -> Result<String, Problems>,
@@ -66,13 +65,7 @@ impl Protocol {
     /// The protocol of a kit.
     #[must_use]
     pub const fn of<K: Kit>() -> Self {
-        Self {
-            name: K::NAME,
-            formerly: K::FORMERLY,
-            play: series::run::<K>,
-            record: record::<K>,
-            tell: tell::<K>,
-        }
+        Self { name: K::NAME, play: series::run::<K>, record: record::<K>, tell: tell::<K> }
     }
 }
 
@@ -248,23 +241,18 @@ pub(crate) fn open(file: &Path, protocols: &[Protocol]) -> Result<(Protocol, Str
     Ok((protocol, text))
 }
 
-/// The protocol a scenario names in its head, else the one a folder of the file is named for, else
-/// the first; or the one that has replaced that protocol for one of the scenario's settings.
+/// The protocol that a scenario names in its head, else the one that a directory of the file is named for, else the first.
 fn protocol_of(file: &Path, text: &str, protocols: &[Protocol]) -> Option<Protocol> {
     let called = |name: &OsStr| protocols.iter().find(|protocol| name == protocol.name).copied();
-    // A folder that is named like a new protocol may hold scenarios for the one that it came from.
-    let named = |folder: &Path| {
-        let is_ours = folder.parent().is_some_and(|parent| parent.ends_with(FOLDER));
-        called(folder.file_name()?).filter(|protocol| protocol.formerly.is_none() || is_ours)
+    let named = |directory: &Path| {
+        // Users may keep the scenarios of any protocol in a directory that is called `cluster`.
+        let is_ours = directory.parent().is_some_and(|parent| parent.ends_with(FOLDER));
+        called(directory.file_name()?).filter(|protocol| protocol.name != "cluster" || is_ours)
     };
-    let meant = match protocol(text) {
+    match protocol(text) {
         Some(name) => called(OsStr::new(name)),
         None => file.ancestors().skip(1).find_map(named).or_else(|| protocols.first().copied()),
-    }?;
-    let replaces = |one: &&Protocol| {
-        one.formerly.is_some_and(|(name, setting)| name == meant.name && sets(text, setting))
-    };
-    Some(protocols.iter().find(replaces).copied().unwrap_or(meant))
+    }
 }
 
 /// A file's text, up to just over what a scenario may have.

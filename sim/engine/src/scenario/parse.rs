@@ -9,7 +9,6 @@ use super::words::{SPAN_MAX, Words, alternatives, complaint, not_a, span};
 use super::{Expectation, Scenario, When, parse_action, parse_fault};
 use crate::check::OF_EVERY_RUN;
 use crate::kit::Kit;
-use crate::kit_helpers::switch;
 use crate::plan::{NODES_MAX, Setup, Step, StepAction};
 use crate::world::fault::Fault;
 use crate::world::time::Moment;
@@ -58,7 +57,6 @@ pub(super) fn parse_variants<K: Kit>(text: &str) -> Result<(ScenarioOf<K>, Varia
         return Err(BEGINNING.problem("this is too long for a scenario", "at most 1 MiB").into());
     }
     let mut reader = Reader::<K>::new(title(text));
-    reader.former_protocol = K::FORMERLY.filter(|(_, setting)| sets(text, *setting)).map(|(name, _)| name);
     for statement in statements(text) {
         let words: Vec<_> = statement.words().collect();
         if !words.is_empty()
@@ -95,16 +93,6 @@ pub fn protocol(text: &str) -> Option<&str> {
     })
 }
 
-/// Whether a scenario has the statement `set NAME VALUE`.
-#[doc(hidden, alias = "internal")]
-pub fn sets(text: &str, (name, value): (&str, &str)) -> bool {
-    let is_value = |word: &str| word == value || switch(word).is_some() && switch(word) == switch(value);
-    statements(text).any(|statement| {
-        let words: Vec<_> = statement.words().take(4).map(|word| word.text).collect();
-        matches!(words[..], ["set", one, is] if one.eq_ignore_ascii_case(name) && is_value(is))
-    })
-}
-
 /// The first comment that says something.
 #[must_use]
 pub fn title(text: &str) -> Option<String> {
@@ -132,8 +120,6 @@ struct Reader<'t, K: Kit> {
     /// Headers seen, with their lines.
     headers: Vec<(&'static str, usize)>,
     settings: Vec<Setting<'t>>,
-    /// Another name that the header `protocol` may have.
-    former_protocol: Option<&'static str>,
     story: bool,
     /// The last `at`, and its line.
     last: (Moment, usize),
@@ -162,7 +148,6 @@ impl<'t, K: Kit> Reader<'t, K> {
             problems: Vec::new(),
             headers: Vec::new(),
             settings: Vec::new(),
-            former_protocol: None,
             story: false,
             last: (Moment::START, 0),
             deadlines: Vec::new(),
@@ -253,7 +238,7 @@ impl<'t, K: Kit> Reader<'t, K> {
             }
             "protocol" => {
                 let word = rest.take("the name of a protocol")?;
-                if word.text != K::NAME && Some(word.text) != self.former_protocol {
+                if word.text != K::NAME {
                     let what = format!("this is played as a story of {}", K::NAME);
                     return Err(word.problem(what, format!("`{}`", K::NAME)));
                 }
@@ -351,7 +336,7 @@ impl<'t, K: Kit> Reader<'t, K> {
         let holds = !rest.take_if("not");
         let expected = format!("a fact: {}", alternatives(K::FACTS));
         let Some(first) = rest.peek() else { return Err(rest.missing(expected)) };
-        if !K::FACTS.contains(&first.text) && !K::FORMER_FACTS.contains(&first.text) {
+        if !K::FACTS.contains(&first.text) {
             if OF_EXPECT.contains(&first.text) {
                 let expected = "the time first: `expect within 30s not …`";
                 return Err(complaint(first, "stands in the wrong place", expected));
@@ -473,7 +458,7 @@ fn any_or_none(words: &mut Words<'_, '_>, any: &'static str, kind: &str) -> Resu
 
 fn known_plant<K: Kit>(word: Piece<'_>) -> Result<Piece<'_>, Problem> {
     let known: Vec<_> = K::PLANTS.iter().map(|(name, _)| name).chain(K::RARE_PLANTS).copied().collect();
-    if known.contains(&word.text) || K::FORMER_PLANTS.contains(&word.text) {
+    if known.contains(&word.text) {
         return Ok(word);
     }
     let expected = if known.is_empty() { "none: there are none".into() } else { alternatives(&known) };

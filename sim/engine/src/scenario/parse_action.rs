@@ -105,7 +105,7 @@ fn single<K: Kit>(words: &[Piece<'_>], hosts: u32) -> Parsed<K> {
         }
         return Ok(StepAction::Fault(fault));
     }
-    if K::VERBS.contains(&verb.text) || K::FORMER_VERBS.contains(&verb.text) {
+    if K::VERBS.contains(&verb.text) {
         return K::parse_action(words, hosts).map(StepAction::Protocol);
     }
     let known = parse_fault::VERBS.iter().chain(K::VERBS).copied().chain(["look"]);

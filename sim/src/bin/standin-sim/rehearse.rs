@@ -11,6 +11,7 @@ use standin_sim::cli::output_file::AtomicFile;
 use standin_sim::cli::{BAD_FILE, Refusal, print};
 use standin_sim::cluster::ClusterKit;
 use standin_sim::ctdb::CtdbKit;
+use standin_sim::kit::Kit;
 use standin_sim::outcome::{Outcome, Verdict};
 use standin_sim::rehearsal::columns::paragraphs;
 use standin_sim::rehearsal::deep::{Budget, Deep};
@@ -19,9 +20,9 @@ use standin_sim::rehearsal::progress::Workers;
 use standin_sim::rehearsal::report::{self, Figures, Rating, Report, Row, in_words};
 use standin_sim::rehearsal::troubles::{self, Trouble};
 use standin_sim::rehearsal::{
-    ASSUMED, Outage, Rehearsable, Rehearsal, Rehearsed, advice, is_for, play, seen, text, unserved,
+    ASSUMED, Outage, Rehearsable, Rehearsal, Rehearsed, advice, play, seen, text, unserved,
 };
-use standin_sim::scenario::parse::title;
+use standin_sim::scenario::parse::{protocol, title};
 use standin_sim::world::time::Moment;
 
 /// Simulate every kind of fault in one cluster, and report what its clients would see.
@@ -77,7 +78,7 @@ pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
             format!("expected a scenario; for a standin.toml run `standin rehearse {}`", args.file.display());
         return Err(Refusal::file(&args.file, &why));
     }
-    if is_for::<ClusterKit>(&text) {
+    if protocol(&text) == Some(ClusterKit::NAME) {
         let search =
             |rehearsal: &_, budget: &_| Deep::search(rehearsal, args.workers(), !args.no_advice, budget);
         run_on::<ClusterKit>(&text, args, args.deep.then_some(Pairs { budget: Budget::new, search: &search }))

@@ -95,7 +95,7 @@ impl Saved {
 
     /// Copies the cluster's scenarios, and returns their names.
     fn copy_scenarios(&self, root: &Path) -> Result<Vec<String>, Failure> {
-        let grep = ["-rlE", "--include=*.scn", "^([^#]*; *)?(protocol cluster|set leases-only)", "scenarios"];
+        let grep = ["-rlE", "--include=*.scn", "^([^#]*; *)?protocol cluster", "scenarios"];
         let files = output(Command::new("grep").args(grep).current_dir(root))?;
         let mut files: Vec<_> = files.lines().map(String::from).collect();
         files.sort_unstable();

@@ -1,5 +1,4 @@
-//! Stories and their traces: each has the other, every notice is in one of them, and old names lead
-//! to one.
+//! Each scenario has a snapshot, and every log event is in one of them.
 
 use std::collections::BTreeSet;
 
@@ -10,14 +9,10 @@ use super::{Finding, Repo};
 const CLUSTER: &str = "cluster/";
 /// Notices that no scenario shows: one a line, the reason after `#`.
 const UNSEEN: &str = "scenarios/unseen.txt";
-/// Scenarios that had another name, by which `scenario run` finds them still: `OLD NEW` a line. NEW is a path for one that
-/// has moved to another directory.
-const RENAMED: &str = "scenarios/renamed.txt";
 
 pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
     pairs(repo, found);
     notices(repo, found);
-    renamed(repo, found);
 }
 
 fn pairs(repo: &Repo, found: &mut Vec<Finding>) {
@@ -79,26 +74,6 @@ fn notices(repo: &Repo, found: &mut Vec<Finding>) {
         } else if !known.contains(kind) {
             say(UNSEEN, line, format!("there is no notice `{kind}`"));
         }
-    }
-}
-
-fn renamed(repo: &Repo, found: &mut Vec<Finding>) {
-    let scenarios = repo.below("scenarios/", ".scn");
-    let names: BTreeSet<&str> =
-        scenarios.filter_map(|(file, _)| file.rsplit('/').next()?.strip_suffix(".scn")).collect();
-    for (index, line) in repo.get(RENAMED).unwrap_or_default().lines().enumerate() {
-        let words: Vec<_> = line.split('#').next().unwrap_or_default().split_whitespace().collect();
-        let what = match words[..] {
-            [] => continue,
-            [_, path] if path.contains('/') && repo.get(&format!("scenarios/{path}.scn")).is_some() => {
-                continue;
-            }
-            [old, _] if names.contains(old) => format!("`{old}` is a scenario's name again: take it off"),
-            [_, new] if !names.contains(new) => format!("there is no scenario `{new}`"),
-            [_, _] => continue,
-            _ => "a line is the old name and the new one".into(),
-        };
-        found.push(Finding { file: RENAMED.into(), line: index + 1, check: "renamed", what });
     }
 }
 
@@ -169,20 +144,6 @@ mod tests {
         let left = "scenarios/ctdb/a.snap: snapshots: belongs to no scenario: it was renamed or removed";
         assert_eq!(said(check, &pair[1..]), [left]);
         assert_eq!(said(check, &[("tests/captures/a.snap", "")]), [""; 0]);
-    }
-
-    #[test]
-    fn an_old_name_leads_to_a_scenario() {
-        let list = "# Old and new.\nsymptom  a # why\na b\nold gone\nalone\na ctdb/x/a\n";
-        let files = [("scenarios/ctdb/x/a.scn", ""), ("scenarios/ctdb/x/a.snap", ""), (RENAMED, list)];
-        assert_eq!(
-            said(check, &files),
-            [
-                "scenarios/renamed.txt:3: renamed: `a` is a scenario's name again: take it off",
-                "scenarios/renamed.txt:4: renamed: there is no scenario `gone`",
-                "scenarios/renamed.txt:5: renamed: a line is the old name and the new one",
-            ]
-        );
     }
 
     #[test]

@@ -15,10 +15,10 @@ use standin_sim_engine::world::time::Moment;
 
 use super::reach::Reach;
 use super::timeline::{Lingering, Since};
-use crate::compat::leases_only;
 use crate::daemon::{RunsCluster as _, Simulated};
 use crate::host;
 use crate::options::{is_for_addresses, never_passes};
+use crate::script_faults;
 
 /// The longest pause before an address that the kernel has refused is tried again, if no other node can serve it.
 const RETRY_MAX: Duration = Duration::from_secs(16);
@@ -82,7 +82,7 @@ impl Eligibility {
             |check: &CheckConfig| match faults.stopped.contains(&check.name) || never_passes(&check.probe) {
                 true => Some(ScriptFault::Fails(1)),
                 false => (faults.checks.get(&check.name).copied())
-                    .or_else(|| leases_only::check_fault(&there.scripts, checks, &check.name)),
+                    .or_else(|| script_faults::of_checks(&there.scripts)),
             };
         let recovery = checks.iter().map(|check| check.timeout + check.every.times(check.up_after.into()));
         let recovery = recovery.max().unwrap_or_default();
@@ -109,14 +109,14 @@ impl Eligibility {
         self.failing.set(now, checks.iter().enumerate().find(fails).map(|(at, check)| (at, delay(check))));
 
         let refuses =
-            there.kernel.refuses_addresses || leases_only::refuses_addresses(&there.scripts).is_some();
+            there.kernel.refuses_addresses || script_faults::refuses_addresses(&there.scripts).is_some();
         self.refuses.update(now, refuses, RETRY_MAX);
         self.withholds.update(now, refuses || faults.drops_announcements, WITHHELD_MAX);
         self.is_mute.set(now, faults.drops_announcements);
         self.had_slow_hooks |= !faults.hooks.is_empty()
             || ["address-up", "address-down", "start"]
                 .iter()
-                .any(|hook| leases_only::hook_fault(&there.scripts, hook).is_some());
+                .any(|hook| script_faults::of_hook(&there.scripts, hook).is_some());
     }
 
     /// A daemon that has been stalled `since` runs again. Its checks have made no progress meanwhile.

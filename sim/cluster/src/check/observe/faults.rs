@@ -14,7 +14,7 @@ pub(crate) fn fails_on_demand(world: &World<impl Simulated>, host: HostId) -> bo
         || !faults.units.is_empty()
         || faults.provider.is_some()
         || there.kernel.refuses_addresses
-        || crate::compat::leases_only::refuses_addresses(&there.scripts).is_some()
+        || crate::script_faults::refuses_addresses(&there.scripts).is_some()
 }
 
 /// Whether a check fails, or the service behind one has stopped.

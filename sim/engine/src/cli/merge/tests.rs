@@ -81,7 +81,7 @@ fn file(campaign: Seeds, protocols: &[&'static str], part: Option<Part>, ran: u6
                 );
             }
         }
-        let runs = Runs { program: PROGRAM, args: &args, protocol, checks: &[], overrides: &overrides };
+        let runs = Runs { program: PROGRAM, args: &args, protocol, overrides: &overrides };
         ProtocolResult {
             assumptions,
             ..ProtocolResult::new(&runs, seeds.from, &totals, part.is_some().then_some(&hashes[..]))

@@ -1,4 +1,0 @@
-//! The scenario language of earlier releases.
-
-pub mod ctdb_names;
-pub mod leases_only;
