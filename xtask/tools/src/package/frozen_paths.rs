@@ -71,10 +71,5 @@ mod tests {
         for path in list.lines().filter_map(|path| path.strip_prefix("/usr/share/doc/standin/")) {
             assert!(root.join(path).is_file(), "{path} is gone, but {LIST} has it: keep a link there");
         }
-        for name in ["metrics-alerts.yml", "metrics-dashboard.json"] {
-            let [old, new] =
-                ["docs", "docs/reference"].map(|place| fs::read(root.join(place).join(name)).unwrap());
-            assert!(old == new, "docs/{name} differs from docs/reference/{name}");
-        }
     }
 }

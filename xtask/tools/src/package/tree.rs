@@ -150,16 +150,6 @@ impl Tree {
     fn add_documents(&self, root: &Path) -> io::Result<()> {
         let docs = self.files.join(DOCS);
         copy_directory(&root.join("docs"), &docs.join("docs"))?;
-        let moved = fs::read_to_string(self.sources.join("moved-pages.txt"))?;
-        for (old, new) in
-            moved.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '))
-        {
-            tools::write(
-                &docs.join("docs").join(old),
-                format!("This page has moved to [{new}](../{new}).\n"),
-                0o644,
-            )?;
-        }
         let scenarios = fs::read_to_string(self.sources.join("scenarios.txt"))?;
         for name in scenarios.lines().filter(|line| !line.starts_with('#')) {
             copy(&root.join(name), &docs.join(name), 0o644)?;

@@ -83,7 +83,7 @@ pub(super) const CHECK: &[Spec] = &[
         .says(&[
             "Whether a check that addresses name should pass on one node only, as for a database's primary. It is then no",
             "risk that it is down on the standbys. It is a problem while it passes on several nodes for longer than",
-            "`every` + `timeout` + 5 s. For the opposite, set `alarm = \"any-down\"`. Release 0.5.0 rejects this option.",
+            "`every` + `timeout` + 5 s. For the opposite, set `alarm = \"any-down\"`.",
         ])
         .read(|value, parsed| {
             let check = parsed.check();

@@ -1,1 +1,0 @@
-reference/metrics-alerts.yml
