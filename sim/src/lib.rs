@@ -52,12 +52,17 @@ pub mod membership;
 pub mod rehearsal;
 
 pub use standin_core;
-#[doc(hidden)]
-pub use standin_sim_engine::{branches, page, panics, recording, run, shrink, snapshots, trace};
+// Types of the stable modules have fields and arguments from these.
 #[doc(inline)]
 pub use standin_sim_engine::{
     campaign, check, history, kit, outcome, peer, plan, replayed, scenario, test, world,
 };
+#[doc(hidden)]
+pub use standin_sim_engine::{recording, run, trace};
+
+#[cfg(all(feature = "cli", feature = "protocols"))]
+#[doc(hidden)]
+pub use self::incident::command::Replay;
 
 /// The command line of a simulator: [`main`](cli::main) is all that a program for your own protocol needs.
 ///
@@ -72,37 +77,5 @@ pub use standin_sim_engine::{
 /// `sim --seeds 1000` then runs a campaign on all cores, `sim --seed 7 --shrink` shrinks a failure, and `--help` lists the rest.
 #[cfg(feature = "cli")]
 pub mod cli {
-    #[doc(hidden)]
-    pub use standin_sim_engine::cli::{
-        BAD_FILE, CRASH, EXIT_STATUS, Program, Refusal, Scenario, Sim, USAGE, campaign, option_values,
-        output_file, print, program, report, wall_clock,
-    };
     pub use standin_sim_engine::cli::{Protocol, main};
-
-    #[cfg(feature = "protocols")]
-    #[doc(hidden)]
-    pub use crate::incident::command::Replay;
-}
-
-/// The kit for a cluster that `standin.toml` configures.
-#[cfg(feature = "protocols")]
-#[doc(hidden)]
-pub mod cluster {
-    pub use standin_sim_cluster::{Action, ClusterKit, Fact};
-}
-
-/// The kit for CTDB.
-#[cfg(feature = "protocols")]
-#[doc(hidden)]
-pub mod ctdb {
-    pub use standin_sim_ctdb::{
-        Cluster, CtdbKit, Public, check, facts, figures, interface_script, problem, verbs,
-    };
-}
-
-/// The kit for Redis Cluster.
-#[cfg(feature = "protocols")]
-#[doc(hidden)]
-pub mod gossip {
-    pub use standin_sim_gossip::{Cluster, GossipKit, check, facts, verbs};
 }

@@ -5,15 +5,15 @@ use serde::de::DeserializeOwned;
 use standin_core::machine::{Depth, Input, Machine, Outbox};
 use standin_core::time::Instant;
 use standin_ctdb::Ctdb;
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
 use standin_sim::plan::Setup;
 use standin_sim::world::World;
 use standin_sim::world::fault::{Fault, Target};
 use standin_sim::world::ids::HostId;
 use standin_sim::world::time::Moment;
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_gossip::GossipKit;
 
 /// What a machine does in its next thirty wakes, in words.
 fn future<M: Machine>(machine: &mut M) -> String {

@@ -42,10 +42,8 @@ pub(crate) mod conntrack;
 #[cfg(test)]
 mod ctdbd_frames;
 mod duplicate_address;
-#[doc(hidden)]
 pub mod fence;
 pub(crate) mod gateways;
-#[doc(hidden)]
 pub mod guard;
 pub(crate) mod guard_instructions;
 pub(crate) mod guard_supervisor;

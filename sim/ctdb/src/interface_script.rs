@@ -13,8 +13,6 @@ use standin_ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
 use standin_ctdb::wire::{AddrInfo, Interface, InterfaceName, RequestData, Text, WireAddr};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::kernel::Kernel;
-#[doc(hidden)]
-pub use standin_sim_engine::world::scripts::ScriptAction as ScriptAct;
 use standin_sim_engine::world::scripts::ScriptAction;
 
 use super::tool::Packets;

@@ -8,10 +8,10 @@ use standin_sim_engine::cli::output_file::AtomicFile;
 use standin_sim_engine::cli::trace_view::TraceView;
 use standin_sim_engine::cli::{BAD_FILE, CRASH, Refusal, print};
 
-use crate::cluster::ClusterKit;
 use crate::incident::Incident;
 use crate::incident::load::{Input, load};
 use crate::incident::play::{Stop, play};
+use standin_sim_cluster::ClusterKit;
 
 /// Run a recorded incident again, compare each decision with the recorded one, and tell what happened.
 ///

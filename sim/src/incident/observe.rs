@@ -14,7 +14,7 @@ use standin_recording::record::{Record, records};
 use super::load::{Start, other_build};
 use super::play::{Played, Stop, play};
 use super::spans::Spans;
-use crate::panics::guarded;
+use standin_sim_engine::panics::guarded;
 
 /// Longer intervals in a file are cut to this, so that sums cannot overflow.
 const INTERVAL_MAX: u64 = 1 << 40;

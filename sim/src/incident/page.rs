@@ -13,7 +13,6 @@ use super::trace::{columns, message_in_words};
 use super::words::{Step, name_numbers};
 use super::{AFTERMATH, Incident, timeline};
 use crate::outcome::{Outcome, Verdict};
-use crate::page::{Arrow, Heading, Recorded, Summary, Tone, write_recorded};
 use crate::plan::Setup;
 use crate::recording::{DutyHistory, FaultSpan, Recording};
 use crate::rehearsal::pages::capitalised;
@@ -21,6 +20,7 @@ use crate::trace::Line;
 use crate::world::availability::history::Sighting;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
+use standin_sim_engine::page::{Arrow, Heading, Recorded, Summary, Tone, write_recorded};
 
 const MESSAGES_MAX: usize = 4_000;
 /// The times around the incident at which the page has each host's state, in milliseconds.

@@ -11,7 +11,7 @@ use standin_recording::record::{Record, records};
 use standin_recording::{decisions, printable};
 
 use super::trace::{datagram_in_words, effect_in_words, input_in_words};
-use crate::panics::guarded;
+use standin_sim_engine::panics::guarded;
 
 /// One input, and what has come of it.
 pub(crate) struct Turn<'t, 'a> {

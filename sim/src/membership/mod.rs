@@ -22,13 +22,13 @@ use standin_sim_engine::kit_helpers::{pass, setup};
 pub use self::dissemination::{ENTRY, Silent, Spread, Way};
 pub use self::searches::{Searching, search};
 pub use self::seeker::WAYS;
-use crate::ctdb::CtdbKit;
 use crate::kit::Kit;
 use crate::plan::NODES_MAX;
 use crate::world::disk::Disk;
 use crate::world::ids::{HostId, Net};
 use crate::world::kernel::Kernel;
 use crate::world::{Boot, Translator, World};
+use standin_sim_ctdb::CtdbKit;
 
 /// A way to find each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,13 +10,13 @@ use standin_sim_cluster::player::Player;
 use standin_sim_cluster::{ClusterKit, provider};
 
 use super::rehearsed_checks;
-use crate::panics::guarded;
 use crate::rehearsal::advice::Suggestion;
 use crate::rehearsal::troubles::{AT, CABLE, Claims, LOOSE_CABLE, SPLIT, Times, millis};
 use crate::rehearsal::unserved::Needs;
 use crate::rehearsal::{ClientHistory, Profile, Rehearsable};
 use crate::scenario::parse::parse;
 use crate::world::time::Moment;
+use standin_sim_engine::panics::guarded;
 
 /// The default of `return-home-after`.
 const FAILBACK_DELAY: Duration = Duration::from_secs(40);

@@ -2,10 +2,10 @@
 
 use standin_leases::timing::Timing;
 
-use crate::ctdb::CtdbKit;
 use crate::rehearsal::advice::Suggestion;
 use crate::rehearsal::troubles::{AT, POWER, SPLIT, Times};
 use crate::rehearsal::{Profile, Rehearsable};
+use standin_sim_ctdb::CtdbKit;
 
 impl Rehearsable for CtdbKit {
     fn profile(&self) -> Profile {

@@ -12,8 +12,8 @@ use super::report::{COLUMNS, Figures, Rating, Report, Row};
 use super::troubles::Trouble;
 use super::{Cluster, Rehearsable, Rehearsal, Rehearsed, Seen, seen, timeline};
 use crate::outcome::{Outcome, Verdict};
-use crate::page::{self, ForOperators, Heading, STYLE, Summary, Tone, escaped};
 use crate::world::time::Moment;
+use standin_sim_engine::page::{self, ForOperators, Heading, STYLE, Summary, Tone, escaped};
 
 const COMMAND: &str = "standin rehearse";
 pub(super) const INDEX: &str = "index.html";

@@ -1,7 +1,7 @@
 //! The line that tells a terminal how far a rehearsal has come.
 
-use crate::cli::campaign::fan_out;
-use crate::cli::report::{grouped, spinner};
+use standin_sim_engine::cli::campaign::fan_out;
+use standin_sim_engine::cli::report::{grouped, spinner};
 
 /// Does the work of a rehearsal in threads, and shows its progress.
 #[derive(Clone, Copy, Debug)]

@@ -4,8 +4,8 @@ use standin_core::time::Duration;
 
 use super::troubles::{LOOSE_CABLE, SPLIT};
 use super::{Outage, Rehearsal, Seen};
-use crate::cluster::ClusterKit;
 use crate::scenario::command::prepare;
+use standin_sim_cluster::ClusterKit;
 
 fn cluster(nodes: u32, more: &str) -> Rehearsal<ClusterKit> {
     let head = format!(

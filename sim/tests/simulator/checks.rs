@@ -6,10 +6,10 @@ use std::path::Path;
 use std::process::Command;
 
 use standin_sim::check::OF_EVERY_RUN;
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_gossip::GossipKit;
 
 use super::{output, root};
 

@@ -1,10 +1,10 @@
 //! `rehearse --deep`: what it finds, that its scenarios agree, and that it keeps to its budget.
 
 use serde_json::{Value, json};
-use standin_sim::cluster::ClusterKit;
 use standin_sim::rehearsal::deep::{Budget, Deep};
 use standin_sim::rehearsal::{Outage, Rehearsal, play, seen};
 use standin_sim::world::time::Moment;
+use standin_sim_cluster::ClusterKit;
 
 const PAIR: &str = "protocol cluster\nnodes 2\nset node-names web1,<i>\nset vips 1\n";
 const REFUSAL: &str = "kernel refuses addresses";

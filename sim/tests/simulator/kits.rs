@@ -4,11 +4,11 @@ use standin_core::rng::Rng;
 use standin_core::text::{Piece, lines};
 use standin_core::time::Duration;
 use standin_sim::campaign::{draw_as, prepare};
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
 use standin_sim::plan::{Overrides, Plan, Setup, StepAction, general_names};
 use standin_sim::scenario::parse::parse;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_gossip::GossipKit;
 
 /// Of each seed's families, `idle` at most may have nothing to do.
 fn round_trip<K: Kit>(nodes: u32, idle: usize) {

@@ -6,13 +6,13 @@ use std::process::{Command, id};
 use std::{env, fs};
 
 use serde_json::{Value, json};
-use standin_sim::ctdb::CtdbKit;
 use standin_sim::outcome::Outcome;
-use standin_sim::page::{Heading, Recorded, Summary, write, write_recorded};
 use standin_sim::run::Run;
 use standin_sim::scenario::command::prepare;
 use standin_sim::scenario::run::play_in;
 use standin_sim::world::time::Moment;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_engine::page::{Heading, Recorded, Summary, write, write_recorded};
 
 /// A follower loses power for a while; a nodes file is no such thing.
 const STORY: &str = "nodes 3; seed 7; set public 3

@@ -6,13 +6,13 @@ use std::time::Duration;
 use standin_sim::campaign::{Totals, prepare, run_seed};
 use standin_sim::kit::Kit;
 use standin_sim::outcome::{Outcome, Verdict};
-use standin_sim::page::{self, Heading};
 use standin_sim::peer::{DenseKit, DiskJob, FileError, Host, HostId, Peer, PeerKit};
 use standin_sim::plan::Overrides;
 use standin_sim::run::{Run, play_in};
 use standin_sim::scenario::{self, parse::parse};
 use standin_sim::trace::Line;
 use standin_sim::world::time::Moment;
+use standin_sim_engine::page::{self, Heading};
 
 use crate::guide_example::Node;
 

@@ -5,11 +5,11 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use standin_core::time::Duration;
-use standin_sim::cluster::ClusterKit;
 use standin_sim::rehearsal::pages::Index;
 use standin_sim::rehearsal::report::{Rating, Report, rounded};
 use standin_sim::rehearsal::troubles::{SERVICE, Trouble};
 use standin_sim::rehearsal::{Outage, Rehearsal, advice, text};
+use standin_sim_cluster::ClusterKit;
 
 use crate::{output, temporary};
 

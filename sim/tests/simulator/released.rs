@@ -7,14 +7,14 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
 use standin_sim::rehearsal::Rehearsal;
 use standin_sim::rehearsal::deep::Deep;
 use standin_sim::scenario::parse::{parse, protocol};
 use standin_sim::scenario::parse_fault;
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_gossip::GossipKit;
 
 use self::surface::{Entries, List, json, verify};
 

@@ -1,17 +1,17 @@
 //! Snapshots and shrinking, with a real machine.
 
 use standin_sim::campaign::{Difference, prepare, run_plan};
-use standin_sim::ctdb::CtdbKit;
 use standin_sim::kit::Kit;
 use standin_sim::plan::{Overrides, Plan, Step, StepAction};
 use standin_sim::run::Run;
 use standin_sim::scenario::parse::parse;
 use standin_sim::scenario::run::play;
-use standin_sim::shrink::{Shrunk, shrink, shrink_by};
-use standin_sim::snapshots::Snapshots;
 use standin_sim::world::World;
 use standin_sim::world::fault::{Fault, Target};
 use standin_sim::world::time::Moment;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_engine::shrink::{Shrunk, shrink, shrink_by};
+use standin_sim_engine::snapshots::Snapshots;
 
 #[test]
 fn a_moment_is_as_it_was_in_the_run() {

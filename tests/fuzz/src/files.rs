@@ -15,10 +15,10 @@ use standin_ctdb::files::{ctdb_conf, home_nodes, tunables};
 use standin_ctdb::ipalloc::allocate;
 use standin_gossip::nodes_conf::NodesConf;
 use standin_node::gossip::settings;
-use standin_sim::ctdb::{CtdbKit, problem};
-use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
 use standin_sim::scenario::parse;
+use standin_sim_ctdb::{CtdbKit, problem};
+use standin_sim_gossip::GossipKit;
 
 /// ctdb's nodes.
 pub(crate) fn nodes(file: &[u8]) {

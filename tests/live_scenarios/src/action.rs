@@ -3,11 +3,11 @@
 use std::sync::{RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use standin_sim::ctdb::verbs::{Action, Operator, Whom};
 use standin_sim::kit::Kit;
 use standin_sim::plan::StepAction;
 use standin_sim::world::fault::{AddressRef, CutScope, Fault, Target};
 use standin_sim::world::ids::Net;
+use standin_sim_ctdb::verbs::{Action, Operator, Whom};
 use standin_testbed::{Error, Network, Testbed};
 
 use crate::scenario::LiveScenario;

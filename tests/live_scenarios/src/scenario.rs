@@ -3,13 +3,13 @@
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use standin_sim::ctdb::CtdbKit;
-use standin_sim::ctdb::facts::Fact;
 use standin_sim::kit::Kit;
 use standin_sim::scenario::Scenario;
 use standin_sim::scenario::command::load;
 use standin_sim::scenario::run::{Played, play};
 use standin_sim::world::fault::Target;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_ctdb::facts::Fact;
 use standin_testbed::Options;
 
 use crate::action::{self, Work};

@@ -10,8 +10,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use standin_ctdb::types::{Generation, NodeFlags, RecoveryMode, RunState};
-use standin_sim::ctdb::facts::{ClusterView, Fact, RUNSTATES};
 use standin_sim::world::ids::HostId;
+use standin_sim_ctdb::facts::{ClusterView, Fact, RUNSTATES};
 use standin_testbed::Client;
 
 use crate::action::{SharedBed, shared};

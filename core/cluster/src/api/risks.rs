@@ -150,7 +150,6 @@ problems! {
 
 impl Risk {
     /// The cause and remedy of [`Risk::LocalRoute`], for `standin check`.
-    #[doc(hidden)]
     pub const LOCAL_ROUTE_ADVICE: &'static str = "even without a lease, because Google Cloud's guest agent has added a local route \
         (`proto 66`): set `ip_forwarding = false` under `[NetworkInterfaces]` in /etc/default/instance_configs.cfg, and reboot that host";
 }

@@ -6,8 +6,6 @@
 pub mod guard;
 pub mod key_file;
 pub mod peers;
-// Not part of the API: public for the fuzz target alone.
-#[doc(hidden)]
 pub mod sealed_datagrams;
 
 use std::cell::RefCell;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use standin_ctdb::ipalloc::{Plan, Problem, allocate};
 use standin_ctdb::types::Pnn;
-use standin_sim::cli::{Refusal, print};
-use standin_sim::ctdb::problem;
+use standin_sim_ctdb::problem;
+use standin_sim_engine::cli::{Refusal, print};
 
 /// Compute which node CTDB's allocation would give each public address.
 #[derive(Clone, Debug, clap::Args)]

@@ -2,7 +2,7 @@
 
 use clap::Command;
 use clap::builder::Resettable;
-use standin_sim::cli::EXIT_STATUS;
+use standin_sim_engine::cli::EXIT_STATUS;
 
 /// The command whose help shows an example, the example's purpose, and its arguments after that command.
 const EXAMPLES: &[(&str, &str, &str)] = &[

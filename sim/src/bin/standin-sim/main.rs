@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser};
 use clap_complete::Shell;
-use standin_sim::cli::{self, Program, Protocol};
+use standin_sim_engine::cli::{self, Program, Protocol};
 
 use self::examples::WithExamples as _;
 
@@ -31,7 +31,7 @@ enum Cli {
     Bench(bench::Bench),
     Allocate(allocate::Allocate),
     Rehearse(rehearse::Rehearse),
-    Replay(cli::Replay),
+    Replay(standin_sim::Replay),
 }
 
 /// The built-in protocols, the default first.

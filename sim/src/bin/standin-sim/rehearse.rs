@@ -7,10 +7,6 @@ use std::{fs, io};
 
 use standin_core::text::{Problems, decode, parse_duration};
 use standin_core::time::Duration;
-use standin_sim::cli::output_file::AtomicFile;
-use standin_sim::cli::{BAD_FILE, Refusal, print};
-use standin_sim::cluster::ClusterKit;
-use standin_sim::ctdb::CtdbKit;
 use standin_sim::kit::Kit;
 use standin_sim::outcome::{Outcome, Verdict};
 use standin_sim::rehearsal::columns::paragraphs;
@@ -24,6 +20,10 @@ use standin_sim::rehearsal::{
 };
 use standin_sim::scenario::parse::{protocol, title};
 use standin_sim::world::time::Moment;
+use standin_sim_cluster::ClusterKit;
+use standin_sim_ctdb::CtdbKit;
+use standin_sim_engine::cli::output_file::AtomicFile;
+use standin_sim_engine::cli::{BAD_FILE, Refusal, print};
 
 /// Simulate every kind of fault in one cluster, and report what its clients would see.
 #[derive(Clone, Debug, clap::Args)]

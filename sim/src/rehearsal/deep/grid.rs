@@ -9,10 +9,10 @@ use standin_sim_cluster::bursts::stage::Damage;
 use super::report::damage_name;
 use super::{Deep, ROWS_MAX};
 use crate::outcome::Verdict;
-use crate::page::escaped;
 use crate::rehearsal::pages::{INDEX, Timeline, html_row, html_table, with_code};
 use crate::rehearsal::report::{Figures, Rating};
 use crate::rehearsal::{Outage, play, seen};
+use standin_sim_engine::page::escaped;
 
 pub(super) const HEADER: &str = "protocol cluster\n";
 

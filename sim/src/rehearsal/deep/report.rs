@@ -10,11 +10,11 @@ use super::budget::EVENTS;
 use super::places::by_role;
 use super::rows::{Label, Row};
 use super::{Case, Deep, ROWS_MAX};
-use crate::cli::report::grouped;
 use crate::rehearsal::Cluster;
 use crate::rehearsal::columns::wrapped;
 use crate::rehearsal::troubles::{Kind, Trouble};
 use crate::world::time::Moment;
+use standin_sim_engine::cli::report::grouped;
 
 const INDENT: usize = 11;
 

@@ -6,7 +6,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
 use std::time::{Duration, Instant};
 
-use standin_sim::cluster::Fact;
+use standin_sim_cluster::Fact;
 use standin_testbed::status::{Status, log_events};
 use standin_testbed::{Client, Observer};
 

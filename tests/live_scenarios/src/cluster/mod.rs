@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 
 use standin_core::time::Duration;
-use standin_sim::cluster::ClusterKit;
+use standin_sim_cluster::ClusterKit;
 use standin_testbed::verdict::{LATE, SAFETY_VIOLATION};
 use standin_testbed::{CLUSTER_FILE, Client, Cluster, Connection, Error, Observer, Options, Testbed};
 

@@ -1,9 +1,9 @@
 //! Performs the steps of a cluster scenario.
 
-use standin_sim::cluster::{Action, ClusterKit};
 use standin_sim::plan::StepAction;
 use standin_sim::scenario::command::prepare;
 use standin_sim::world::fault::Fault;
+use standin_sim_cluster::{Action, ClusterKit};
 use standin_testbed::{Connection, Error, Network, Testbed};
 
 use super::file::{FAILING_CHECKS, File};

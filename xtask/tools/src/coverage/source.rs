@@ -12,7 +12,7 @@ use crate::failure::{Failure, at};
 pub(super) const CRATES: [&str; 2] = ["core/cluster/src/", "core/leases/src/"];
 
 /// Parts of the paths of files that do not count: tests, the model checker's helpers, planted bugs, adapters, and text.
-const OMITTED_FILES: [&str; 11] = [
+const OMITTED_FILES: &[&str] = &[
     "test.rs",
     "tests.rs",
     "/tests/",

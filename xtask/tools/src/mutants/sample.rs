@@ -21,7 +21,7 @@ const SCOPE: [&str; 11] = [
     "--file=core/leases/src/{leader,membership}/*.rs",
     "--file=core/cluster/src/{beacons,quorum}/*.rs",
     "--file=core/cluster/src/placement/assignment.rs",
-    // A simulated cluster runs neither adapters for old releases, nor snapshots, nor CTDB's placement.
+    // A simulated cluster runs neither snapshots nor CTDB's placement.
     "--exclude={serde_as,external}.rs",
     // These are parts of the tests: planted bugs, assertions, and the model checker's view of a state.
     "--exclude={planted,check,relative}.rs",

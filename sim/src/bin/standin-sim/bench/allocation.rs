@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::Serialize;
 use standin_ctdb::ipalloc::{Algorithm, NodeView, Plan, Problem, allocate};
 use standin_ctdb::types::Pnn;
-use standin_sim::cli::report::Paint;
-use standin_sim::cli::{print, wall_clock};
+use standin_sim_engine::cli::report::Paint;
+use standin_sim_engine::cli::{print, wall_clock};
 
 use super::{Cell, Measured, table};
 

@@ -4,9 +4,9 @@
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
-use standin_sim::cli::print;
-use standin_sim::cli::report::{Paint, columns, indented, seeds as seeds_of};
-use standin_sim::ctdb::figures::{Figure, Missed, Real, SITUATIONS, Situation, Unit};
+use standin_sim_ctdb::figures::{Figure, Missed, Real, SITUATIONS, Situation, Unit};
+use standin_sim_engine::cli::print;
+use standin_sim_engine::cli::report::{Paint, columns, indented, seeds as seeds_of};
 
 use super::{Measured, with_spinner};
 

@@ -9,15 +9,15 @@ use standin_gossip::table::Node;
 use standin_gossip::types::NodeFlags;
 use standin_gossip::wire::{self, Header, Kind as Message, NewEntry};
 use standin_gossip::{Gossip, Notice};
-use standin_sim::cli::report::{Paint, grouped, section};
-use standin_sim::cli::{print, wall_clock};
-use standin_sim::gossip::GossipKit;
 use standin_sim::kit::Kit;
 use standin_sim::plan::Setup;
 use standin_sim::world::fault::{Fault, Target};
 use standin_sim::world::ids::HostId;
 use standin_sim::world::time::Moment;
 use standin_sim::world::{News, World};
+use standin_sim_engine::cli::report::{Paint, grouped, section};
+use standin_sim_engine::cli::{print, wall_clock};
+use standin_sim_gossip::GossipKit;
 
 use super::{Cell, Measured, table, with_spinner};
 

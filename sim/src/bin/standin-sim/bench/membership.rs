@@ -1,9 +1,9 @@
 //! What it costs to find each other: each topology at each size, from nothing.
 
 use serde::Serialize;
-use standin_sim::cli::report::{Paint, section};
-use standin_sim::cli::{Refusal, print};
 use standin_sim::membership::{Spreading, Topology, WAYS, search, spread};
+use standin_sim_engine::cli::report::{Paint, section};
+use standin_sim_engine::cli::{Refusal, print};
 
 use super::{Measured, table, with_spinner};
 
