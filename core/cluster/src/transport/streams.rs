@@ -138,7 +138,7 @@ impl Stream {
             match frame.and_then(|frame| frame.map(|frame| copies.first(&frame)).transpose()) {
                 Ok(None) => return,
                 Ok(Some(message)) => {
-                    events.extend(message.map(|message| Event::Received(self.remote, message)))
+                    events.extend(message.map(|message| Event::Received(self.remote, message)));
                 }
                 Err(error) => {
                     self.close_incoming(cx);
