@@ -1,7 +1,5 @@
 //! The decisions that need no state: which replica may have a vote, whether the cluster is served.
 
-use standin_base::time::Duration;
-
 use super::notice::{ClusterState, NoVote};
 use super::types::Epoch;
 
@@ -20,16 +18,15 @@ pub struct Ballot {
     pub master_failed: bool,
     /// This is a manual failover: the master need not have failed.
     pub forced: bool,
-    /// How long ago the voter last voted for a replica of that master, if it is to pause between such votes.
-    pub since_last: Option<Duration>,
-    /// The node timeout: that pause is twice as long.
-    pub node_timeout: Duration,
     /// Every slot asked for is free, or its owner's epoch is not later than the claim's.
     pub slots_fresh: bool,
 }
 
 /// Whether a voter gives its vote, by the rules in Redis' order. The caller has made sure that
 /// it is a master with a slot.
+///
+/// Redis up to 8 also pauses between votes for the replicas of one master. One vote in each epoch is enough for safety, and the
+/// pause only delays an election that has to be held again. Valkey makes none either.
 ///
 /// # Errors
 /// The first rule that says no.
@@ -45,9 +42,6 @@ pub fn vote(ballot: &Ballot) -> Result<(), NoVote> {
     }
     if !ballot.master_failed && !ballot.forced {
         return Err(NoVote::MasterWell);
-    }
-    if ballot.since_last.is_some_and(|since| since < ballot.node_timeout.times(2)) {
-        return Err(NoVote::TooSoon);
     }
     if !ballot.slots_fresh {
         return Err(NoVote::StaleSlots);
@@ -91,8 +85,6 @@ mod tests {
         is_replica: true,
         master_failed: true,
         forced: false,
-        since_last: None,
-        node_timeout: Duration::from_secs(2),
         slots_fresh: true,
     };
 

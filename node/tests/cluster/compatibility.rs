@@ -1,4 +1,4 @@
-//! What was made for earlier releases keeps working: sessions with the stock `ctdb` tool, and the files they have stored.
+//! Sessions with the stock `ctdb` tool keep working, and the files that each release has stored still open.
 
 use std::fs;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
 # Sets `new-cluster = false` in the fragment that the argument names, and prints `written`. Does nothing if a fragment has the
-# option already, or if the installed release lacks it.
+# option already.
 directory=$(dirname "$1")
-if standind --template | grep -q 'new-cluster =' && ! grep -qs '^ *new-cluster *=' "$directory"/*.toml; then
+if ! grep -qs '^ *new-cluster *=' "$directory"/*.toml; then
     umask 022
     mkdir -p "$directory" && echo 'new-cluster = false' >"$1" && echo written
 fi

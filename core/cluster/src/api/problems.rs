@@ -13,7 +13,7 @@ use standin_base::time::Duration;
 
 use super::status::{NodeName, rounded_up, summarise};
 
-/// Earlier daemons do not name the port in their warnings.
+/// For the snapshots in old recordings, whose warnings name no port.
 #[cfg(feature = "serde")]
 const fn default_port() -> u16 {
     super::config::PORT

@@ -41,10 +41,6 @@ impl Gossip {
             is_replica: master.is_some(),
             master_failed: master.is_some_and(|at| self.table.get(at).flags.contains(NodeFlags::FAIL)),
             forced: packet.force_ack(),
-            // One vote an epoch is what safety takes. The pause of Redis up to 8 only delays an election that has to
-            // be held again; Valkey makes none either.
-            since_last: None,
-            node_timeout: self.config.node_timeout,
             slots_fresh: newer.is_none(),
         };
         let to = node.id;

@@ -1,6 +1,6 @@
 //! The events that the account of an incident is made of. Unlike snapshots and inputs, every later release can read them.
 //!
-//! They follow a snapshot or decisions in the same frame, where 0.3.0 ignores them. **The types here are the format**, so
+//! They follow a snapshot or decisions in the same frame. **The types here are the format**, so
 //! they contain no type of the machine. Never change or reorder a variant or a field: add a variant at the end.
 //!
 //! | module | job |

@@ -8,8 +8,8 @@ use standin_sim_engine::plan::Setup;
 use standin_sim_engine::plan::fault_families::pick;
 use standin_sim_engine::world::ids::HostId;
 
-use super::super::options::{HOOKS, OPTIONS};
-use super::super::settings::{HOST_SETTINGS, Layout};
+use super::super::options::HOOKS;
+use super::super::settings::Layout;
 use super::script::{first_nodes, joined, sample, without};
 use super::{Restraint, address_checks, address_nodes, claims};
 use crate::reach;
@@ -156,19 +156,17 @@ const EDITED: [&str; 10] = [
     "return-home-after",
 ];
 
-/// The settings that `setup` does not have yet. Nothing is drawn beside a setting of an earlier release, which implies others.
+/// The settings that `setup` does not have yet.
 pub(crate) fn draw_settings(rng: &mut Rng, setup: &Setup) -> Vec<(String, String)> {
-    let is_present = |name: &str| HOST_SETTINGS.iter().chain(OPTIONS).any(|(known, _)| *known == name);
-    if !setup.settings.iter().all(|(name, _)| is_present(name)) {
-        return Vec::new();
-    }
     let (mut whole, seed) = (setup.clone(), rng.bits());
     for (stage, rows) in (0..).zip(STAGES) {
         let Ok(layout) = Layout::draft(&whole) else { break };
         let cluster = Cluster { layout: &layout, nodes: &first_nodes(&layout) };
         for (stream, (name, percent, draw)) in (stage * 100..).zip(rows) {
             let mut rng = Rng::new(seed, stream);
-            if rng.chance(percent * 10_000) && setup.settings.iter().all(|(given, _)| given != name) {
+            if rng.chance(percent * 10_000)
+                && setup.settings.iter().all(|(given, _)| !given.eq_ignore_ascii_case(name))
+            {
                 whole.settings.extend(draw(&mut rng, &cluster).map(|value| ((*name).to_owned(), value)));
             }
         }

@@ -26,7 +26,7 @@ use crate::world::ids::Net;
 use crate::world::kernel::Kernel;
 use crate::world::{Translator, World};
 
-/// The kit of earlier releases for a [`Peer`]: runs of 10 to 40 minutes with a fault every few minutes, and default settings.
+/// A kit for a [`Peer`] with sparse faults: runs of 10 to 40 minutes with a fault every few minutes, and default settings.
 /// Its seeds keep their plans. New tests use [`DenseKit`](super::DenseKit), which finds bugs much sooner.
 pub struct PeerKit<P> {
     setup: Rc<Setup>,
