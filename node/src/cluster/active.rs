@@ -36,7 +36,6 @@ pub(super) struct Loaded {
     pub(super) node: Option<IpAddr>,
     pub(super) is_witness: bool,
     pub(super) sources: Arc<Sources>,
-    sections: BTreeMap<String, String>,
     keys: Vec<Key>,
     host: Host,
     /// Why some addresses have no interface, a line each.
@@ -105,17 +104,15 @@ impl Loaded {
             sources.check_requirements(&file.own_part(role.node))?;
         }
         let (node, is_witness) = (role.node, role.is_witness);
-        let sections = sections(&sources.texts(), &file);
         let mut config = file.to_config();
         config.file = path.display().to_string();
-        config.sections.clone_from(&sections);
+        config.sections = sections(&sources.texts(), &file);
         Ok((
             Self {
                 file: Arc::new(file),
                 node,
                 is_witness,
                 sources: Arc::new(sources),
-                sections,
                 host,
                 unplaced,
                 keys,
@@ -208,10 +205,7 @@ impl Active {
         }
     }
 
-    fn apply(
-        &mut self,
-        Loaded { file, sources, sections, host, unplaced, keys, node, is_witness, .. }: Loaded,
-    ) {
+    fn apply(&mut self, Loaded { file, sources, host, unplaced, keys, node, is_witness, .. }: Loaded) {
         unplaced.iter().for_each(|why| tracing::warn!("{why}"));
         let labels = keys.iter().map(|key| key.label).collect();
         let all = keys.into_iter().map(Rc::new).collect();
@@ -248,7 +242,7 @@ impl Active {
         self.metrics.name_nodes(file.names.clone());
         self.edits.activated(&file, &sources, labels);
         self.sources = Arc::clone(&sources);
-        self.last_reload.activated(&file, sources, sections);
+        self.last_reload.activated(&file, sources);
         self.file = file;
     }
 

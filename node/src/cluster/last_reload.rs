@@ -1,6 +1,5 @@
 //! `reload.json` and `in-force.toml`: the result of the last reload and the active file, for other programs.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,9 +30,6 @@ pub struct LastReload {
     pub wrong: Vec<String>,
     /// What counts from the next start, a line each.
     pub needs_restart: Vec<String>,
-    /// A number for what each section of the file in force says: other hosts compare theirs.
-    #[serde(default)]
-    pub sections: BTreeMap<String, String>,
     /// `fence`, as the file had it at the start.
     fence: Option<Fence>,
     /// `port`, as the file had it at the start.
@@ -56,12 +52,7 @@ impl LastReload {
     }
 
     /// The daemon uses a file with this content from now on.
-    pub(super) fn activated(
-        &mut self,
-        cluster: &ClusterFile,
-        sources: Arc<Sources>,
-        sections: BTreeMap<String, String>,
-    ) {
+    pub(super) fn activated(&mut self, cluster: &ClusterFile, sources: Arc<Sources>) {
         let path = instance::run_directory().join(IN_FORCE);
         run_files::keep(IN_FORCE, vec![path.clone()], move || {
             if let Err(error) = sources.write_copy(instance::run_directory()) {
@@ -70,7 +61,8 @@ impl LastReload {
                 let _ = std::fs::remove_file(&path);
             }
         });
-        (self.wrong, self.needs_restart, self.sections) = (Vec::new(), self.needs_restart(cluster), sections);
+        self.wrong.clear();
+        self.needs_restart = self.needs_restart(cluster);
         self.needs_restart.extend(self.renumbering.map(|change| change.to_string()));
         self.write();
     }
