@@ -420,6 +420,14 @@ impl Moves {
         }
     }
 
+    /// A peer's details have arrived, which may explain a move away from it.
+    #[inline(never)]
+    pub(crate) fn details_received(&mut self, now: Instant, overview: &Overview<'_>) {
+        if self.has_pending() {
+            self.with_history(now, overview, |history, evidence| history.correct_refusals(evidence));
+        }
+    }
+
     /// Logs and stores the moves that have completed; with `hurry` also those that have only just arrived.
     #[inline(never)]
     pub(crate) fn record_moves(&mut self, cx: &mut Context<'_>, hurry: bool, overview: &Overview<'_>) {

@@ -57,6 +57,7 @@ impl Node {
                 self.changes.record(self.peers.details_received(cx.now, from, *details));
                 self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
                 self.alerts.compare_file_of(cx, from, &self.settings, &self.peers);
+                self.moves.details_received(cx.now, &overview!(self));
             }
             wire::Message::Lease { misses_udp, datagram } => {
                 self.lease_by_stream(cx, remote, misses_udp, &datagram);

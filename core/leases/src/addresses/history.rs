@@ -162,7 +162,8 @@ impl Pending {
             | (
                 Some(Obstacle::KernelRefused),
                 later @ Some(
-                    Obstacle::Unreachable { .. }
+                    Obstacle::NoLink { .. }
+                    | Obstacle::Unreachable { .. }
                     | Obstacle::RoutesFailed
                     | Obstacle::AnnouncementsDropped
                     | Obstacle::CheckDown { .. },
@@ -358,6 +359,19 @@ impl History {
     /// Whether [`take_complete`](Self::take_complete) may return something, now or later.
     pub fn has_moves(&self) -> bool {
         !self.pending.is_empty() || !self.parked.is_empty() || !self.complete.is_empty()
+    }
+
+    /// Replaces the assumption that a kernel has refused an address, if a peer's new details name another cause. That cannot
+    /// wait for the next poll: details that a broken link has delayed arrive together with those that follow its repair.
+    pub fn correct_refusals(&mut self, evidence: &dyn Evidence) {
+        let refused =
+            self.pending.iter().filter(|(_, pending)| pending.obstacle == Some(Obstacle::KernelRefused));
+        let refused: Vec<IpAddr> = refused.map(|(address, _)| *address).collect();
+        for address in refused {
+            if let Some(pending) = self.pending.get_mut(&address) {
+                pending.refine(address, evidence);
+            }
+        }
     }
 
     /// The moves that have completed. With `hurry`, as before an exit, an address that has a holder counts as settled.
