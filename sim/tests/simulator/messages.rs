@@ -3,6 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
+use standin_cluster::finish_datagram;
 use standin_leases::Member;
 use standin_leases::message::{Message, Term};
 use standin_sim_cluster::text::message;
@@ -73,6 +74,7 @@ fn a_long_assignment_is_shortened_and_a_truncated_one_has_only_a_size() {
         0,
         &mut bytes,
     );
+    finish_datagram(&mut bytes, &[]);
     assert_eq!(message(&bytes), "assign 10.1.0.1, 10.1.0.2, 10.1.0.3, 10.1.0.4 and 5 more");
     for length in 5..bytes.len() {
         assert_eq!(message(&bytes[..length]), format!("{length} bytes"));
