@@ -11,12 +11,10 @@ use std::time::{Duration, Instant};
 
 use nix::sys::socket::{setsockopt, sockopt};
 use socket2::{Domain, Protocol, Socket, Type};
-use standin_ctdb::types::{Generation, Pnn, RequestId};
-use standin_ctdb::wire::{Asked, Header, PublicIp, RequestData, WireAddr, encode_request};
 use standin_testbed::{Cluster, Options, assert_in_time, test_has, usable};
 
 use crate::common::bed::{assert_unless_stalled, log, out_less_than, shows, standind, unique, wait};
-use crate::{ALL, LIMIT, NODES, status_shows, wait_out_start_up, wait_until_healthy};
+use crate::{ALL, LIMIT, NODES, status, status_shows, wait_out_start_up, wait_until_healthy};
 
 const PORT: u16 = 4379;
 /// The folder of a node's files, as the node sees it.
@@ -119,17 +117,22 @@ fn say(cluster: &Cluster, from: usize, to: usize, bytes: &[u8]) -> std::io::Resu
     said.unwrap()
 }
 
-/// Orders of node 2, as CTDB's protocol has them.
-fn order(to: usize, data: &RequestData) -> Vec<u8> {
-    let header = Header {
-        generation: Generation(1),
-        destination: Pnn(to as u32),
-        source: Pnn(2),
-        reqid: RequestId(7),
-    };
-    let mut bytes = Vec::new();
-    encode_request(&header, Asked::default(), data, &mut bytes);
-    bytes
+/// The frame by which one node asks another to drain itself.
+fn drain_command() -> Vec<u8> {
+    const COMMAND: u8 = 3;
+    // Drain, as drained, and without a duration.
+    const DRAIN: [u8; 3] = [1, 1, 0];
+    let id = 7_u64;
+    let expires = 1_u64 << 50;
+
+    let fields = [&[COMMAND][..], &id.to_le_bytes(), &DRAIN, &expires.to_le_bytes()].concat();
+    let length = 8 + fields.len() as u32;
+    [&b"STDN"[..], &length.to_le_bytes(), &fields].concat()
+}
+
+/// Whether a node reports itself as drained.
+fn is_drained(cluster: &Cluster, node: usize) -> bool {
+    status(&cluster.bed, node)["nodes"][node]["drained"] == true
 }
 
 /// What was sent on the connections of recorded packets, one each.
@@ -155,16 +158,17 @@ fn only_nodes_with_the_key_have_a_say() {
     cluster.bed.start_all().unwrap();
     cluster.served_by(&ALL);
     let Cluster { bed, .. } = &cluster;
-    let shutdown = |to: usize| order(to, &RequestData::Shutdown);
     tells(&cluster, "Key: none, so anyone who can spoof a node's IP address can control the cluster");
 
     // Without a key, forged packets count: those below are what they are meant to be.
     let plain = record(&cluster, 1, || sleep(Duration::from_millis(500)));
     assert!(plain.iter().any(|packet| packet[9] == 17), "nodes talk by UDP");
-    bed.stop(2).unwrap();
-    // On a busy machine a single order can be lost.
-    let has_stopped = || say(&cluster, 2, 1, &shutdown(1)).is_err() && !bed.runs(1).unwrap();
-    wait(LIMIT, has_stopped, || "a forged order stops a node that has no key".into());
+    // On a busy machine a single command can be lost.
+    let obeys = || say(&cluster, 2, 1, &drain_command()).is_ok() && is_drained(&cluster, 1);
+    wait(LIMIT, obeys, || "a forged command drains a node that has no key".into());
+    for node in [2, 1] {
+        bed.stop(node).unwrap();
+    }
     [1, 2].iter().for_each(|&node| bed.start(node).unwrap());
     wait_out_start_up(bed, &ALL);
 
@@ -223,6 +227,10 @@ fn only_nodes_with_the_key_have_a_say() {
         shell(&cluster, 0, "setpriv --reuid=65534 --regid=65534 --clear-groups /run/standin-for-all status");
     assert!(status == 69 && said.contains("permission denied"), "{said}");
 
+    // The command that has worked without a key.
+    say(&cluster, 2, 1, &drain_command()).unwrap();
+    assert!(!is_drained(&cluster, 1), "a forged command has drained a node that has a key");
+
     // A node with another key is out and named, and the others serve on.
     let recorded = record(&cluster, 1, || {
         bed.stop(2).unwrap();
@@ -250,11 +258,6 @@ fn only_nodes_with_the_key_have_a_say() {
     bed.stop(2).unwrap();
     let lost = |node: usize| log(bed, node).matches("lease-lost").count();
     let (begin, leases) = (Instant::now(), [0, 1].map(lost));
-    let address = WireAddr(SocketAddr::new(bed.addresses()[0].into(), 0));
-    for to in [0, 1] {
-        say(&cluster, 2, to, &shutdown(to)).unwrap();
-        say(&cluster, 2, to, &order(to, &RequestData::ReleaseIp(PublicIp { pnn: Pnn(2), address }))).unwrap();
-    }
     let streams = streams(&recorded);
     assert!(
         streams.iter().any(|bytes| bytes.starts_with(&[0xff, 0xff, 0xff, b'K'])),
