@@ -2,6 +2,8 @@
 //!
 //! The gate's sample of both is in `outcomes/matches.rs`.
 
+use std::sync::Mutex;
+
 use std::ops::RangeInclusive;
 
 use standin_sim_cluster::ClusterKit;
@@ -27,10 +29,14 @@ fn all_pass(series: Series, numbers: RangeInclusive<u64>) {
 
 #[test]
 fn the_history_explains_every_single_fault() {
+    let wrong = Mutex::new(Vec::new());
     parallel::for_each(&Vec::from_iter(0..EXPLANATIONS), |&number| {
-        let wrong = wrong_explanations(number);
-        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+        let found = wrong_explanations(number);
+        wrong.lock().unwrap().extend(found);
     });
+
+    let wrong = wrong.into_inner().unwrap();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[test]

@@ -140,8 +140,14 @@ impl Moves {
         overview: &Overview<'_>,
     ) {
         for &address in difference(&lists.holds, &lists.offers) {
-            let obstacle = overview.obstacle(now, node, address);
-            self.withdrawals.extend(obstacle.map(|obstacle| (address, (node, obstacle, now))));
+            let Some(mut obstacle) = overview.obstacle(now, node, address) else { continue };
+            // The details of a repair can overtake the last heartbeat of the fault, which then names no cause.
+            if obstacle == (Obstacle::Unhealthy { check: None })
+                && let Some(known @ Obstacle::NoLink { .. }) = self.history.pending_obstacle(address, node)
+            {
+                obstacle = known.clone();
+            }
+            self.withdrawals.insert(address, (node, obstacle, now));
         }
     }
 

@@ -301,7 +301,10 @@ fn name_reunion(entry: &mut Entry, reason: &Reason, overview: &Overview<'_>) {
     let was_local = entry.from.is_some_and(|(_, at)| at == overview.settings.endpoint.ip());
     let has_met =
         |peer: &Peer| peer.up_since <= entry.began && entry.began.since(peer.up_since) < DOUBTED_FOR;
-    if matches!(reason, Reason::NotTaken(_))
+    // In a planned move, the partner acquires the address only after this node has released it.
+    let was_on_partner = entry.ended == entry.began
+        && matches!(reason, Reason::Failback(_) | Reason::Preferred(_) | Reason::Rebalanced);
+    if (matches!(reason, Reason::NotTaken(_)) || was_on_partner)
         && was_local
         && overview.quorum.mode() == Mode::Pair
         && overview.peers.iter().any(|(_, peer)| has_met(peer))

@@ -356,6 +356,11 @@ impl History {
         all.filter(|(address, _)| self.holder(**address).is_none()).map(|(_, one)| one.began).min()
     }
 
+    /// Why an address has left a node, if that move is not complete yet.
+    pub fn pending_obstacle(&self, address: IpAddr, node: Member) -> Option<&Obstacle> {
+        self.pending.get(&address).filter(|pending| pending.from == Some(node))?.obstacle.as_ref()
+    }
+
     /// Whether [`take_complete`](Self::take_complete) may return something, now or later.
     pub fn has_moves(&self) -> bool {
         !self.pending.is_empty() || !self.parked.is_empty() || !self.complete.is_empty()
