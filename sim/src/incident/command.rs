@@ -103,7 +103,8 @@ impl Replay {
                 files.collect::<String>(),
                 if self.other_build { " --other-build" } else { "" }
             );
-            AtomicFile::begin(page)?.finish(|out| incident.write_page(&command, out))?;
+            // The page has the addresses of clients.
+            AtomicFile::begin_private(page)?.finish(|out| incident.write_page(&command, out))?;
             written += &format!("Wrote the page {}.\n", page.display());
         }
         if let Some(path) = &self.into_scenario {

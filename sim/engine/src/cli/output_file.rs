@@ -1,6 +1,6 @@
 //! Files for other programs: written aside and renamed, so that no reader gets half of one.
 
-use std::fs::{self, File};
+use std::fs::{self, File, OpenOptions};
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process;
@@ -19,6 +19,18 @@ pub struct AtomicFile {
 impl AtomicFile {
     /// Begins a file; refused now rather than after an hour's work.
     pub fn begin(to: &Path) -> Result<Self, Refusal> {
+        Self::begin_with(to, File::options())
+    }
+
+    /// As [`begin`](Self::begin), for a file that only its owner may read, whatever the mode of the one that it replaces.
+    pub fn begin_private(to: &Path) -> Result<Self, Refusal> {
+        let mut options = File::options();
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+        Self::begin_with(to, options)
+    }
+
+    fn begin_with(to: &Path, mut options: OpenOptions) -> Result<Self, Refusal> {
         let refuse = |why: String| Refusal::file(to, &why);
         // What a link names is replaced, not the link; a device or a pipe is written to.
         let to = &fs::canonicalize(to).unwrap_or_else(|_| to.to_owned());
@@ -33,7 +45,10 @@ impl AtomicFile {
         let mut beside = name.to_os_string();
         beside.push(format!(".{}.part", process::id()));
         let aside = to.with_file_name(beside);
-        let file = File::create(&aside).map_err(|why| refuse(why.to_string()))?;
+        // A file that a killed process has left would keep its mode.
+        let _ = fs::remove_file(&aside);
+        let file =
+            options.write(true).create_new(true).open(&aside).map_err(|why| refuse(why.to_string()))?;
         Ok(Self { to: to.clone(), aside: Some(aside), file: BufWriter::new(file) })
     }
 
