@@ -18,12 +18,11 @@ pub(crate) fn import(
     files: &[PathBuf],
     nodes: &[IpAddr],
     output: Option<&Path>,
-    (overwrite, with_key): (bool, bool),
+    overwrite: bool,
     as_json: bool,
 ) -> Outcome {
     let Conversion { imported: Imported { toml, mut notes }, extra_files, inputs, keepalived_hosts } =
-        import::convert(files, nodes, Options { with_key, writes_files: output.is_some() })
-            .map_err(Failure::config)?;
+        import::convert(files, nodes, Options { writes_files: output.is_some() }).map_err(Failure::config)?;
     let (mut written, is_public) = (Vec::new(), inputs.iter().all(|input| is_readable_by_all(input)));
     if let Some(output) = output {
         if is_among(output, &inputs) {

@@ -117,8 +117,8 @@ enum Command {
         /// Overwrite the output file if it exists
         #[arg(long, requires = "output")]
         overwrite: bool,
-        /// Add `key-file`, so that the nodes authenticate each other. `standin apply` creates the key
-        #[arg(long)]
+        /// No effect: the output always has `key-file`
+        #[arg(long, hide = true)]
         with_key: bool,
         /// The hosts' own addresses in the order of the files, if the files do not specify them
         #[arg(long, value_name = "ADDRESS,…", value_delimiter = ',')]
@@ -319,8 +319,8 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Watch => watch::watch(arguments.socket.as_deref(), json),
         Command::Why { address } => why::why(*address, arguments.socket.as_deref(), json),
         Command::Check(args) => check::check(args, arguments.socket.as_deref(), json),
-        Command::Import { files, output, overwrite, with_key, nodes } => {
-            import_command::import(files, nodes, output.as_deref(), (*overwrite, *with_key), json)
+        Command::Import { files, output, overwrite, with_key: _, nodes } => {
+            import_command::import(files, nodes, output.as_deref(), *overwrite, json)
         }
         Command::Key { file, next, replace } => {
             let existing = match (next, replace) {

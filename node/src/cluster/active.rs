@@ -76,7 +76,7 @@ impl Loaded {
         launcher: Option<&Launcher>,
     ) -> Result<(Self, Config), String> {
         // Unwrapped, so that they can leave this thread.
-        let keys = file.keys()?.all.into_iter().filter_map(Rc::into_inner).collect();
+        let keys = file.keys()?.into_iter().filter_map(Rc::into_inner).collect();
         let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
         let unchosen = file.choose_interfaces(&host, active.addresses.iter().map(|one| one.public.address));
         file.keep_interfaces(active);
@@ -209,13 +209,9 @@ impl Active {
         unplaced.iter().for_each(|why| tracing::warn!("{why}"));
         let labels = keys.iter().map(|key| key.label).collect();
         let all = keys.into_iter().map(Rc::new).collect();
-        self.key.replace(Keys { all, file: file.key_file.clone(), or_none: file.accept_without_key });
-        // A reload repeats no warning, and `accept-without-key` is a step in adding a key.
-        let mut expected = Vec::new();
-        if self.last_reload.count > 0 {
-            let (key_file, accept_without_key) = (file.key_file.clone(), file.accept_without_key);
-            expected = ClusterFile { key_file, accept_without_key, ..(*self.file).clone() }.warnings();
-        }
+        self.key.replace(Keys { all, file: file.key_file.clone().unwrap_or_default() });
+        // A reload repeats no warning.
+        let mut expected = if self.last_reload.count > 0 { self.file.warnings() } else { Vec::new() };
         let subnets = file.subnet_warnings(&host, self.file.addresses.iter().map(|one| one.public.address));
         if !subnets.is_empty() {
             expected.extend(self.file.subnet_warnings(&host, std::iter::empty()));

@@ -328,21 +328,26 @@ fn meaning(file: &ClusterFile) -> ClusterFile {
 mod tests {
     use super::super::file::reader::read_with_sources;
     use super::*;
-
-    const MAIN: &str = "nodes = ['10.0.0.1']\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
+    use crate::runtime::cluster_key::key_file::{self, Existing};
 
     #[test]
     fn only_an_edit_that_changes_the_meaning_is_reported_and_a_valid_one_has_a_grace_period() {
         let root = tempfile::tempdir().unwrap();
+        let key = root.path().join("key");
+        key_file::make(&key, Existing::None).unwrap();
+        let content = format!(
+            "nodes = ['10.0.0.1']\nkey-file = '{}'\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n",
+            key.display()
+        );
         let (main, fragment) = (root.path().join("standin.toml"), root.path().join("standin.d/a.toml"));
         fs::create_dir(fragment.parent().unwrap()).unwrap();
-        fs::write(&main, MAIN).unwrap();
+        fs::write(&main, &content).unwrap();
         fs::write(&fragment, "port = 4000").unwrap();
         let (file, sources) = read_with_sources(&main).unwrap();
         let baseline = Baseline {
             file: file.into(),
             sources: sources.into(),
-            keys: Vec::new(),
+            keys: vec![key_file::read(&key).unwrap()[0].label],
             last: Mutex::default(),
             compared: Mutex::default(),
             on_host: Mutex::default(),
@@ -350,13 +355,17 @@ mod tests {
         let changed =
             |path: &Path, valid| Some(Warning::NotReloaded { file: path.display().to_string(), valid });
         for (path, text, expected) in [
-            (&main, Some(MAIN.to_owned()), None),
-            (&main, Some(format!("# ours\n\n{}", MAIN.replace('\'', "\"").replace('\n', " # x\r\n"))), None),
-            (&main, Some(MAIN.replace("eth0", "eth1")), changed(&main, true)),
-            (&main, Some(MAIN.replace("['10.0.0.1']", "{ a = '10.0.0.1' }")), changed(&main, true)),
-            (&main, Some(MAIN.replace("/24", "")), changed(&main, false)),
+            (&main, Some(content.clone()), None),
+            (
+                &main,
+                Some(format!("# ours\n\n{}", content.replace('\'', "\"").replace('\n', " # x\r\n"))),
+                None,
+            ),
+            (&main, Some(content.replace("eth0", "eth1")), changed(&main, true)),
+            (&main, Some(content.replace("['10.0.0.1']", "{ a = '10.0.0.1' }")), changed(&main, true)),
+            (&main, Some(content.replace("/24", "")), changed(&main, false)),
             (&main, None, changed(&main, false)),
-            (&main, Some(MAIN.to_owned()), None),
+            (&main, Some(content.clone()), None),
             (&fragment, Some("port = 4001".to_owned()), changed(&fragment, true)),
             (&fragment, None, changed(&fragment, true)),
             (&fragment.with_file_name("renamed.toml"), Some("port=4000".to_owned()), None),

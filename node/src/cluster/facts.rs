@@ -144,8 +144,8 @@ pub(super) fn of_keys(peers: &Peers) -> Fact {
         Has::None => PeerKey::None,
     };
     Fact::Key(KeyStatus {
-        file: peers.key_file.as_ref().map(|file| file.display().to_string()),
-        accept_without_key: peers.or_none,
+        file: Some(peers.key_file.display().to_string()),
+        accept_without_key: false,
         peers: peers.peers.iter().map(|(node, has)| (*node, key(*has))).collect(),
     })
 }

@@ -163,7 +163,7 @@ mod tests {
 
     fn files(hook: &str) -> Files {
         let text = format!(
-            "nodes = '10.0.0.1'\n[[address]]\naddress = '192.0.2.1/32'\nunits = 'web.service'\naddress-down = '{hook}'\n\
+            "nodes = '10.0.0.1'\nkey-file = '/key'\n[[address]]\naddress = '192.0.2.1/32'\nunits = 'web.service'\naddress-down = '{hook}'\n\
              [[check]]\nname = 'c'\ncommand = ['id']\nuser = 'nobody'"
         );
         vec![("f".into(), text.into())]

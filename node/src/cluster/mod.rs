@@ -63,8 +63,8 @@ mod views;
 
 pub(crate) use self::file::options::man_page;
 pub use self::file::options::template;
-pub(crate) use self::file::reader::read_with_sources;
 pub use self::file::reader::{parse, read};
+pub(crate) use self::file::reader::{read_for_rehearsal, read_with_sources};
 pub use self::file::recorder_options::RecorderOptions;
 pub use self::file::timing::Profile;
 pub(crate) use self::file::timing::Tolerance;

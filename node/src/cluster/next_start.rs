@@ -43,7 +43,7 @@ pub(super) fn of_key(path: &Path, active: &[Label]) -> Option<String> {
     let Ok(keys) = key_file::read(path) else {
         return Some(format!("{shown} is missing, invalid or not private; `standin check` there shows why"));
     };
-    let is_replaced = !active.is_empty() && !keys.iter().any(|key| active.contains(&key.label));
+    let is_replaced = !keys.iter().any(|key| active.contains(&key.label));
     is_replaced.then(|| {
         format!(
             "{shown} {KEY_REPLACED}; copy the cluster's key there, or run `standin apply` on another host"

@@ -1,5 +1,7 @@
 //! Parts of sentences for people: lists, and quoted words of a file.
 
+use std::fmt::Display;
+
 use standin_core::text::Piece;
 
 /// The items as one text, with a separator between them.
@@ -15,4 +17,11 @@ pub(crate) fn quoted(text: &str) -> String {
 /// `1 address` or `2 addresses`.
 pub(crate) fn counted(count: usize, one: &str, several: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { several })
+}
+
+/// A word that a shell reads as this text.
+pub(crate) fn shell_word(word: impl Display) -> String {
+    let word = word.to_string();
+    let is_plain = word.chars().all(|letter| letter.is_alphanumeric() || "/._-+=".contains(letter));
+    if is_plain { word } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }

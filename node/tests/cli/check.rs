@@ -4,8 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-const BASE: &str =
-    "nodes = '10.0.0.1'\n[[address]]\naddress = ['192.0.2.1/24', '2001:db8::1/64']\ninterface = 'eth0'\n";
+const BASE: &str = "nodes = '10.0.0.1'\nkey-file = '/etc/standin/key'\n[[address]]\naddress = ['192.0.2.1/24', '2001:db8::1/64']\ninterface = 'eth0'\n";
 
 /// The exit status and the output for a main file, with these empty files in its `standin.d`.
 fn check(test: &str, text: &str, fragments: &[&str]) -> (i32, String) {

@@ -47,7 +47,7 @@ fn an_address_stays_on_its_nodes_and_finds_their_interfaces() {
     standin(
         2,
         "reload",
-        "standin.toml:3: no interface is in the network of 10.79.0.9/24: this host has eth0",
+        "standin.toml:4: no interface is in the network of 10.79.0.9/24: this host has eth0",
     );
     connect(2);
     for node in [2, 1, 0] {

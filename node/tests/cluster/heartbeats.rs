@@ -70,9 +70,7 @@ fn heartbeats_overtake_a_full_queue() {
 fn a_pair_with_two_paths_survives_the_loss_of_its_private_link() {
     let Some(bed) = hosts("beats-paths", 2) else { return };
     let address = bed.addresses()[0];
-    let key = bed.make_key().unwrap();
-    let rest =
-        format!("{LONG_LEASES}{key}\nmetrics = \"127.0.0.1:4380\"\n{}{}", section(&address), prefer(0));
+    let rest = format!("{LONG_LEASES}metrics = \"127.0.0.1:4380\"\n{}{}", section(&address), prefer(0));
     write(&bed, &(nodes_line(&[0, 1]) + &rest));
     bed.start_all().unwrap();
     status_shows(&bed, 1, |status| status["well"] == true && status["addresses"][0]["node"] == 0);

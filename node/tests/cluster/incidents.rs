@@ -67,8 +67,8 @@ fn rewritten(file: &[u8], change: impl for<'a> Fn(&Record<'a>) -> Option<Record<
 #[test]
 fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     let Some(mut bed) = hosts("toml-replay", NODES) else { return };
-    let (addresses, key) = (bed.addresses()[..2].to_vec(), bed.make_key().unwrap());
-    let mut text = format!("{}{key}\n", nodes_line(&ALL));
+    let addresses = bed.addresses()[..2].to_vec();
+    let mut text = nodes_line(&ALL);
     for (address, node) in addresses.iter().zip([1, 2]) {
         text += &(section(address).replace("\"eth1\"", &format!("['eth1', '{MARKUP}']")) + &prefer(node));
     }

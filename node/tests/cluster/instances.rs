@@ -33,7 +33,7 @@ fn one_host_is_the_witness_of_two_clusters_beside_its_own() {
     let _observer = Observer::start(&bed).unwrap();
     (0..5).for_each(|node| drop(shell(&bed, node, PRIVATE_ETC)));
     let route = "routes = ['198.51.100.0/24 dev eth1']\n";
-    put(&bed, WITNESS, FILE, &(nodes_line(&[WITNESS]) + &section(&addresses[2]) + route));
+    bed.write_file(WITNESS, &(nodes_line(&[WITNESS]) + &section(&addresses[2]) + route)).unwrap();
     for (at, name) in ["web", "db"].into_iter().enumerate() {
         let (servers, directory) = ([2 * at, 2 * at + 1], format!("/etc/standin/instances/{name}"));
         let file = nodes_line(&[servers[0], servers[1], WITNESS])

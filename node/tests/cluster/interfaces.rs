@@ -89,9 +89,9 @@ fn files_log_metrics_and_systemd_show_the_daemons_state() {
     shows(
         &bed,
         "cat /run/standin/reload-private.json",
-        "\"count\":1,\"wrong\":[\"/etc/ctdb/standin.toml:3:1: `fense`",
+        "\"count\":1,\"wrong\":[\"/etc/ctdb/standin.toml:4:1: `fense`",
     );
-    shows(&bed, "cat /run/standin/reload.json", "\"count\":1,\"wrong\":[\"/etc/ctdb/standin.toml:3:1: [");
+    shows(&bed, "cat /run/standin/reload.json", "\"count\":1,\"wrong\":[\"/etc/ctdb/standin.toml:4:1: [");
     shows(&bed, "cat /run/standin/in-force.toml", "status-group");
     write(&bed, &format!("{head}fence = \"guard\"\n{rest}"));
     shell(&bed, 0, &format!("kill -HUP {PID}"));

@@ -1,4 +1,4 @@
-//! A cluster by `standin.toml` gets a key while it serves, and another one; then what is forged, recorded or sent with a
+//! A cluster by `standin.toml` needs a key, and gets another one while it serves; then what is forged, recorded or sent with a
 //! wrong key changes nothing.
 
 use std::collections::BTreeMap;
@@ -22,12 +22,6 @@ const FILES: &str = "/etc/ctdb";
 
 fn private(node: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 77, 0, node as u8 + 1)
-}
-
-/// Writes a node's file, with these lines about the key.
-fn configure(cluster: &Cluster, node: usize, key: &str) {
-    let text = cluster.bed.cluster_file(&format!("status-group = 'games'\n{key}"));
-    cluster.bed.write_file(node, &text).unwrap();
 }
 
 /// The status and what is said by a script that finds `standin`.
@@ -154,46 +148,23 @@ fn only_nodes_with_the_key_have_a_say() {
         return;
     }
     let cluster = Cluster::up(&unique("key"), &Options::new(NODES, &standind())).unwrap();
-    (0..NODES).for_each(|node| configure(&cluster, node, ""));
-    cluster.bed.start_all().unwrap();
-    cluster.served_by(&ALL);
     let Cluster { bed, .. } = &cluster;
-    tells(&cluster, "Key: none, so anyone who can spoof a node's IP address can control the cluster");
-
-    // Without a key, forged packets count: those below are what they are meant to be.
-    let plain = record(&cluster, 1, || sleep(Duration::from_millis(500)));
-    assert!(plain.iter().any(|packet| packet[9] == 17), "nodes talk by UDP");
-    // On a busy machine a single command can be lost.
-    let obeys = || say(&cluster, 2, 1, &drain_command()).is_ok() && is_drained(&cluster, 1);
-    wait(LIMIT, obeys, || "a forged command drains a node that has no key".into());
-    for node in [2, 1] {
-        bed.stop(node).unwrap();
-    }
-    [1, 2].iter().for_each(|&node| bed.start(node).unwrap());
+    cluster.start(&bed.cluster_file("status-group = 'games'")).unwrap();
+    cluster.served_by(&ALL);
     wait_out_start_up(bed, &ALL);
 
-    // From no key to one, and to the next.
-    let key = format!("key-file = '{FILES}/key'");
-    let begin = Instant::now();
-    run(&cluster, 0, &format!("standin key {FILES}/key"));
-    for node in 0..NODES {
-        if node > 0 {
-            status_shows(bed, 0, |status| {
-                status["key"]["nodes_lacking_it"].as_array().is_some_and(|all| all.contains(&node.into()))
-            });
-            copy_key(&cluster, 0, node);
-        }
-        configure(&cluster, node, &format!("{key}\naccept-without-key = true"));
-        reload(&cluster, node);
-        sleep(Duration::from_secs(1));
+    // A running daemon keeps its key, whatever the file says.
+    let file = format!("{FILES}/standin.toml");
+    run(&cluster, 0, &format!("cp {file} /run/saved.toml"));
+    for (edit, why) in
+        [("/key-file/d", "there is no `key-file`"), ("1i accept-without-key = true", "remove it")]
+    {
+        let (status, said) =
+            shell(&cluster, 0, &format!("sed '{edit}' /run/saved.toml >{file}; standin reload"));
+        assert!(status == 78 && said.contains(why), "{said}");
     }
-    tells(&cluster, "Key: all nodes have it. Remove `accept-without-key`");
-    for node in 0..NODES {
-        configure(&cluster, node, &key);
-        reload(&cluster, node);
-    }
-    sleep(Duration::from_secs(6));
-    nothing_happened(&cluster, begin, "a first key");
+    run(&cluster, 0, &format!("cp /run/saved.toml {file}"));
+
     let begin = Instant::now();
     run(&cluster, 0, &format!("standin key --next {FILES}/key"));
     reload(&cluster, 0);
@@ -227,7 +198,7 @@ fn only_nodes_with_the_key_have_a_say() {
         shell(&cluster, 0, "setpriv --reuid=65534 --regid=65534 --clear-groups /run/standin-for-all status");
     assert!(status == 69 && said.contains("permission denied"), "{said}");
 
-    // The command that has worked without a key.
+    // A command in plain text.
     say(&cluster, 2, 1, &drain_command()).unwrap();
     assert!(!is_drained(&cluster, 1), "a forged command has drained a node that has a key");
 
@@ -265,9 +236,7 @@ fn only_nodes_with_the_key_have_a_say() {
         streams.len()
     );
     streams.iter().for_each(|bytes| say(&cluster, 2, 1, bytes).unwrap());
-    for packets in [&plain, &recorded] {
-        (0..3).for_each(|_| play(&cluster, 2, packets));
-    }
+    (0..3).for_each(|_| play(&cluster, 2, &recorded));
     assert!([0, 1].iter().all(|&node| bed.runs(node).unwrap()), "a daemon was stopped");
     assert!(!bed.status(0).unwrap().nodes[2].up);
 

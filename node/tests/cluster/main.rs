@@ -54,7 +54,6 @@ mod transcript;
 mod units;
 mod upgrade;
 
-use std::fs;
 use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -212,7 +211,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     };
     let stays = file(&bed, false);
     reload(&stays.replacen("\"eth1\"", "\"eth9\"", 1));
-    shows(|| log(&bed, 1), "standin.toml:3: there is no interface elsewhere, eth9 here");
+    shows(|| log(&bed, 1), "standin.toml:4: there is no interface elsewhere, eth9 here");
     shows(|| log(&bed, 1), "elsewhere is down or has no carrier");
     served_by(&client, &ALL);
     reload(&stays);
@@ -254,7 +253,7 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     // A host whose file lacks an address is named on the others.
     let (begin, last) = stays.rsplit_once("[[address]]").unwrap();
     let (_, end) = last.split_once("[placement]").unwrap();
-    fs::write(bed.folder(2).join("etc/standin.toml"), format!("{begin}[placement]{end}")).unwrap();
+    bed.write_file(2, &format!("{begin}[placement]{end}")).unwrap();
     reload_by_signal(&bed, 2);
     let status = || status(&bed, 0);
     let problems = ["its file lacks addresses that other nodes have"];

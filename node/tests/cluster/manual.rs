@@ -231,11 +231,7 @@ fn change_nodes() {
 
 #[test]
 fn cluster_key() {
-    let Some(mut reader) = Reader::new("guide-key", 3) else { return };
-    let file = &first_file().replace("key-file", "# key-file");
-    reader.configure(file);
-    reader.run("# On every host\nsystemctl start standin", None);
-    reader.wait_until_healthy();
+    let Some(mut reader) = Reader::with_cluster("guide-key", 3) else { return };
     reader.follow_text(&section(WITHOUT_SSH, "The cluster key"));
     reader.wait_until_healthy();
     assert_eq!(shell(&reader.bed, 0, "grep -vc '^#' /etc/standin/key"), "1\n");
@@ -310,6 +306,17 @@ impl Reader {
         reader.wait_until_healthy();
         reader.assert_fences_packets();
         Some(reader)
+    }
+
+    /// Gives all hosts one key, if they have none.
+    fn share_key(&self) {
+        self.on(0, "for host in /run/shared/10.0.0.*; do [ -e $host/key ] || (umask 077; printf '%064d\\n' 1 >$host/key); done");
+    }
+
+    /// [`configure`](Self::configure) with a test's own file, which gets `key-file`. All hosts get one key.
+    fn configure_with_key(&mut self, text: &str) {
+        self.share_key();
+        self.configure(&format!("# {FILE}\nkey-file = \"/etc/standin/key\"\n{text}"));
     }
 
     fn follow(&mut self, name: &str) {

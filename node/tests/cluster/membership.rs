@@ -1,6 +1,5 @@
 //! Hosts whose node lists differ: reused, new, removed and renumbered ones.
 
-use std::fs;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
@@ -27,7 +26,7 @@ fn file(bed: &Testbed, nodes: &[usize], options: &str) -> String {
 }
 
 fn write_on(bed: &Testbed, node: usize, text: &str) {
-    fs::write(bed.folder(node).join("etc/standin.toml"), text).unwrap();
+    bed.write_file(node, text).unwrap();
 }
 
 fn watch(bed: &Testbed) -> (Client, Observer) {

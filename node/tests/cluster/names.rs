@@ -46,7 +46,7 @@ fn names_and_fragments_arrive_by_reload_and_move_nothing() {
         let etc = bed.folder(node).join("etc");
         fs::create_dir(etc.join("standin.d")).unwrap();
         fs::write(etc.join("standin.d/web.toml"), range("web2")).unwrap();
-        fs::write(etc.join("standin.toml"), &named).unwrap();
+        bed.write_file(node, &named).unwrap();
         shows(|| standin(&bed, node, "status"), "standin.toml has changed on this host and was not reloaded");
         // A script may test the status between the edit and its reload.
         let tested = || bed.shell(node, &format!("{STANDIN} status")).unwrap();

@@ -89,7 +89,7 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     is_told(&bed, "open UDP port 4379", 1);
     bed.drop_udp(false).unwrap();
     all_is_well(&bed);
-    fs::write(bed.folder(2).join("etc/standin.toml"), file.replace("300ms", "400ms")).unwrap();
+    bed.write_file(2, &file.replace("300ms", "400ms")).unwrap();
     shell(&bed, 2, &format!("{STANDIN} reload"));
     is_told(&bed, "uses a different standin.toml from this host (check web)", 1);
     write(&bed, &file);

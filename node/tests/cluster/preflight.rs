@@ -64,11 +64,10 @@ fn mistakes_are_warnings_and_commands_run_only_on_request() {
 #[test]
 fn each_protocol_is_tried_with_and_without_daemons() {
     let Some(bed) = hosts("pre-peers", 2) else { return };
-    let key = bed.make_key().unwrap();
     write(
         &bed,
         &format!(
-            "{}{LONG_LEASES}{key}\nreset-clients = false\n{}",
+            "{}{LONG_LEASES}reset-clients = false\n{}",
             nodes_line(&[0, 1]),
             section(&bed.addresses()[0])
         ),

@@ -142,8 +142,7 @@ fn addresses_fail_over_while_log_journal_systemd_and_clients_do_not_read() {
 #[test]
 fn addresses_fail_over_while_file_systems_and_name_lookups_hang() {
     let Some(mut bed) = hosts("stall-disk", NODES).filter(|_| has_fuse()) else { return };
-    let options = format!("{}\nstatus-group = 'root'", bed.make_key().unwrap());
-    let text = bed.cluster_file(&options)
+    let text = bed.cluster_file("status-group = 'root'")
         + "[[check]]\nname = 'web'\ncommand = 'ls /run/programs/.'\nevery = '100ms'\ntimeout = '200ms'\n\
            if-down = 'serve-last'\n[commands]\naddress-up = '/run/programs/up'\ntimeout = '1s'\n";
     write(&bed, &text);

@@ -67,7 +67,7 @@ fn variables(hook: &str, env: &str, prefix: &str) -> Vec<String> {
 /// Starts four nodes. `fields` collects the JSON fields that `standin` prints.
 fn start_cluster(fields: &mut Entries) -> Testbed {
     let mut bed = Testbed::without_ctdb(&unique("surface"), &Options::new(4, &standind())).unwrap();
-    let mut text = bed.cluster_file(&format!("{}\nmetrics = '{METRICS}'", bed.make_key().unwrap()));
+    let mut text = bed.cluster_file(&format!("metrics = '{METRICS}'"));
     for host in 1..=4 {
         text = text.replace(&format!("\"10.77.0.{host}\""), &format!("['10.77.0.{host}', '10.78.0.{host}']"));
     }

@@ -136,8 +136,7 @@ fn peers_do_not_wait_for_a_killed_daemon_with_the_guard_as_its_fence() {
 #[test]
 fn peers_that_have_restarted_accept_a_sealed_death_notice() {
     let Some(cluster) = one_address("death-key", NODES) else { return };
-    let options = format!("timing = '2s'\n{}", cluster.bed.make_key().unwrap());
-    start(&cluster, &options);
+    start(&cluster, "timing = '2s'");
     for node in OTHERS_OF_FIRST {
         cluster.bed.stop(node).unwrap();
         cluster.bed.start(node).unwrap();

@@ -99,15 +99,17 @@ address() {
     printf '[[address]]\naddress = "%s"\ninterface = "%s"\nprefer = ["10.89.0.1", "10.89.0.2"]\n' "$@"
 }
 
-# cluster HOST…: starts daemons. Standard input is their file, to which `nodes` is added unless it has that.
+# cluster HOST…: starts daemons. Standard input is their file, to which `nodes` and `key-file` are added unless it has them.
 cluster() {
     local file node
     file=$(cat)
     nodes=("$@")
     [[ $file == *"nodes = "* ]] || file="nodes = [$(printf '"10.89.0.%s", ' "$@")]"$'\n'$file
+    [[ $file == *"key-file = "* ]] || file=$'key-file = "/etc/standin/key"\n'$file
     # Nothing reads the recordings, and emulation makes them expensive.
     file=$'recorder.enabled = false\n'$file
     for node; do
+        on "$node" sh -c 'umask 077; printf "%064d\n" 1 >/etc/standin/key'
         on "$node" sh -c 'cat >/etc/standin/standin.toml; setsid standind --config >>/run/log 2>&1 &' <<<"$file"
     done
     sleep 3

@@ -228,7 +228,5 @@ fn guide(title: &str) -> Result<String> {
     let block = text.split_once(&format!("# {title}\n")).and_then(|(_, rest)| rest.split_once("```"));
     let block = block.ok_or_else(|| Error::new(format!("the BGP guide has no block for {title}")))?.0;
     let block = block.replace("redistribute table-direct 100", "redistribute kernel");
-    // These hosts are not set up by `standin apply`, which would create the key.
-    let block = block.replace("key-file = \"/etc/standin/key\"\n", "");
     Ok(if title.ends_with("with FRR") { block.replace(" table 100", "") } else { block })
 }

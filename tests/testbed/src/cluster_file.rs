@@ -1,7 +1,8 @@
 //! Beds whose daemons go by a `standin.toml`.
 
-use std::ffi::OsString;
+use std::fs::{self, Permissions};
 use std::net::IpAddr;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -14,6 +15,9 @@ use crate::{Error, Program, Result, Testbed, files};
 
 /// The path of `standin.toml` on a node, in the one configuration directory that each node has.
 pub const CLUSTER_FILE: &str = "/etc/ctdb/standin.toml";
+
+/// The line that names the key which [`Testbed::write_file`] gives each node.
+pub const KEY_LINE: &str = "key-file = \"/etc/ctdb/key\"\n";
 
 impl Testbed {
     /// The file of a new user: these options, nodes and addresses.
@@ -28,13 +32,13 @@ impl Testbed {
         format!("nodes = {nodes:?}\n{options}\n{}", self.addresses().iter().map(address).collect::<String>())
     }
 
-    /// Every daemon goes by this file from its next start.
+    /// Every daemon goes by this file from its next start. The bed's key replaces the usual one.
     ///
     /// # Errors
     ///
     /// The file cannot be written.
     pub fn go_by(&mut self, text: &str) -> Result<()> {
-        self.write_files(text)?;
+        self.write_files(&text.replace("/etc/standin/key", "/etc/ctdb/key"))?;
         self.set_arguments(&["--config", CLUSTER_FILE])
     }
 
@@ -49,13 +53,21 @@ impl Testbed {
         self.go_by(&text)
     }
 
-    /// Writes a node's `standin.toml`.
+    /// Writes a node's `standin.toml`, and its key if it has none yet. A text without `key-file` gets [`KEY_LINE`] as
+    /// its first line.
     ///
     /// # Errors
     ///
     /// The file cannot be written.
     pub fn write_file(&self, node: usize, text: &str) -> Result<()> {
-        files::put(&self.folder(node).join("etc/standin.toml"), text)
+        let key = self.folder(node).join("etc/key");
+        if !key.exists() {
+            files::put(&key, &("0123456789abcdef".repeat(4) + "\n"))?;
+            io(&key, fs::set_permissions(&key, Permissions::from_mode(0o600)))?;
+        }
+
+        let key_line = if text.contains("key-file") { "" } else { KEY_LINE };
+        files::put(&self.folder(node).join("etc/standin.toml"), &format!("{key_line}{text}"))
     }
 
     /// Writes every node's `standin.toml`.
@@ -97,18 +109,6 @@ impl Testbed {
     /// Its daemon does not answer.
     pub fn status(&self, node: usize) -> Result<Status> {
         self.json(node, "status")
-    }
-
-    /// Gives every node one new key, and returns the option that names it.
-    ///
-    /// # Errors
-    ///
-    /// The key cannot be made or copied.
-    pub fn make_key(&self) -> Result<&'static str> {
-        let key = |node| self.folder(node).join("etc/key");
-        run(self.standin()?.args([OsString::from("key"), key(0).into()]))?;
-        (1..self.len()).try_for_each(|node| io(&key(node), std::fs::copy(key(0), key(node))).map(drop))?;
-        Ok("key-file = \"/etc/ctdb/key\"")
     }
 
     /// The `standin` that lies beside the first node's daemon, to be run outside of the bed.

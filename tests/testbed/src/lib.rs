@@ -54,7 +54,7 @@ mod waiting;
 
 pub use client::{Client, Outage};
 pub use cluster::Cluster;
-pub use cluster_file::CLUSTER_FILE;
+pub use cluster_file::{CLUSTER_FILE, KEY_LINE};
 pub use connection::Connection;
 pub use idle_connections::{Damage, IdleConnections};
 pub use keepalived::FAULT_FILE;

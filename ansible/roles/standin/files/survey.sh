@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Prints the state of Standin on this host as JSON, and changes nothing. Argument: the key file, or nothing.
+# Prints the state of Standin on this host as JSON, and changes nothing. Argument: the key file.
 file=/etc/standin/standin.toml active=/run/standin/in-force.toml
 [ -e $active ] || active=$file
 pid=$(systemctl show --property MainPID --value standin) || exit

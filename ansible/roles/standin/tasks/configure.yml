@@ -11,7 +11,7 @@
   when: standin_self.running or not standin_is_leaving and (standin_self.installed or not ansible_check_mode)
   register: standin_validation
   vars:
-    standin_file_only: "{{ standin_is_leaving or ansible_check_mode and standin_key_file != '' and standin_self.key_hash == '' }}"
+    standin_file_only: "{{ standin_is_leaving or ansible_check_mode and standin_self.key_hash == '' }}"
 
 - name: Refuse an invalid file
   ansible.builtin.fail:

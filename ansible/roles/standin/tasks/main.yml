@@ -36,7 +36,6 @@
 
     - name: Distribute the key
       ansible.builtin.import_tasks: key.yml
-      when: standin_key_file != ''
 
     - name: Configure
       ansible.builtin.import_tasks: configure.yml

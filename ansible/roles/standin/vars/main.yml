@@ -4,7 +4,7 @@ standin_cache: /var/cache/standin-ansible
 standin_package_copy: "{{ standin_cache }}/standin{{ standin_package | splitext | last }}"
 standin_join_file: /etc/standin/standin.d/ansible-join.toml
 standin_retries: "{{ [standin_timeout_seconds | int // 2, 1] | max }}"
-standin_key_file: "{{ standin_config.get('key-file', '/etc/standin/key') or '' }}"
+standin_key_file: "{{ standin_config.get('key-file') or '/etc/standin/key' }}"
 standin_is_leaving: "{{ standin_leaving | default(false) | bool }}"
 
 standin_inventory_nodes: >-

@@ -107,7 +107,7 @@ mod tests {
 
     #[test]
     fn a_temporary_option_overrides_the_operators_and_leaves_no_trace() {
-        let nodes = "nodes = ['10.0.0.1']";
+        let nodes = "key-file = '/key'\nnodes = ['10.0.0.1']";
         for (main, fragment) in [
             (nodes.to_owned(), ""),
             (format!("{nodes}\r\n  new-cluster=true # ours\r\n"), ""),

@@ -217,8 +217,7 @@ mod tests {
     use super::super::files::Files;
     use super::*;
 
-    const FILE: &str =
-        "nodes = ['10.0.0.1', '10.0.0.2']\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
+    const FILE: &str = "nodes = ['10.0.0.1', '10.0.0.2']\nkey-file = '/key'\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
 
     fn node(number: u8) -> IpAddr {
         [10, 0, 0, number].into()

@@ -340,7 +340,7 @@ impl Steps<'_> {
         let hosts = &self.survey.hosts;
         let last = Content { files: goal.files.clone(), keys: keys.after.clone() };
         let mut first = Content { files: goal.files.clone(), keys: keys.during.clone() };
-        if keys.is_introduced && !goal.file.accept_without_key {
+        if keys.is_introduced {
             first.files = first.files.with_temporary("accept-without-key", true);
         }
         let mut joining = first.clone();

@@ -12,7 +12,6 @@ use standin_cluster::summarise;
 use super::failure::{CONFIG, Outcome, WELL};
 use super::preflight::{self, FenceHere, Findings, Scope};
 use super::table;
-use crate::cluster::report::key;
 use crate::os::instance;
 
 /// The command's arguments.
@@ -82,7 +81,10 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
         }
         table::print_json(object);
     } else {
-        wrong.iter().for_each(table::sentence);
+        for line in wrong {
+            // An indented line is a command to copy, or quotes the file.
+            if line.starts_with(' ') { table::say(line) } else { table::sentence(line) }
+        }
         warnings.iter().for_each(|warning| table::sentence(format_args!("warning: {warning}")));
         if wrong.is_empty() {
             findings.advice.iter().for_each(|advice| table::sentence(format_args!("advice: {advice}")));
@@ -99,10 +101,7 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
                 table::sentence(format_args!("fence: {uses}{}", why.unwrap_or_default()));
             }
             timing.iter().for_each(|timing| table::sentence(format_args!("timing: {timing}")));
-            match key {
-                Some(key) => table::sentence(format_args!("key: {}", key.display())),
-                None => table::sentence(format_args!("key: {}", key::NONE)),
-            }
+            key.iter().for_each(|key| table::sentence(format_args!("key: {}", key.display())));
             let host = match findings.warnings.len() {
                 0 if no_host => String::new(),
                 0 => ", and this host is ready for it".to_owned(),

@@ -1,7 +1,6 @@
 //! Gives the demo its own network, processes and files. The kernel removes them all when `standin demo` ends, even by
 //! SIGKILL.
 
-use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::fd::AsRawFd as _;
@@ -20,6 +19,7 @@ use nix::unistd::{ForkResult, fork, getegid, geteuid, getpgrp};
 
 use super::programs::Programs;
 use crate::cli::failure::{Failure, OUT, Outcome};
+use crate::config::words::shell_word;
 use crate::os::process_one;
 
 /// The demo's files, in memory.
@@ -70,22 +70,16 @@ fn forbidden<E: Into<io::Error>>(action: &str) -> impl FnOnce(E) -> Failure {
             setting.map(|(name, value)| format!("\n  the sysctl {name} is {value}")).unwrap_or_default();
         // The full path, because sudo has its own PATH.
         let program = env::current_exe().unwrap_or_else(|_| "standin".into());
-        let arguments: Vec<_> = env::args_os().skip(1).map(|word| quoted(word.display())).collect();
+        let arguments: Vec<_> = env::args_os().skip(1).map(|word| shell_word(word.display())).collect();
         Failure::config(format!(
             "the demo needs user namespaces, which this system forbids or restricts\n  \
              cannot {action}: {}{setting}\n\
              Run it as root instead (a container must also be privileged):\n  sudo {} {}",
             error.into(),
-            quoted(program.display()),
+            shell_word(program.display()),
             arguments.join(" ")
         ))
     }
-}
-
-fn quoted(word: impl Display) -> String {
-    let word = word.to_string();
-    let is_plain = word.chars().all(|letter| letter.is_alphanumeric() || "/._-+=".contains(letter));
-    if is_plain { word } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
 /// Returns in process 1 of the new PID namespace, which dies with its parent and takes all others with it.

@@ -69,13 +69,13 @@ impl Draft {
     ///
     /// # Errors
     /// If it would describe no cluster: too many nodes, addresses or checks.
-    pub(super) fn write(&self, with_key: bool, notes: &mut Notes) -> Result<String, String> {
+    pub(super) fn write(&self, notes: &mut Notes) -> Result<String, String> {
         let top = top(&self.nodes);
         check_nodes(&self.nodes)?;
         let mut comments = Comments::new(notes, &self.sections.iter().map(|one| one.place).collect());
         let general = [
             Some(top.trim_end().to_owned()),
-            with_key.then(|| format!("key-file = {}", quoted(&instance::key_file().to_string_lossy()))),
+            Some(format!("key-file = {}", quoted(&instance::key_file().to_string_lossy()))),
             self.timing.as_ref().map(|timing| format!("timing = {timing}")),
             self.announcement_rate.map(|rate| format!("announcement-rate = {rate}")),
         ];

@@ -22,7 +22,6 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use self::keepalived::host::Host;
-use self::keepalived::keywords::{NO_HMAC, NO_PASSWORD};
 use self::notes::Notes;
 
 pub use self::notes::{Kind, Note, report};
@@ -42,7 +41,6 @@ pub struct Imported {
 /// What the command's flags change.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Options {
-    pub(crate) with_key: bool,
     /// The extra files will be written. Otherwise the notes say what those must contain.
     pub(crate) writes_files: bool,
 }
@@ -97,10 +95,7 @@ pub(crate) fn convert(paths: &[PathBuf], nodes: &[IpAddr], options: Options) -> 
         }
         cluster::cluster(&mut hosts, nodes, options, &mut notes)?
     };
-    if options.with_key {
-        [NO_PASSWORD, NO_HMAC].into_iter().for_each(|text| notes.withdraw(text));
-    }
-    let text = draft.write(options.with_key, &mut notes)?;
+    let text = draft.write(&mut notes)?;
     let from: Vec<_> =
         paths.iter().map(|path| path.display().to_string().replace(char::is_control, "?")).collect();
     let toml = format!("# From {}, by `standin import`.\n{text}", from.join(", "));

@@ -152,11 +152,6 @@ impl Notes {
         self.found.iter().any(|((_, text), places)| text.starts_with(beginning) && places.contains(&place))
     }
 
-    /// Removes the notes with this text, which has turned out not to apply.
-    pub(super) fn withdraw(&mut self, text: &str) {
-        self.found.retain(|(_, other), _| other != text);
-    }
-
     /// The notes that need no action, each with its option if it has one.
     pub(super) fn comments(&self) -> impl Iterator<Item = (Option<&'static str>, &BTreeSet<Place>, &str)> {
         let all = self.found.iter().filter(|((kind, _), _)| *kind == Kind::Needless);

@@ -6,7 +6,6 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use crate::cluster::sources;
-use crate::config::toml_value::text_of;
 use crate::os::{instance, lockfile};
 use crate::runtime::cluster_key::key_file::{self, Existing};
 use crate::runtime::jobs::files::read_now;
@@ -61,25 +60,18 @@ fn needs_config(path: &Path, text: &str) -> Result<bool, String> {
         _ if path.is_symlink() => {
             return Err(format!("{} is a symbolic link: edit its target, or remove it", path.display()));
         }
-        Ok(existing) if sets_nothing(&existing) => {}
+        Ok(existing) if sources::sets_nothing(&existing) => {}
         Ok(_) => return Err(in_use(path)),
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         Err(error) => return Err(at(path)(error)),
     }
     let directory = sources::directory(path);
     for fragment in sources::fragments(&directory).map_err(at(&directory))? {
-        if !sets_nothing(&read(&fragment).map_err(at(&fragment))?) {
+        if !sources::sets_nothing(&read(&fragment).map_err(at(&fragment))?) {
             return Err(in_use(&fragment));
         }
     }
     Ok(true)
-}
-
-/// Whether this is text with only comments and empty lines.
-fn sets_nothing(bytes: &[u8]) -> bool {
-    let Ok(text) = text_of(bytes) else { return false };
-    let mut lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']).map(str::trim);
-    lines.all(|line| line.is_empty() || line.starts_with('#'))
 }
 
 fn needs_key(path: &Path, secrets: Option<&[[u8; 32]]>) -> Result<bool, String> {

@@ -107,8 +107,9 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
         claim_latency: args.claim_latency,
         checks: Declared { independent: &args.independent_check, dependent: &args.dependent_check },
     };
-    let of_file =
-        |path: &Path| cluster::read(path).map(|file| titled(path, Rehearsal::with(&file, surroundings)));
+    let of_file = |path: &Path| {
+        cluster::read_for_rehearsal(path).map(|file| titled(path, Rehearsal::with(&file, surroundings)))
+    };
     let of_directory = |path: &Path| Rehearsal::of_folder(path, quorum).map(|cluster| titled(path, cluster));
     let cluster = match (&args.base, &args.file, &daemon) {
         (Some(directory), ..) => of_directory(directory),

@@ -354,7 +354,6 @@ fn with_fewest_interfaces(file: &ClusterFile) -> ClusterFile {
 fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     let ClusterFile {
         key_file,
-        accept_without_key,
         status_group,
         metrics,
         status_page,
@@ -383,7 +382,6 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     } = file;
     translated.omit_if(file.host_specific().next().is_some(), "differences between the hosts' interfaces");
     translated.omit_if(key_file.is_some(), "`key-file`");
-    translated.omit_if(*accept_without_key, "`accept-without-key`");
     translated.omit_if(status_group.is_some(), "`status-group`");
     translated.omit_if(metrics.is_some(), "`metrics`");
     translated.omit_if(status_page.is_some(), "`status-page`");

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | this file, `options`, `option_values`, `ip_words`, `link_sections`, `reader` | the file: its content, options, template and parser |
 //! | `sources`, `address_ranges`, `names` | the files in `standin.d`; ranges of addresses; names of nodes in messages and hooks |
+//! | `key_line` | the line `key-file`, and how to add it |
 //! | `timing` | the option `timing`, and what its values tolerate |
 //! | `address_checks` | which checks an address depends on, and the options that have no effect |
 //! | [`host`], `own_part`, `network_warnings` | what the file means on this host |
@@ -17,6 +18,7 @@ pub(super) mod check_commands;
 pub(super) mod check_warnings;
 pub mod host;
 mod ip_words;
+mod key_line;
 mod link_sections;
 mod names;
 mod network_warnings;
@@ -33,6 +35,7 @@ pub(super) mod timing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::rc::Rc;
 
 use standin_base::address_syntax::PublicAddress;
 use standin_cluster::{
@@ -47,7 +50,7 @@ use self::timing::Profile;
 use crate::net::fence::Fence;
 use crate::net::routes::{Route, Rule};
 use crate::os::services::service_port;
-use crate::runtime::cluster_key::{Keys, key_file};
+use crate::runtime::cluster_key::{Key, key_file};
 
 /// The most nodes a file may name.
 const NODES_MAX: usize = 250;
@@ -74,10 +77,8 @@ pub struct ClusterFile {
     pub fragments: BTreeMap<usize, PathBuf>,
     /// The port of all nodes, TCP and UDP; none for the default.
     pub port: Option<u16>,
-    /// The file with the secret that all nodes share; without one every host that can send from a node's address is heard.
+    /// The file with the secret that all nodes share. [`read`](reader::read) refuses a configuration without one.
     pub key_file: Option<PathBuf>,
-    /// Nodes without the key are heard all the same.
-    pub accept_without_key: bool,
     /// The group whose members may ask how the cluster is.
     pub status_group: Option<String>,
     /// How soon a silent node counts as lost.
@@ -383,9 +384,8 @@ impl ClusterFile {
     ///
     /// # Errors
     /// What is wrong with that file.
-    pub fn keys(&self) -> Result<Keys, String> {
-        let all = self.key_file.as_deref().map(key_file::read).transpose()?.unwrap_or_default();
-        Ok(Keys { all, file: self.key_file.clone(), or_none: self.accept_without_key })
+    pub fn keys(&self) -> Result<Vec<Rc<Key>>, String> {
+        key_file::read(self.key_file.as_ref().ok_or("there is no `key-file`")?)
     }
 
     /// The file as the machine and the simulator take it, without the file's path and section digests.
@@ -494,12 +494,6 @@ impl ClusterFile {
                 "`deprecated = false` does not help {addresses}: with `fence = \"kernel\"` a router would advertise a lifetime \
                  of one second (give dnsmasq or radvd an explicit prefix, or use the default fence)"
             ));
-        }
-        if self.key_file.is_some() && self.accept_without_key {
-            warnings.push(
-                "`accept-without-key`: nodes without the key are accepted too (remove this option once all nodes \
-                 have it)".into(),
-            );
         }
         for Check { name, test, .. } in &self.checks {
             warnings.extend(

@@ -27,6 +27,7 @@ use standin_core::time::Duration;
 
 pub(crate) use self::man_page::man_page;
 pub(super) use self::probe::KINDS;
+use super::key_line;
 use super::{Address, Check, ClusterFile, Commands};
 use crate::config::toml_options::OptionSpec;
 
@@ -207,7 +208,12 @@ pub(super) fn of(section: Section) -> impl Iterator<Item = &'static Spec> + Clon
     first.iter().chain(options)
 }
 
-/// A file with every option, its unit and its default. It sets nothing, so that `standin.d` can set anything.
+/// The options of a section that the template and the manual show.
+pub(super) fn listed(section: Section) -> impl Iterator<Item = &'static Spec> + Clone {
+    of(section).filter(|option| !option.description().is_empty())
+}
+
+/// A file with every option, its unit and its default. It sets only `key-file`.
 /// Without its comments' marks it is a valid file, except that a check has only one kind.
 #[must_use]
 pub fn template() -> String {
@@ -223,7 +229,7 @@ pub fn template() -> String {
             section.says().iter().for_each(|line| out.push_str(&format!("# {line}\n")));
             out.push_str(&format!("#{}\n", section.header()));
         }
-        of(section).for_each(|option| option.describe(&mut out, true));
+        listed(section).for_each(|option| option.describe(&mut out, true));
     }
-    out
+    out.replace(&format!("#{}", key_line::KEY_LINE), key_line::KEY_LINE)
 }

@@ -11,7 +11,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::options::{self, Parsed, Section, Spec};
 use super::sources::{SIZE_MAX, Sources, how_to_create};
-use super::{CHECKS_MAX, ClusterFile, link_sections};
+use super::{CHECKS_MAX, ClusterFile, key_line, link_sections};
 use crate::config::toml_value::{PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note, text_of};
 use crate::config::words::{joined, quoted};
 
@@ -29,34 +29,66 @@ pub(crate) fn read_with_sources(file: &Path) -> Result<(ClusterFile, Sources), S
     Ok((parse_sources(&sources)?, sources))
 }
 
+/// [`read`] for a simulation, which needs no `key-file`.
+pub(crate) fn read_for_rehearsal(file: &Path) -> Result<ClusterFile, String> {
+    parse_sources_with(&Sources::read(file)?, KeyLine::Optional)
+}
+
+/// Whether a configuration must have `key-file`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum KeyLine {
+    Required,
+    /// No daemon will run with the result.
+    Optional,
+}
+
 /// Parses files that have been read.
 pub(in crate::cluster) fn parse_sources(sources: &Sources) -> Result<ClusterFile, String> {
+    // An empty configuration has its own advice.
+    parse_sources_with(sources, if sources.set_nothing() { KeyLine::Optional } else { KeyLine::Required })
+}
+
+pub(super) fn parse_sources_with(sources: &Sources, key: KeyLine) -> Result<ClusterFile, String> {
     let mut texts = Vec::new();
     for source in sources.all() {
         texts.push(text_of(&source.bytes).map_err(|problem| source.render(&problem.into()))?);
     }
     let files: Vec<_> = sources.all().zip(&texts).map(|(source, text)| (&*source.path, &**text)).collect();
-    parse_files(&files).map_err(|problems| {
+    parse_files(&files, key).map_err(|Refusal { problems, lacks_key }| {
         let note = stop_note(problems.iter().map(Problems::len).sum());
         let wrong = sources.all().zip(problems).filter(|(_, problems)| !problems.is_empty());
         let report = joined(wrong.map(|(source, problems)| source.render(&problems)), "\n") + note;
-        if sources.set_nothing() { report.trim_end().to_owned() + how_to_create() } else { report }
+        if sources.set_nothing() {
+            report.trim_end().to_owned() + how_to_create()
+        } else if lacks_key {
+            report.trim_end().to_owned() + &key_line::how_to_add(&sources.main)
+        } else {
+            report
+        }
     })
 }
 
 /// The mark that some editors put before a text.
 const MARK: &str = "\u{feff}";
 
-/// Reads a file's text.
+/// Reads a file's text, which may lack `key-file`.
 ///
 /// # Errors
 /// All that is wrong with it, in the order of its lines.
 pub fn parse(text: &str) -> Result<ClusterFile, Problems> {
-    parse_files(&[(Path::new(""), text)]).map_err(|mut problems| problems.remove(0))
+    parse_files(&[(Path::new(""), text)], KeyLine::Optional).map_err(|mut refusal| refusal.problems.remove(0))
 }
 
-/// Parses the main file and its fragments as one configuration, or returns the problems of each.
-fn parse_files(files: &[(&Path, &str)]) -> Result<ClusterFile, Vec<Problems>> {
+/// Why a configuration is invalid.
+struct Refusal {
+    /// Those of each file.
+    problems: Vec<Problems>,
+    /// One of them is that there is no `key-file`.
+    lacks_key: bool,
+}
+
+/// Parses the main file and its fragments as one configuration.
+fn parse_files(files: &[(&Path, &str)], key: KeyLine) -> Result<ClusterFile, Refusal> {
     let (mut documents, mut torn) = (Vec::<Document<'_>>::new(), Vec::new());
     for (_, text) in files {
         let text = text.strip_prefix(MARK).unwrap_or(text);
@@ -68,7 +100,7 @@ fn parse_files(files: &[(&Path, &str)]) -> Result<ClusterFile, Vec<Problems>> {
         torn.extend(errors.map(|error| document.shifted(misspelt(text, error))));
         documents.push(document);
     }
-    let mut reading = Reading { parsed: Parsed::new(files[0].0.into()), found: Vec::new(), expanded: 0 };
+    let mut reading = Reading { parsed: Parsed::new(files[0].0.into()), found: Vec::new(), expanded: 0, key };
     let starts = documents.iter().zip(files).skip(1).map(|(one, (path, _))| (one.lines().start, path.into()));
     reading.parsed.file.fragments = starts.collect::<BTreeMap<usize, PathBuf>>();
     reading.documents(&documents);
@@ -83,8 +115,12 @@ fn parse_files(files: &[(&Path, &str)]) -> Result<ClusterFile, Vec<Problems>> {
         let told = torn.iter().any(|torn| torn.line == problem.line);
         !told && (torn.is_empty() || *kind == Kind::Wrong)
     });
+    let lacks_key = found.iter().any(|(kind, _)| *kind == Kind::MissingKey);
     let all: Vec<_> = torn.into_iter().chain(found.into_iter().map(|(_, problem)| problem)).collect();
-    if all.is_empty() { Ok(parsed.file) } else { Err(documents.iter().map(|one| one.own(&all)).collect()) }
+    if all.is_empty() {
+        return Ok(parsed.file);
+    }
+    Err(Refusal { problems: documents.iter().map(|one| one.own(&all)).collect(), lacks_key })
 }
 
 /// One file. While the configuration is read, lines are counted through all files.
@@ -148,6 +184,7 @@ fn too_many(file: &ClusterFile) -> Vec<Problem> {
 enum Kind {
     Wrong,
     Missing,
+    MissingKey,
 }
 
 struct Reading {
@@ -155,6 +192,7 @@ struct Reading {
     found: Vec<(Kind, Problem)>,
     /// The bytes that repeating the options of ranges and lists for each address would add to the files.
     expanded: usize,
+    key: KeyLine,
 }
 
 impl Reading {
@@ -222,10 +260,13 @@ impl Reading {
         for option in options::of(section) {
             let before = self.found.len();
             let is_set = self.option(option, parts);
-            if !is_set && option.is_required() && !meant.contains(&option.name) {
+            let is_key = option.name == key_line::OPTION;
+            let is_required = if is_key { self.key == KeyLine::Required } else { option.is_required() };
+            if !is_set && is_required && !meant.contains(&option.name) {
                 let place = if section == Section::Top { "there is" } else { "this section has" };
                 let what = format!("{place} no `{}`", option.name);
-                self.found.push((Kind::Missing, first.document.problem(header.clone(), what, option.takes)));
+                let kind = if is_key { Kind::MissingKey } else { Kind::Missing };
+                self.found.push((kind, first.document.problem(header.clone(), what, option.takes)));
             }
             if section == Section::Top && option.name == "nodes" {
                 self.parsed.nodes_are_known = is_set && before == self.found.len();
@@ -326,9 +367,11 @@ impl Reading {
             let expected = match elsewhere {
                 Some(Section::Top) => "it before the first section".into(),
                 Some(section) => format!("it in the section {}", section.header()),
-                None => format!("one of {}", joined(options::of(section).map(|option| option.name), ", ")),
+                None => {
+                    format!("one of {}", joined(options::listed(section).map(|option| option.name), ", "))
+                }
             };
-            let meant = nearest(&lower, options::of(section).map(|option| option.name));
+            let meant = nearest(&lower, options::listed(section).map(|option| option.name));
             (format!("{quoted} is not an option{here}"), expected, meant.filter(|_| elsewhere.is_none()))
         };
         let problem = document.problem(name.span(), what, expected).or_nearest(meant);

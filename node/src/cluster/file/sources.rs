@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use standin_core::text::Problems;
 
 use super::ClusterFile;
+use super::key_line::KEY_LINE;
 use super::reader::parse_sources;
 use crate::config::toml_value::text_of;
 use crate::os::instance;
@@ -39,6 +40,14 @@ pub(super) fn how_to_create() -> &'static str {
 /// Whether the main file at `path` is missing, or neither it nor a fragment sets anything. Blocks.
 pub(crate) fn is_unconfigured(path: &Path) -> bool {
     matches!(path.try_exists(), Ok(false)) || Sources::read(path).is_ok_and(|sources| sources.set_nothing())
+}
+
+/// Whether a file has only comments, blank lines, and the template's `key-file`.
+pub(crate) fn sets_nothing(bytes: &[u8]) -> bool {
+    let is_blank = |line: &str| line.is_empty() || line.starts_with('#') || line == KEY_LINE;
+    text_of(bytes).is_ok_and(|text| {
+        text.trim_start_matches('\u{feff}').split(['\r', '\n']).map(str::trim).all(is_blank)
+    })
 }
 
 /// One file as it was read.
@@ -111,10 +120,9 @@ impl Sources {
         [&self.main].into_iter().chain(&self.fragments)
     }
 
-    /// Whether the files have only comments and blank lines.
+    /// Whether no file [sets anything](sets_nothing).
     pub(super) fn set_nothing(&self) -> bool {
-        let is_blank = |line: &str| line.trim_start().chars().next().is_none_or(|first| first == '#');
-        self.all().all(|source| text_of(&source.bytes).is_ok_and(|text| text.lines().all(is_blank)))
+        self.all().all(|source| sets_nothing(&source.bytes))
     }
 
     /// The texts of files that have been parsed.
@@ -235,7 +243,7 @@ mod tests {
     use super::super::{parse, read};
     use super::*;
 
-    const MAIN: &str = "nodes = { a = '10.0.0.1', b = '10.0.0.2' }\ntiming = 'fast'\n\
+    const MAIN: &str = "nodes = { a = '10.0.0.1', b = '10.0.0.2' }\ntiming = 'fast'\nkey-file = '/key'\n\
                         [[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\ngroup = 'g'\npreempt = true\n\
                         [[check]]\nname = 'web'\ncommand = 'true'\n[commands]\nfit = 'true'";
 
@@ -291,15 +299,15 @@ mod tests {
         for (text, place, end) in [
             ("\ntiming = 'fast'".into(), "2:1", "`timing` is already set; see standin.toml:2"),
             ("nodes = '10.0.0.1'".into(), "1:1", "`nodes` is already set; see standin.toml:1"),
-            ("[commands]\nfit = 'x'".into(), "2:1", "`fit` is already set; see standin.toml:12"),
-            ("[[check]]\nname = 'web'\ntcp = 'a:1'".into(), "2:8", "is called `web`; see standin.toml:9"),
-            (address("192.0.2.10"), "2:11", "already has a section; see standin.toml:4"),
+            ("[commands]\nfit = 'x'".into(), "2:1", "`fit` is already set; see standin.toml:13"),
+            ("[[check]]\nname = 'web'\ntcp = 'a:1'".into(), "2:8", "is called `web`; see standin.toml:10"),
+            (address("192.0.2.10"), "2:11", "already has a section; see standin.toml:5"),
             (address("192.0.2.25"), "2:11", "already has a section; see standin.d/a.toml:4"),
             (address("10.0.0.2"), "2:11", "a node's own address; see standin.toml:1"),
             (
                 address("192.0.2.9") + "group = 'g'\npreempt = false",
                 "5:11",
-                "serves both; see standin.toml:4",
+                "serves both; see standin.toml:5",
             ),
             ("\n\nprot = 1".into(), "3:1", "`prot` is not an option"),
             ("port = “1”".into(), "1:8", "typographic quotes"),

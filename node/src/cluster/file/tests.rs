@@ -108,7 +108,10 @@ fn the_sections_of_a_link_local_address_must_not_contradict_each_other() {
 
 #[test]
 fn the_template_with_its_examples_is_valid_and_says_every_option() {
-    assert!(template().lines().all(|line| line.is_empty() || line.starts_with('#')), "it sets something");
+    let text = template();
+    let set: Vec<_> = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    assert_eq!(set, ["key-file = \"/etc/standin/key\""]);
+    assert!(!text.contains("accept-without-key"));
     let uncommented = examples();
     let file =
         parse(&uncommented).unwrap_or_else(|wrong| panic!("{}", wrong.render("template", &uncommented)));
@@ -222,7 +225,8 @@ fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("standin.toml");
     assert!(read(&path).unwrap_err().contains("`standind --template` prints a template"));
-    let text = SMALL.replace(" = ", "\u{a0}=\u{a0}") + "[commands]\naddress-up = \"echo '\u{a0}'\"\n";
+    let text = format!("key-file = '/key'\n{SMALL}").replace(" = ", "\u{a0}=\u{a0}")
+        + "[commands]\naddress-up = \"echo '\u{a0}'\"\n";
     let utf_16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in [text.into_bytes(), utf_16] {
         std::fs::write(&path, bytes).unwrap();

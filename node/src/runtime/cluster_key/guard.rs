@@ -59,8 +59,8 @@ impl KeyGuard {
         datagrams: Vec<Datagram>,
     ) -> Vec<Datagram> {
         self.follow(machine);
-        let (keys, Some(sessions)) = (self.key.get(), &mut self.datagrams) else { return Vec::new() };
-        datagrams.into_iter().filter_map(|datagram| sessions.seal_in_advance(&keys, datagram)).collect()
+        let Some(sessions) = &mut self.datagrams else { return Vec::new() };
+        datagrams.into_iter().filter_map(|datagram| sessions.seal_in_advance(datagram)).collect()
     }
 
     /// Whether a session for sending has begun or ended since the last call.
@@ -97,7 +97,7 @@ impl KeyGuard {
         if !Rc::ptr_eq(&self.followed, &keys) {
             self.followed = Rc::clone(&keys);
             self.datagrams.iter_mut().for_each(|sessions| sessions.follow(&keys));
-            self.peers = Peers { key_file: keys.file.clone(), or_none: keys.or_none, ..Peers::default() };
+            self.peers = Peers { key_file: keys.file.clone(), ..Peers::default() };
             self.publish();
         }
     }

@@ -41,7 +41,8 @@ pub(crate) fn secrets(path: &Path) -> Result<Vec<[u8; 32]>, String> {
     let told = |error: io::Error| {
         let missing = error.kind() == io::ErrorKind::NotFound;
         let remedy = if missing {
-            " (generate it with `standin key` on one host, and copy it to the others)"
+            " (`standin apply` creates it and copies it to all nodes; or generate it with `standin key` on one host, and \
+             copy it to the others)"
         } else {
             ""
         };

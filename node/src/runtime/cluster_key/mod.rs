@@ -71,26 +71,15 @@ impl fmt::Debug for Key {
 /// Which keys count.
 #[derive(Clone, Debug, Default)]
 pub struct Keys {
-    /// The first is used with all nodes that have it, the others with those that do not. Without any nothing is
-    /// encrypted.
+    /// The first is used with all nodes that have it, the others with those that do not.
     pub all: Vec<Rc<Key>>,
     /// Where they are from.
-    pub file: Option<PathBuf>,
-    /// Nodes without a key are heard, too.
-    pub or_none: bool,
+    pub file: PathBuf,
 }
 
 impl Keys {
     pub(crate) fn find(&self, label: Label) -> Option<(usize, &Rc<Key>)> {
         self.all.iter().enumerate().find(|(_, key)| key.label == label)
-    }
-
-    /// Whether a connection that began with this key, or without one, may go on.
-    pub(crate) fn allow(&self, label: Option<Label>) -> bool {
-        match label {
-            Some(label) => self.find(label).is_some(),
-            None => self.all.is_empty() || self.or_none,
-        }
     }
 }
 

@@ -23,17 +23,34 @@ pub enum Has {
     Older,
     /// A key that this node does not know.
     Other,
-    /// None.
+    /// None: it runs an older release, or CTDB mode.
     None,
+}
+
+impl Has {
+    /// What keeps such a node out, in words that go on from its name. `key_file` is this node's.
+    pub(crate) fn problem(self, key_file: &Path) -> Option<String> {
+        let file = key_file.display();
+        match self {
+            Self::This | Self::Older => None,
+            Self::Other => Some(format!(
+                "has a different key from this node, and is ignored: copy {file} from a node that serves to the one that \
+                 does not, and run `standin reload` there; or stop that daemon, delete its /var/lib/standin/nodes, and run \
+                 `standin apply` on one that serves"
+            )),
+            Self::None => Some(format!(
+                "has no key, and is ignored: copy {file} there, set `key-file` in its standin.toml, and run \
+                 `standin reload` there; or run `standin apply` here"
+            )),
+        }
+    }
 }
 
 /// What this node knows of keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peers {
-    /// Where this node's key is, if it has one.
-    pub key_file: Option<PathBuf>,
-    /// Nodes without a key are heard, too.
-    pub or_none: bool,
+    /// Where this node's key is.
+    pub key_file: PathBuf,
     /// The other nodes that were heard.
     pub peers: BTreeMap<IpAddr, Has>,
     /// When a problem of each was last noted.
@@ -61,7 +78,7 @@ impl Peers {
     /// Notes what a node has. What is to be done about it is told once.
     pub(super) fn note(&mut self, peer: IpAddr, has: Has) -> bool {
         let known = self.peers.get(&peer) == Some(&has);
-        let Some(what) = self.problem(has).filter(|_| !known) else {
+        let Some(what) = has.problem(&self.key_file).filter(|_| !known) else {
             return self.peers.insert(peer, has) != Some(has);
         };
         if self.noted.get(&peer).is_some_and(|noted| noted.elapsed() < NOTED_EVERY) {
@@ -71,28 +88,5 @@ impl Peers {
         tracing::warn!("{}", crate::os::instance::in_commands(format!("{peer} {what}")));
         self.peers.insert(peer, has);
         true
-    }
-
-    /// What keeps a node out, in words that go on from its name.
-    #[must_use]
-    pub fn problem(&self, has: Has) -> Option<String> {
-        let file = self.key_file.as_ref().map(|file| file.display().to_string());
-        match (has, file) {
-            (Has::Other, Some(file)) => Some(format!(
-                "has a different key from this node, and is ignored: copy {file} from a node that serves to the one that \
-                 does not, and run `standin reload` there; or stop that daemon, delete its /var/lib/standin/nodes, and run \
-                 `standin apply` on one that serves"
-            )),
-            (Has::Other, None) => Some(
-                "has a key, and this node has none: copy the key file from there, set `key-file` in standin.toml, \
-                 and run `standin reload` here; or run `standin apply` there"
-                    .into(),
-            ),
-            (Has::None, Some(file)) if !self.or_none => Some(format!(
-                "has no key, and is ignored: copy {file} there, set `key-file` in its standin.toml, and run \
-                 `standin reload` there; or run `standin apply` here"
-            )),
-            _ => None,
-        }
     }
 }

@@ -51,8 +51,6 @@ const SILENT: Duration = Duration::from_millis(300);
 const ASK_AGAIN: Duration = Duration::from_millis(10);
 /// While a node uses a key that is not our first it is asked for that so often.
 const ASK_FOR_FIRST: Duration = Duration::from_secs(2);
-/// A datagram without a key says that its sender has none if it has said nothing else for so long.
-const PLAIN_AFTER: Duration = Duration::from_millis(50);
 /// What a node lacks is told once it has lacked it for so long.
 const TOLD_AFTER: Duration = Duration::from_secs(2);
 
@@ -230,9 +228,6 @@ impl SealedDatagrams {
     pub fn seal(&mut self, now: Instant, keys: &Keys, datagram: Datagram, out: &mut Vec<Datagram>) {
         let (own, to, node) = (self.own, datagram.peer, self.node_at(datagram.peer));
         let peer = self.peers.entry(node).or_default();
-        if keys.all.is_empty() {
-            return out.push(datagram);
-        }
         let silent = peer.heard.is_none_or(|heard| now.duration_since(heard) >= SILENT);
         let best = peer.outgoing.as_ref().and_then(|session| keys.find(session.label)).map(|(at, _)| at);
         let again =
@@ -246,9 +241,6 @@ impl SealedDatagrams {
                 out.push(Datagram { peer: to, bytes: sign(key, ask, (own, node)) });
             }
         }
-        if keys.or_none && (silent || best.is_none()) {
-            out.push(datagram.clone());
-        }
         match &mut peer.outgoing {
             Some(session) => out.push(Datagram { peer: to, bytes: session.seal(datagram.bytes) }),
             None => {
@@ -261,11 +253,9 @@ impl SealedDatagrams {
     }
 
     /// What travels for a datagram that is sent at any later time, as the last of its session. None without a session.
-    pub(crate) fn seal_in_advance(&mut self, keys: &Keys, datagram: Datagram) -> Option<Datagram> {
+    pub(crate) fn seal_in_advance(&mut self, datagram: Datagram) -> Option<Datagram> {
         let node = self.node_at(datagram.peer);
-        let Some(session) = self.peers.get_mut(&node).and_then(|peer| peer.outgoing.as_mut()) else {
-            return keys.allow(None).then_some(datagram);
-        };
+        let session = self.peers.get_mut(&node)?.outgoing.as_mut()?;
         // The same bytes keep their counter, so that the result does not change.
         if session.in_advance.1 != datagram.bytes {
             session.in_advance = (session.in_advance.0 + 1, datagram.bytes.clone());
@@ -281,7 +271,7 @@ impl SealedDatagrams {
     pub fn open(&mut self, now: Instant, keys: &Keys, datagram: Datagram, out: &mut Vec<Datagram>) -> Opened {
         let (from, node) = (datagram.peer, self.node_at(datagram.peer));
         let Some(rest) = datagram.bytes.strip_prefix(&MAGIC) else {
-            return self.open_plain(now, keys, datagram);
+            return self.stranger(now, node, Has::None);
         };
         let Some((label, [kind, ..])) = rest.split_first_chunk::<4>() else { return Opened::default() };
         let Some((at, key)) = keys.find(*label) else { return self.stranger(now, node, Has::Other) };
@@ -296,28 +286,6 @@ impl SealedDatagrams {
         // An old request may be a replay.
         let has = opened.is_some().then_some(has).filter(|_| *kind != ASK);
         Opened { bytes: opened.flatten(), has }
-    }
-
-    fn open_plain(&mut self, now: Instant, keys: &Keys, datagram: Datagram) -> Opened {
-        let from = self.node_at(datagram.peer);
-        if keys.all.is_empty() {
-            if let Some(peer) = self.peers.get_mut(&from) {
-                peer.stranger_since = None;
-            }
-            return Opened { bytes: Some(datagram.bytes), has: None };
-        }
-        if !keys.or_none {
-            return self.stranger(now, from, Has::None);
-        }
-        let mut has = None;
-        if let Some(peer) = self.peers.get_mut(&from)
-            && peer.heard.is_none_or(|heard| now.duration_since(heard) >= PLAIN_AFTER)
-        {
-            // The peer may have had a key until now.
-            self.session_changed |= peer.outgoing.take().is_some();
-            has = Some(Has::None);
-        }
-        Opened { bytes: Some(datagram.bytes), has }
     }
 
     /// What a node says that nothing can be made of tells what it lacks, once it has said nothing else for a while.

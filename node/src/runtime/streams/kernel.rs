@@ -68,14 +68,6 @@ impl Plain {
         }
     }
 
-    /// Looks at the next bytes, which stay to be read.
-    pub(super) async fn peek(&self, buffer: &mut [u8]) -> io::Result<usize> {
-        match &self.socket {
-            Socket::Tcp(stream) => stream.peek(buffer).await,
-            Socket::Unix(_) => Ok(0),
-        }
-    }
-
     fn pinned(self: Pin<&mut Self>) -> Pin<&mut dyn ReadWrite> {
         match &mut self.get_mut().socket {
             Socket::Tcp(stream) => Pin::new(stream),

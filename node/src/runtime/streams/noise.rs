@@ -12,15 +12,12 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker, ready};
-use std::time::Duration;
 
 use snow::resolvers::{DefaultResolver, FallbackResolver, RingResolver};
 use snow::{Builder, HandshakeState, TransportState};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
-use tokio::time::{Instant, sleep};
 
-use super::Sockets as _;
-use super::kernel::{Kernel, Plain};
+use super::kernel::Plain;
 use super::tls::Stream;
 use crate::runtime::cluster_key::{ClusterKey, KEYS_MAX, Key, Keys, Label};
 
@@ -34,8 +31,6 @@ const TAG: usize = 16;
 const UNKNOWN: u8 = 0xff;
 /// The most that is encrypted at a time.
 const PART: usize = 16 * 1024;
-/// Where nodes without a key are heard: a node that has one says so within this time.
-const SAYS_HELLO: Duration = Duration::from_millis(500);
 
 /// Which end we are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,8 +48,8 @@ pub struct NodeStream {
     keys: ClusterKey,
     reader: Rc<RefCell<Waker>>,
     /// The key that it began with.
-    label: Option<Label>,
-    cipher: Option<Cipher>,
+    label: Label,
+    cipher: Cipher,
 }
 
 struct Cipher {
@@ -80,28 +75,20 @@ fn refused(what: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Err
 }
 
 /// Proves the key to the other end, and has it prove it. A unix socket is no node's, and is left as it is.
-pub(super) async fn secure(plain: Plain, cluster: &ClusterKey, end: End) -> io::Result<Stream> {
+pub(super) async fn secure(mut plain: Plain, cluster: &ClusterKey, end: End) -> io::Result<Stream> {
     let Some(ends) = plain.ends() else { return Ok(Stream::Plain(plain)) };
     let keys = cluster.get();
     let result = match end {
-        _ if keys.all.is_empty() => Ok((plain, None)),
-        End::Accepts => accept(plain, &keys, ends).await,
-        End::Dials => match dial(plain, &keys, ends).await {
-            Err(_) if keys.or_none => match Kernel::dial(Some(ends.0.ip()), ends.1).await? {
-                Stream::Plain(plain) => Ok((plain, None)),
-                Stream::Tls(_) | Stream::Node(_) => Err(refused("dialling gives a plain stream")),
-            },
-            dialled => dialled,
-        },
+        End::Accepts => accept(&mut plain, &keys, ends).await,
+        End::Dials => dial(&mut plain, &keys, ends).await,
     };
-    let (plain, secured) = result.map_err(|error| {
+    let (label, cipher) = result.map_err(|error| {
         tracing::debug!("{} has not proved the cluster's key: {error}", ends.1);
         // The log says elsewhere which node lacks the key.
         refused(error)
     })?;
     // Heartbeats take this way where UDP does not pass.
     plain.prioritise();
-    let (label, cipher) = secured.unzip();
     Ok(Stream::Node(Box::new(NodeStream {
         plain,
         keys: cluster.clone(),
@@ -111,9 +98,9 @@ pub(super) async fn secure(plain: Plain, cluster: &ClusterKey, end: End) -> io::
     })))
 }
 
-type Secured = (Plain, Option<(Label, Cipher)>);
+type Secured = (Label, Cipher);
 
-async fn dial(mut plain: Plain, keys: &Keys, (own, peer): (SocketAddr, SocketAddr)) -> io::Result<Secured> {
+async fn dial(plain: &mut Plain, keys: &Keys, (own, peer): (SocketAddr, SocketAddr)) -> io::Result<Secured> {
     let mut hello = HELLO.to_vec();
     hello.push(keys.all.len() as u8);
     let mut begun = Vec::new();
@@ -138,13 +125,14 @@ async fn dial(mut plain: Plain, keys: &Keys, (own, peer): (SocketAddr, SocketAdd
     cipher.seal(&[])?;
     plain.write_all(&cipher.sealed).await?;
     cipher.sealed.clear();
-    Ok((plain, Some((label, cipher))))
+    Ok((label, cipher))
 }
 
-async fn accept(mut plain: Plain, keys: &Keys, (own, peer): (SocketAddr, SocketAddr)) -> io::Result<Secured> {
-    if keys.or_none && !says_hello(&plain).await? {
-        return Ok((plain, None));
-    }
+async fn accept(
+    plain: &mut Plain,
+    keys: &Keys,
+    (own, peer): (SocketAddr, SocketAddr),
+) -> io::Result<Secured> {
     let mut begin = [0; 5];
     plain.read_exact(&mut begin).await?;
     let count = usize::from(begin[4]);
@@ -172,25 +160,8 @@ async fn accept(mut plain: Plain, keys: &Keys, (own, peer): (SocketAddr, SocketA
     plain.read_exact(&mut proof).await?;
     cipher.received.extend(proof);
     match cipher.open_next()? {
-        true if cipher.opened.is_empty() => Ok((plain, Some((key.label, cipher)))),
+        true if cipher.opened.is_empty() => Ok((key.label, cipher)),
         _ => Err(refused("it does not prove its key")),
-    }
-}
-
-/// Whether the other end begins as one with a key.
-async fn says_hello(plain: &Plain) -> io::Result<bool> {
-    let end = Instant::now() + SAYS_HELLO;
-    loop {
-        let mut begin = [0; HELLO.len()];
-        let Ok(length) = tokio::time::timeout_at(end, plain.peek(&mut begin)).await else { return Ok(false) };
-        let length = length?;
-        if length == HELLO.len() || length == 0 || begin[..length] != HELLO[..length] {
-            return Ok(begin == HELLO);
-        }
-        if Instant::now() >= end {
-            return Ok(false);
-        }
-        sleep(Duration::from_millis(5)).await;
     }
 }
 
@@ -253,7 +224,7 @@ impl Cipher {
 impl NodeStream {
     /// A connection ends with the key that it began with.
     fn check(&self) -> io::Result<()> {
-        if self.keys.get().allow(self.label) {
+        if self.keys.get().find(self.label).is_some() {
             return Ok(());
         }
         Err(io::Error::new(io::ErrorKind::ConnectionAborted, "its key is no longer accepted"))
@@ -269,7 +240,7 @@ impl AsyncRead for NodeStream {
         let this = self.get_mut();
         this.check()?;
         this.reader.borrow_mut().clone_from(cx.waker());
-        let Some(cipher) = &mut this.cipher else { return Pin::new(&mut this.plain).poll_read(cx, buffer) };
+        let cipher = &mut this.cipher;
         loop {
             let left = &cipher.opened[cipher.taken..];
             if !left.is_empty() {
@@ -296,7 +267,7 @@ impl AsyncWrite for NodeStream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         this.check()?;
-        let Some(cipher) = &mut this.cipher else { return Pin::new(&mut this.plain).poll_write(cx, bytes) };
+        let cipher = &mut this.cipher;
         ready!(cipher.poll_send(&mut this.plain, cx))?;
         let part = &bytes[..bytes.len().min(PART)];
         cipher.seal(part)?;
@@ -308,9 +279,7 @@ impl AsyncWrite for NodeStream {
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        if let Some(cipher) = &mut this.cipher {
-            ready!(cipher.poll_send(&mut this.plain, cx))?;
-        }
+        ready!(this.cipher.poll_send(&mut this.plain, cx))?;
         Pin::new(&mut this.plain).poll_flush(cx)
     }
 
@@ -323,14 +292,19 @@ impl AsyncWrite for NodeStream {
 
 #[cfg(test)]
 mod tests {
-    use standin_core::machine::Endpoint;
+    use std::time::Duration;
 
+    use standin_core::machine::Endpoint;
+    use tokio::time::sleep;
+
+    use super::super::Sockets as _;
+    use super::super::kernel::Kernel;
     use super::*;
 
-    fn cluster(secrets: &[u8], or_none: bool) -> ClusterKey {
+    fn cluster(secrets: &[u8]) -> ClusterKey {
         let cluster = ClusterKey::default();
         let all = secrets.iter().map(|secret| Rc::new(Key::new(&[*secret; 32]))).collect();
-        cluster.replace(Keys { all, or_none, ..Keys::default() });
+        cluster.replace(Keys { all, ..Keys::default() });
         cluster
     }
 
@@ -339,15 +313,10 @@ mod tests {
         let (mut listener, at) = Kernel::listen(&Endpoint::Tcp(([127, 0, 0, 1], 0).into())).unwrap();
         let Endpoint::Tcp(at) = at else { unreachable!("we listen on TCP") };
         let accepts = async {
-            loop {
-                let (Stream::Plain(plain), _) = Kernel::accept(&mut listener).await? else {
-                    unreachable!("a socket")
-                };
-                let accepted = secure(plain, accepts, End::Accepts).await;
-                if accepted.is_ok() || !dials.get().or_none {
-                    return accepted;
-                }
-            }
+            let (Stream::Plain(plain), _) = Kernel::accept(&mut listener).await? else {
+                unreachable!("a socket")
+            };
+            secure(plain, accepts, End::Accepts).await
         };
         let dials = async {
             let Stream::Plain(plain) = Kernel::dial(None, at).await? else { unreachable!("a socket") };
@@ -358,7 +327,7 @@ mod tests {
 
     #[tokio::test]
     async fn nodes_talk_by_the_first_key_that_both_know_and_by_no_other() {
-        let keys = [cluster(&[1], false), cluster(&[2, 1], false), cluster(&[3], false)];
+        let keys = [cluster(&[1]), cluster(&[2, 1]), cluster(&[3])];
         for (dials, accepts) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
             let (mut one, mut other) = connect(&keys[dials], &keys[accepts]).await.unwrap();
             let text: Vec<u8> = (0..100_000_u32).map(|at| at as u8).collect();
@@ -378,31 +347,17 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_ends_with_its_key() {
-        let (one, other) = (cluster(&[1], false), cluster(&[1], false));
+        let (one, other) = (cluster(&[1]), cluster(&[1]));
         let (mut dialled, _accepted) = connect(&one, &other).await.unwrap();
         dialled.write_all(b"here").await.unwrap();
         let (reading, mut byte) = (tokio::task::LocalSet::new(), [0]);
         // A task of its own, which only the change of keys can wake.
         let read = reading.spawn_local(async move { (dialled.read(&mut byte).await, dialled) });
         reading.run_until(sleep(Duration::from_millis(10))).await;
-        one.replace(Keys { all: vec![Rc::new(Key::new(&[2; 32]))], or_none: true, ..Keys::default() });
+        one.replace(Keys { all: vec![Rc::new(Key::new(&[2; 32]))], ..Keys::default() });
         let ended = reading.run_until(tokio::time::timeout(Duration::from_secs(30), read)).await;
         let (read, mut dialled) = ended.expect("an idle stream ends too").unwrap();
         assert_eq!(read.unwrap_err().kind(), io::ErrorKind::ConnectionAborted);
         assert_eq!(dialled.write_all(b"here").await.unwrap_err().kind(), io::ErrorKind::ConnectionAborted);
-    }
-
-    #[tokio::test]
-    async fn nodes_without_a_key_are_heard_where_the_file_says_so() {
-        let (none, both, only) = (cluster(&[], false), cluster(&[1], true), cluster(&[1], false));
-        for (dials, accepts, well) in
-            [(&none, &both, true), (&both, &both, true), (&both, &only, true), (&only, &both, true)]
-        {
-            assert_eq!(connect(dials, accepts).await.is_ok(), well);
-        }
-        // Its first packet is none.
-        let (mut dialled, accepted) = tokio::join!(connect(&none, &none), async {}).0.unwrap();
-        dialled.write_all(b"CTDB").await.unwrap();
-        drop(accepted);
     }
 }

@@ -39,8 +39,11 @@ fn a_usual_setup_gets_only_a_verdict() {
     let directory = hosts("vrrp_script s { script /bin/true }", own, &[150, 100]);
     let [toml, said] = import(&directory, "1.conf 2.conf");
     assert_eq!(said, "The new file behaves the same as keepalived.\n");
-    assert!(toml.contains("sooner\ndown-after = 4") && !toml.contains("\nkey-file"), "{toml}");
-    assert!(import(&directory, "1.conf 2.conf --with-key")[0].contains("\nkey-file = \"/etc/standin/key\""));
+    assert!(
+        toml.contains("sooner\ndown-after = 4") && toml.contains("\nkey-file = \"/etc/standin/key\""),
+        "{toml}"
+    );
+    assert_eq!(import(&directory, "1.conf 2.conf --with-key")[0], toml);
 }
 
 #[test]
@@ -135,9 +138,8 @@ fn only_what_needs_an_action_is_a_thing_to_do() {
             "",
             SAME,
         ),
-        ("", "auth_hmac { key 1 hex:00\nactive_key 1 }\nstrict_mode off", " --with-key", SAME),
+        ("", "auth_hmac { key 1 hex:00\nactive_key 1 }\nstrict_mode off", "", SAME),
         ("global_defs { vrrp_strict }", "advert_int 2", "", "There is nothing to do"),
-        ("", "auth_hmac { key 1 hex:00 }", "", "1 thing to do"),
         ("global_defs { vrrp_delay_after_boot 30 }", "", "", "1 thing to do"),
         ("include absent.conf", "", "", "1 thing to do"),
         (

@@ -13,7 +13,7 @@ fn json_fields_of_commands_without_a_daemon_stay() {
     let directory = Folder::new("surface-offline");
     directory.write(
         "standin.toml",
-        "nodes = ['10.0.0.1', '10.0.0.2']\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n",
+        "nodes = ['10.0.0.1', '10.0.0.2']\nkey-file = '/etc/standin/key'\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n",
     );
     directory.write("keepalived.conf", include_str!("../../import/configurations/director/keepalived.conf"));
     let mut fields = Entries::new();

@@ -50,6 +50,7 @@ fn cluster_file(entry: &str) -> String {
     let check = (section == "[[address]]").then_some("[[check]]\nname = 'web'\ncommand = 'true'");
     let nodes = [
         if entry.starts_with("nodes ") { "" } else { "nodes = ['10.0.0.1', '10.0.0.2', '10.0.0.3']" },
+        if entry.starts_with("key-file ") { "" } else { "key-file = '/etc/standin/key'" },
         section,
     ];
     let others =

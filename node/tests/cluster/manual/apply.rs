@@ -98,6 +98,23 @@ fn one_command_founds_and_changes_a_cluster() {
 }
 
 #[test]
+fn the_two_commands_of_the_error_give_a_cluster_its_key() {
+    let Some(reader) = Reader::new("apply-key", 2) else { return };
+    let file =
+        r"nodes = ['10.0.0.1', '10.0.0.2']\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
+    for host in 0..2 {
+        reader.on(host, &format!("printf \"{file}\" >{FILE}"));
+    }
+    reader.start_sshd([1]);
+
+    let refused = reader.execute(0, "standind --config");
+    let commands: Vec<_> = refused.err.lines().skip_while(|line| !line.contains("These commands")).collect();
+    assert!(refused.status == 78 && commands.len() > 2, "{refused:?}");
+    reader.on(0, &format!("{}\n{} --yes", commands[1], commands[2]));
+    reader.on(1, "until standin status --nagios; do sleep 0.1; done");
+}
+
+#[test]
 fn scripts_and_modes_are_copied_and_no_run_ends_silently() {
     const SCRIPT: &str = "/etc/standin/checks/web";
     let Some(reader) = Reader::new("apply-files", 2) else { return };
@@ -206,6 +223,12 @@ fn restored_pair(name: &str, commit: &str, logins: &str) -> Option<Reader> {
         reader.on(
             host,
             &format!("cd '{sample}/{}'; cp -r etc/. /etc/standin; cp -r state/. /var/lib/standin", host + 1),
+        );
+        // The sample of 0.6.0 has no key.
+        reader.share_key();
+        reader.on(
+            host,
+            &format!("grep -q key-file {FILE} || sed -i '1i key-file = \"/etc/standin/key\"' {FILE}"),
         );
         reader.on(host, "find /etc/standin -name key -exec chmod 600 {} +; systemctl start standin");
     }

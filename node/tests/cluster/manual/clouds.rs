@@ -183,6 +183,7 @@ struct Aws {
 impl Aws {
     fn new(name: &str) -> Option<Self> {
         let reader = has_programs(&["aws", "moto_server"]).then(|| Reader::new(name, 4))??;
+        reader.share_key();
         reader.spawn(3, "moto", "env AWS_EC2_METADATA_DISABLED=true MOTO_EC2_LOAD_DEFAULT_AMIS=false moto_server -H 127.0.0.1 -p 5000");
         reader.spawn(3, "proxy", &format!("python3 {PROXY}"));
         let listens = || reader.on(3, "ss -Hltn").lines().count() == 2;

@@ -249,6 +249,7 @@ struct Hetzner {
 impl Hetzner {
     fn new(name: &str) -> Option<Self> {
         let reader = has_programs(&["hcloud", "jq", "curl", "nft"]).then(|| Reader::new(name, 4))??;
+        reader.share_key();
         // Without that line the script would use the real API.
         let guard = format!("grep -q 'HCLOUD_ENDPOINT.*http://' {SETTINGS} || exit 70");
         reader.substitute("claim-hetzner", &format!("{guard}\nexec {SCRIPT} \"$@\""));
@@ -304,7 +305,7 @@ impl Hetzner {
         let sections: String = (1..=count).map(section).collect();
         let nodes = r#"nodes = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]"#;
         self.reader.start_routed_service();
-        self.reader.configure(&format!("# /etc/standin/standin.toml\n{nodes}\nbeacons = false\n{sections}"));
+        self.reader.configure_with_key(&format!("{nodes}\nbeacons = false\n{sections}"));
         self.follow("Hetzner's budget of requests");
         self.reader.run("# On every host\nsystemctl start standin", None);
         self.reader.wait_until_healthy();

@@ -86,8 +86,8 @@ fn a_standbys_check_is_mailed_but_no_role_even_if_the_webhook_cannot_be_read() {
     reader.substitute("sendmail", "cat >>/run/shared/mail");
     let hooks =
         section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", SCRIPT);
-    reader.configure(
-        "# /etc/standin/standin.toml\nnodes = [\"10.0.0.1\", \"10.0.0.2\"]\ntiming = '3s'\n\
+    reader.configure_with_key(
+        "nodes = [\"10.0.0.1\", \"10.0.0.2\"]\ntiming = '3s'\n\
          [[address]]\naddress = '10.0.0.10/24'\ninterface = 'eth0'\nchecks = ['web', 'primary']\n\
          [[check]]\nname = 'web'\ncommand = 'test ! -e /run/sick'\nevery = '200ms'\nalarm = 'any-down'\n\
          [[check]]\nname = 'primary'\ncommand = 'test -e /run/primary'\nrole = true\n",
@@ -128,15 +128,16 @@ fn follow_the_guide(name: &str, addresses: usize) {
         &format!("case $* in {newer}) exit 2 ;; esac; PATH=${{PATH#*:}} exec curl \"$@\""),
     );
     reader.substitute("logger", r#"echo "$*" >>/run/shared/errors"#);
-    let mut file =
-        "# /etc/standin/standin.toml\nnodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]\n".to_owned();
+    let mut file = "nodes = [\"10.0.0.1\", \"10.0.0.2\", \"10.0.0.3\"]\n".to_owned();
     for last in 1..=addresses {
         file += &format!(
             "[[address]]\naddress = '198.51.100.{last}/24'\ninterface = 'eth0'\nprefer = '10.0.0.2'\n"
         );
     }
     file += "[placement]\nreturn-home = true\nreturn-home-after = '1s'\n";
-    reader.configure(&(file + "[[check]]\nname = 'disk'\ncommand = '! cat /run/sick'\nevery = '200ms'\n"));
+    reader.configure_with_key(
+        &(file + "[[check]]\nname = 'disk'\ncommand = '! cat /run/sick'\nevery = '200ms'\n"),
+    );
     let no_proxy = "unset http_proxy all_proxy ALL_PROXY";
     reader.run(&format!("# On every host\n{no_proxy}; systemctl start standin"), None);
     let held = |reader: &Reader, host| reader.on(host, "ip -o address").matches("inet 198.51.100.").count();

@@ -14,6 +14,7 @@ const FRONT_END: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 10));
 
 fn follow_the_guide(name: &str) -> Option<Reader> {
     let mut reader = Reader::new(name, 4)?;
+    reader.share_key();
     reader.follow_text(&section("guides/clouds.md", "GCP and Azure"));
     reader.wait_until_healthy();
     Some(reader)

@@ -62,10 +62,7 @@ fn page_json_and_command_agree_and_no_route_has_a_secret() {
         assert!(status(bed, 0).to_string().contains(SECRET));
         for path in ["/", "/page.json", "/status.json"] {
             let answer = request(port_of(0, PAGE), &format!("GET {path}")).unwrap();
-            assert!(
-                ![SECRET, "/etc/", "/run/", "spoof"].iter().any(|text| answer.body.contains(text)),
-                "{answer:?}"
-            );
+            assert!(![SECRET, "/etc/", "/run/"].iter().any(|text| answer.body.contains(text)), "{answer:?}");
             let has = |header| answer.head.contains(header);
             assert!(has("Cache-Control: no-store") && has("nosniff") && has("no-referrer"), "{answer:?}");
             assert_eq!(has("default-src 'none'"), path == "/");

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Cluster, Network, Options, Program, Testbed, has_ctdb, test_has, usable};
+use standin_testbed::{Cluster, Network, Options, Program, has_ctdb, test_has, usable};
 
 use super::{assert_no_obsolete_peer, release, standin, standin_of};
 use crate::LIMIT;
-use crate::common::bed::{log, out_less_than, served_by_any, standind, unique, wait};
+use crate::common::bed::{log, out_less_than, served_by_any, served_by_each, standind, unique, wait};
 
 /// By how much two handovers may differ on a busy machine. A failover, which waits for a lease to end, takes longer.
 const NOISE: Duration = Duration::from_millis(300);
@@ -19,11 +19,7 @@ enum Udp {
 }
 
 /// Starts a cluster in which each node is preferred by two addresses, so that they leave it and fail back at each restart.
-fn start(
-    name: &str,
-    daemons: Vec<Program>,
-    prepare: impl FnOnce(&Testbed) -> &'static str,
-) -> Option<Cluster> {
+fn start(name: &str, daemons: Vec<Program>) -> Option<Cluster> {
     if !test_has(usable()) {
         return None;
     }
@@ -33,7 +29,7 @@ fn start(
     let bed = &mut cluster.bed;
     bed.discard_recordings();
     let nodes: Vec<String> = (0..count).map(|node| Network::Private.address(node)).collect();
-    let mut file = format!("nodes = {nodes:?}\n{}\n", prepare(bed));
+    let mut file = format!("nodes = {nodes:?}\n");
     file += "[placement]\nreturn-home = true\nreturn-home-after = \"1s\"\n";
     for (address, prefer) in bed.addresses().iter().zip(nodes.iter().cycle()) {
         file +=
@@ -119,40 +115,28 @@ fn upgrade_and_downgrade(cluster: &mut Cluster, udp: Udp) {
     assert_no_obsolete_peer(&cluster.bed);
 }
 
-fn upgrade(name: &str, nodes: usize, prepare: impl FnOnce(&Testbed) -> &'static str) {
-    if let Some(mut cluster) = start(name, vec![release(); nodes], prepare) {
+fn upgrade(name: &str, nodes: usize) {
+    if let Some(mut cluster) = start(name, vec![release(); nodes]) {
         upgrade_and_downgrade(&mut cluster, Udp::Passes);
     }
 }
 
 #[test]
 #[ignore = "slow: needs a build of 0.8.0"]
-fn slow_three_nodes_without_a_key() {
-    upgrade("up-three", 3, |_| "");
+fn slow_three_nodes() {
+    upgrade("up-three", 3);
 }
 
 #[test]
 #[ignore = "slow: needs a build of 0.8.0"]
-fn slow_three_nodes_with_a_key() {
-    upgrade("up-three-key", 3, |bed| bed.make_key().unwrap());
-}
-
-#[test]
-#[ignore = "slow: needs a build of 0.8.0"]
-fn slow_a_pair_without_a_key() {
-    upgrade("up-pair", 2, |_| "");
-}
-
-#[test]
-#[ignore = "slow: needs a build of 0.8.0"]
-fn slow_a_pair_with_a_key() {
-    upgrade("up-pair-key", 2, |bed| bed.make_key().unwrap());
+fn slow_a_pair() {
+    upgrade("up-pair", 2);
 }
 
 #[test]
 #[ignore = "slow: needs a build of 0.8.0"]
 fn slow_three_nodes_where_udp_is_blocked() {
-    let Some(mut cluster) = start("up-tcp", vec![release(); 3], |_| "") else {
+    let Some(mut cluster) = start("up-tcp", vec![release(); 3]) else {
         return;
     };
     cluster.bed.drop_udp(true).unwrap();
@@ -162,12 +146,29 @@ fn slow_three_nodes_where_udp_is_blocked() {
     upgrade_and_downgrade(&mut cluster, Udp::Blocked);
 }
 
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_a_node_that_still_accepts_others_without_a_key_works_and_is_named() {
+    let Some(cluster) = start("up-accepts", vec![release(), standind(), standind()]) else { return };
+    let bed = &cluster.bed;
+    let accept = format!("sed -i '1i accept-without-key = true' {}", crate::FILE);
+    assert!(bed.shell(0, &accept).unwrap().ok());
+    bed.stop(0).unwrap();
+    bed.start(0).unwrap();
+
+    let status = || standin(bed, 1, "status").out;
+    wait(LIMIT, || status().contains("(accept-without-key)"), status);
+    bed.stop(2).unwrap();
+    served_by_each(&cluster.client, &[0, 1], LIMIT);
+    cluster.assert_no_split_brain();
+}
+
 /// Node 0 still runs 0.8.0.
 #[test]
 #[ignore = "slow: needs a build of 0.8.0"]
 fn slow_a_mixed_cluster_takes_commands_and_fails_over() {
     let daemons = vec![release(), standind(), standind()];
-    let cluster = test_has(has_ctdb()).then(|| start("up-commands", daemons, |_| "")).flatten();
+    let cluster = test_has(has_ctdb()).then(|| start("up-commands", daemons)).flatten();
     let Some(mut cluster) = cluster else { return };
     let (bed, client, begin) = (&cluster.bed, &cluster.client, Instant::now());
     let logged = log(bed, 0).len();

@@ -218,7 +218,7 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
         let node = holders().map(|node| format!("127.0.0.{}", node.unwrap() + 1));
         let other = node[2].as_str();
         let text = format!(
-            "nodes = [\"127.0.0.1\", \"127.0.0.2\", \"127.0.0.3\"]\n\
+            "nodes = [\"127.0.0.1\", \"127.0.0.2\", \"127.0.0.3\"]\nkey-file = '/etc/standin/key'\n\
              [[address]]\naddress = \"192.168.100.1/24\"\ninterface = \"lo\"\nprefer = [\"{other}\"]\n\
              [[address]]\naddress = \"192.168.100.2/24\"\ninterface = \"lo\"\n\
              [placement]\nreturn-home = true\n"
@@ -277,7 +277,7 @@ fn a_plan_leaves_addresses_where_operators_moved_them() {
                 "[[address]]\naddress = '192.168.100.{last}/24'\ninterface = 'lo'\nprefer = ['127.0.0.1']\n"
             )
         };
-        let nodes = "nodes = ['127.0.0.1', '127.0.0.3', '127.0.0.2']\n";
+        let nodes = "nodes = ['127.0.0.1', '127.0.0.3', '127.0.0.2']\nkey-file = '/etc/standin/key'\n";
         let file = cluster.base(0).join("standin.toml");
         let text = format!("{nodes}{}{}[placement]\nreturn-home = true\n", section(1), section(2));
         std::fs::write(&file, text).unwrap();
@@ -298,7 +298,8 @@ fn a_plan_leaves_addresses_where_operators_moved_them() {
 fn an_address_that_is_moved_to_its_own_node_stays_there() {
     in_namespace(|| {
         let cluster = Cluster::start("move-here", &["--quorum"]);
-        let mut text = "nodes = ['127.0.0.1', '127.0.0.2', '127.0.0.3']\n".to_owned();
+        let mut text =
+            "nodes = ['127.0.0.1', '127.0.0.2', '127.0.0.3']\nkey-file = '/etc/standin/key'\n".to_owned();
         for held in cluster.json(0, "addresses")["addresses"].as_array().unwrap() {
             let (address, node) = (held["address"].as_str().unwrap(), held["node"].as_u64().unwrap());
             let other = (node + 1) % 3 + 1;

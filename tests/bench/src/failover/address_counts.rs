@@ -90,7 +90,7 @@ impl Bench<'_> {
         if self.args.one_holder {
             daemons.push(Daemon::KeepalivedEqual);
         } else if count == COMPARED {
-            daemons.extend([Daemon::Key, Daemon::Ctdbd, Daemon::Keepalived, Daemon::KeepalivedFast]);
+            daemons.extend([Daemon::Ctdbd, Daemon::Keepalived, Daemon::KeepalivedFast]);
         }
         daemons
     }
@@ -99,7 +99,7 @@ impl Bench<'_> {
     fn cluster(&self, name: &str, count: usize, daemon: Daemon) -> Result<Testbed, Error> {
         let change = |program: &Program| match (daemon, &self.against) {
             (Daemon::Against, Some(path)) => Program::Standind { path: path.clone(), strict: false },
-            (Daemon::Standind | Daemon::Fast | Daemon::Key | Daemon::Against, _) => program.clone(),
+            (Daemon::Standind | Daemon::Fast | Daemon::Against, _) => program.clone(),
             (Daemon::Ctdbd, _) => Program::Ctdbd,
             (Daemon::Keepalived, _) => Program::Keepalived { advert_ms: 1_000 },
             (Daemon::KeepalivedFast, _) => Program::Keepalived { advert_ms: 100 },
@@ -109,8 +109,7 @@ impl Bench<'_> {
         let mut bed = Testbed::up(name, &Options { programs, public: count, ..self.options.clone() })?;
         if matches!(bed.program(0), Program::Standind { .. }) {
             let timing = if daemon == Daemon::Fast { "timing = \"fast\"" } else { "" };
-            let options = if daemon == Daemon::Key { bed.make_key()? } else { timing };
-            let mut file = bed.cluster_file(options);
+            let mut file = bed.cluster_file(timing);
             if self.args.one_holder {
                 let nodes: Vec<_> =
                     (0..bed.len()).map(|node| Network::Private.address(node).replace("/24", "")).collect();

@@ -10,8 +10,6 @@ pub(super) enum Daemon {
     Standind,
     /// With `timing = "fast"`.
     Fast,
-    /// With a `key-file`.
-    Key,
     /// The standind of `--against`.
     Against,
     Ctdbd,
@@ -27,7 +25,6 @@ impl Daemon {
         match self {
             Self::Standind => "standind",
             Self::Fast => "standind, timing fast",
-            Self::Key => "standind with a key",
             Self::Against => "--against",
             Self::Ctdbd => "ctdbd",
             Self::Keepalived => "keepalived, an advert a second",
@@ -153,7 +150,7 @@ fn wanted(rows: &[Row], row: &Row, figure: Figure) -> Option<f64> {
         rows.iter().find(|row| (row.count, row.daemon) == (count, daemon))?.median(Figure::Rest)
     };
     let [start, outage, processor] = match (row.count, row.daemon) {
-        (10, Daemon::Standind | Daemon::Key) => [1.0, 0.5, 0.2],
+        (10, Daemon::Standind) => [1.0, 0.5, 0.2],
         (10, Daemon::Fast) => [1.0, 0.3, 0.2],
         (1_000, Daemon::Standind) => [2.0, 0.8, 2.0],
         (5_000, Daemon::Standind) => [6.0, 2.0, 6.0],
@@ -166,7 +163,6 @@ fn wanted(rows: &[Row], row: &Row, figure: Figure) -> Option<f64> {
         Figure::StartProcessor | Figure::OutageProcessor => Some(processor),
         Figure::Rest => match (row.count, row.daemon) {
             (10, Daemon::Standind) => Some(at_rest(10, Daemon::Against)? / 3.0),
-            (10, Daemon::Key) => Some(at_rest(10, Daemon::Standind)? * 1.1),
             (1_000, _) => Some(at_rest(10, Daemon::Standind)? * 2.0),
             _ => None,
         },

@@ -90,7 +90,7 @@ pub(crate) struct Args {
     network_restarts: bool,
     /// Measure standin.toml clusters with these numbers of addresses, 1 to 5000 each: their start, a host's loss
     /// of power,
-    /// and what they cost. With 10 addresses a key, ctdbd and keepalived are measured too, each cluster in its turn. `--timing
+    /// and what they cost. With 10 addresses ctdbd and keepalived are measured too, each cluster in its turn. `--timing
     /// fast` adds a cluster with that timing.
     ///
     /// Each run makes a new cluster. The client asks 100 of the addresses; the others count as served once a host's

@@ -19,18 +19,11 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn standin(
-        name: &str,
-        args: &Args,
-        program: &Program,
-        timing: &str,
-        key: bool,
-    ) -> Result<Self, Error> {
+    pub(super) fn standin(name: &str, args: &Args, program: &Program, timing: &str) -> Result<Self, Error> {
         let bed = up(name, args, program)?;
-        let key_file = if key { bed.make_key()? } else { "" };
-        let options = format!("timing = {timing:?}\n{key_file}");
+        let options = format!("timing = {timing:?}");
         bed.write_files(&bed.cluster_file_on(args.heartbeats(), &options))?;
-        Ok(Self { title: format!("Standin, `{timing}`{}", if key { ", with a key" } else { "" }), bed })
+        Ok(Self { title: format!("Standin, `{timing}`"), bed })
     }
 
     pub(super) fn keepalived(name: &str, args: &Args, advert_ms: u32) -> Result<Self, Error> {

@@ -31,9 +31,6 @@ pub(crate) struct Args {
     #[arg(long, value_name = "MS,…", value_delimiter = ',', num_args = 0.., default_value = "10,30,100,130,1000",
           value_parser = clap::value_parser!(u32).range(10..=10_000))]
     advert: Vec<u32>,
-    /// Add a cluster with a cluster key for each timing.
-    #[arg(long)]
-    key: bool,
     /// Send heartbeats and adverts over the clients' network, so that each host has one cable.
     #[arg(long, conflicts_with = "minutes")]
     one_network: bool,
@@ -112,11 +109,9 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     let path = args.path.clone().map_or_else(|| build("standin").and_then(|_| build("standind")), Ok)?;
     let name = |place: usize| format!("{}-{place}", args.name);
     let mut clusters = Vec::new();
-    for key in [false, true].into_iter().filter(|key| args.key || !key) {
-        for timing in &args.timing {
-            let program = Program::Standind { path: path.clone(), strict: false };
-            clusters.push(Cluster::standin(&name(clusters.len()), args, &program, timing, key)?);
-        }
+    for timing in &args.timing {
+        let program = Program::Standind { path: path.clone(), strict: false };
+        clusters.push(Cluster::standin(&name(clusters.len()), args, &program, timing)?);
     }
     for &advert_ms in &args.advert {
         clusters.push(Cluster::keepalived(&name(clusters.len()), args, advert_ms)?);
@@ -124,7 +119,7 @@ pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     let mut other = None;
     if let Some(path) = args.against.clone() {
         let program = Program::Standind { path, strict: false };
-        other = Some(Cluster::standin(&name(clusters.len()), args, &program, "normal", false)?);
+        other = Some(Cluster::standin(&name(clusters.len()), args, &program, "normal")?);
     }
     if args.measure.contains(&Measure::Start) {
         start::run(&clusters)?;

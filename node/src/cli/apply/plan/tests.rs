@@ -150,8 +150,7 @@ impl Model {
             needed().flat_map(|one| needed().map(move |other| (one, other)))
         {
             let shares_key = self.hosts[one].keys.iter().any(|key| self.hosts[other].keys.contains(key));
-            let accepts = file.key_file.is_none()
-                || if other_file.key_file.is_some() { shares_key } else { file.accept_without_key };
+            let accepts = file.key_file.is_none() || (other_file.key_file.is_some() && shares_key);
             assert!(accepts, "{one} rejects {other}");
         }
     }

@@ -54,10 +54,7 @@ const fn minor(what: &'static str) -> Meaning {
     Without(Kind::Minor, what, None)
 }
 
-/// These two do not apply with `--with-key`.
-pub(in super::super) const NO_PASSWORD: &str = "the VRRP password is not imported: the nodes are authenticated only with `key-file`, which `--with-key` adds";
-pub(in super::super) const NO_HMAC: &str =
-    "`auth_hmac` is not imported, so nothing authenticates the nodes: import again with `--with-key`";
+const AUTHENTICATION: &str = "VRRP's secrets: the cluster key in `key-file` authenticates the nodes";
 
 const VRRP: Meaning = needless("VRRP settings: Standin uses a different protocol");
 const ANNOUNCED: &str =
@@ -377,8 +374,7 @@ const INSTANCE: &[Row] = &[
         Block(Section::List),
     ),
     (&["track_bfd"], TRACK_BFD),
-    (&["authentication"], Without(Kind::Needless, NO_PASSWORD, Some(Section::Secrets))),
-    (&["auth_hmac"], Without(Kind::Missing, NO_HMAC, Some(Section::Secrets))),
+    (&["authentication", "auth_hmac"], Without(Kind::Needless, AUTHENTICATION, Some(Section::Secrets))),
     (&["use_vmac", "use_vmac_addr", "use_ipvlan"], Without(Kind::Minor, VIRTUAL_MAC, None)),
     (
         &["no_accept"],

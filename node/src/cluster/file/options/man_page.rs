@@ -2,7 +2,7 @@
 
 use clap_mangen::roff::{Inline, Roff, bold, roman};
 
-use super::{Section, Spec, of};
+use super::{Section, Spec, listed};
 use crate::cluster::PATH;
 
 const DESCRIPTION: &str = "This TOML file configures a Standin cluster, and is identical on all its nodes. Omitted \
@@ -37,7 +37,7 @@ pub(crate) fn man_page() -> String {
         if section != Section::Top {
             page.control("SS", [section.header()]).text(inlines(&section.says().join(" ")));
         }
-        of(section).for_each(|option| describe(&mut page, option));
+        listed(section).for_each(|option| describe(&mut page, option));
     }
     page.control("SH", ["EXAMPLE"]).control("nf", []).text([roman(EXAMPLE)]).control("fi", []);
     page.control("SH", ["SEE ALSO"])
@@ -75,7 +75,7 @@ mod tests {
         assert_eq!(parts.len(), Section::ALL.len());
         for (section, part) in Section::ALL.into_iter().zip(parts) {
             assert!(part.starts_with(section.header()), "{part}");
-            for option in of(section) {
+            for option in listed(section) {
                 assert!(part.contains(&format!(".TP\n\\fB{}\\fR = ", option.name)), "{}", option.name);
             }
         }

@@ -1,6 +1,6 @@
 //! Generates the manual's list of options.
 
-use super::{Section, Spec, of};
+use super::{Section, Spec, listed};
 use crate::reference_pages::compare;
 
 #[test]
@@ -10,7 +10,7 @@ fn the_options_are_current() {
         if section != Section::Top {
             text += &format!("\n## `{}`\n\n{}\n", section.header(), section.says().join("\n"));
         }
-        text.extend(of(section).map(|option| describe(section, option)));
+        text.extend(listed(section).map(|option| describe(section, option)));
     }
     compare("docs/reference/configuration.md", "options", &text);
 }

@@ -21,14 +21,14 @@ fn address(node: usize) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, node as u8 + 1], 4379))
 }
 
-fn keys(secrets: &[u8], or_none: bool) -> Keys {
+fn keys(secrets: &[u8]) -> Keys {
     let all = secrets.iter().map(|secret| Rc::new(Key::new(&[*secret; 32]))).collect();
-    Keys { all, or_none, ..Keys::default() }
+    Keys { all, ..Keys::default() }
 }
 
 impl Network {
     fn new(secrets: &[u8]) -> Self {
-        let node = |node: usize| (SealedDatagrams::new(address(node).ip()), keys(secrets, false));
+        let node = |node: usize| (SealedDatagrams::new(address(node).ip()), keys(secrets));
         let nodes = (0..3).map(node).collect();
         Self { now: Instant::now(), nodes, sent: Vec::new(), seen: 0, heard: Vec::new(), said: 0 }
     }
@@ -127,45 +127,55 @@ fn every_datagram_is_heard_once_and_recordings_never() {
 
 #[test]
 fn a_key_is_changed_host_by_host_while_all_are_heard() {
-    let mut network = Network::new(&[]);
-    let mut steps = 0;
-    for (secrets, or_none) in
-        [(&[1][..], true), (&[1], false), (&[2, 1], false), (&[2], false), (&[2], true), (&[], false)]
-    {
+    let mut network = Network::new(&[1]);
+    for secrets in [&[2, 1][..], &[2]] {
         for node in 0..3 {
-            network.follow(node, keys(secrets, or_none));
+            network.follow(node, keys(secrets));
             network.heard.clear();
             network.beats(4);
             network.heard.sort_unstable();
             network.heard.dedup();
-            assert!(network.heard.len() >= 22, "{secrets:?}, {or_none}, node {node}: {:?}", network.heard);
-            steps += 1;
+            assert!(network.heard.len() >= 22, "{secrets:?}, node {node}: {:?}", network.heard);
         }
     }
-    assert_eq!(steps, 18);
 }
 
 #[test]
-fn a_node_with_another_key_or_none_is_named_and_not_heard() {
-    for (theirs, has) in [(&[2][..], Has::Other), (&[], Has::None)] {
-        let mut network = Network::new(&[1]);
+fn a_node_with_another_key_is_named_and_not_heard() {
+    let mut network = Network::new(&[1]);
+    network.beat();
+    network.follow(2, keys(&[2]));
+    let mut named = None;
+    for _ in 0..30 {
+        network.heard.clear();
         network.beat();
-        network.follow(2, keys(theirs, false));
-        let mut named = None;
-        for _ in 0..30 {
-            network.heard.clear();
-            network.beat();
-            assert_eq!(network.heard.len(), 2, "the others hear each other: {:?}", network.heard);
-            network.say(0, 2);
-            network.deliver();
-            network.say(2, 0);
-            named = network.deliver();
-        }
-        assert_eq!(named, Some(has));
-        network.follow(2, keys(&[1], false));
-        network.beats(3);
-        assert_eq!(network.beat(), 6);
+        assert_eq!(network.heard.len(), 2, "the others hear each other: {:?}", network.heard);
+        network.say(0, 2);
+        network.deliver();
+        network.say(2, 0);
+        named = network.deliver();
     }
+    assert_eq!(named, Some(Has::Other));
+    network.follow(2, keys(&[1]));
+    network.beats(3);
+    assert_eq!(network.beat(), 6);
+}
+
+#[test]
+fn a_node_that_sends_only_plain_datagrams_is_named_and_not_heard() {
+    let mut network = Network::new(&[1]);
+    network.beat();
+    let plain = |network: &mut Network| network.arrive((2, 0), b"2 to 0: plain".to_vec());
+
+    // A node of 0.8.0 with `accept-without-key` may send both kinds.
+    for _ in 0..30 {
+        assert_eq!(plain(&mut network), Opened::default());
+        network.beat();
+    }
+
+    plain(&mut network);
+    network.now += TOLD_AFTER;
+    assert_eq!(plain(&mut network), Opened { bytes: None, has: Some(Has::None) });
 }
 
 #[test]
@@ -229,7 +239,7 @@ proptest! {
 #[test]
 fn two_paths_share_one_session_and_one_replay_window() {
     let second = |node: usize| SocketAddr::from(([10, 1, 0, node as u8 + 1], 4379));
-    let (now, keys) = (Instant::now(), keys(&[1], false));
+    let (now, keys) = (Instant::now(), keys(&[1]));
     let [mut sender, mut receiver] = [(0, 1), (1, 0)].map(|(own, other)| {
         let mut node = SealedDatagrams::new(address(own).ip());
         node.set_paths(&[DatagramPath::new(second(own).ip(), second(other).ip(), address(other).ip())]);
@@ -260,8 +270,8 @@ fn two_paths_share_one_session_and_one_replay_window() {
 fn what_is_sealed_in_advance_counts_once_however_late_and_only_in_its_session() {
     let mut network = Network::new(&[1]);
     let seal = |network: &mut Network, text: &str| {
-        let (node, keys) = &mut network.nodes[0];
-        let sealed = node.seal_in_advance(keys, Datagram { peer: address(1), bytes: text.into() });
+        let (node, _) = &mut network.nodes[0];
+        let sealed = node.seal_in_advance(Datagram { peer: address(1), bytes: text.into() });
         (node.take_session_change(), sealed.map(|datagram| datagram.bytes))
     };
     assert_eq!(seal(&mut network, "0 to 1: first").1, None, "nothing travels in the clear");
