@@ -1,5 +1,7 @@
 //! Hosts behind a BGP router, set up as `docs/guides/bgp.md` says.
 
+use std::io::ErrorKind;
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use standin_testbed::bgp::Speaker::{Bird, Frr};
@@ -17,7 +19,18 @@ const METRIC_MAX: u64 = 4_278_190_079;
 
 fn cluster(name: &str, setup: Setup) -> Option<Bgp> {
     let has_all = test_has(usable().and(setup.hosts.is_installed()).and(setup.router.is_installed()));
-    has_all.then(|| Bgp::up(&unique(name), &standind(), setup).unwrap())
+    let bgp = has_all.then(|| Bgp::up(&unique(name), &standind(), setup).unwrap())?;
+    assert_router_needs_the_password(&bgp);
+    Some(bgp)
+}
+
+/// Any user of a host could otherwise open a session. The kernel drops segments without the password's signature.
+fn assert_router_needs_the_password(bgp: &Bgp) {
+    for router in ["198.51.100.254:179", "[2001:db8:1::254]:179"] {
+        let connect = || TcpStream::connect_timeout(&router.parse().unwrap(), Duration::from_millis(200));
+        let result = bgp.bed.inside(0, connect).unwrap();
+        assert_eq!(result.unwrap_err().kind(), ErrorKind::TimedOut, "{router}");
+    }
 }
 
 /// The host that the router reaches at the IPv4 address.

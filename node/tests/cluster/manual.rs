@@ -16,6 +16,7 @@
 
 mod apply;
 mod blackbox;
+mod closed_ports;
 mod clouds;
 mod dns;
 mod haproxy;
@@ -83,6 +84,8 @@ case "$*" in
     "stop $unit" | "disable --now $unit") stop ;;
     "restart standin") stop; start; until standin status >/dev/null; do sleep 0.1; done ;;
     "restart $unit") ! runs || stop; start ;;
+    "enable nftables") touch /run/nftables.enabled ;;
+    "reload patroni") kill -HUP "$(cat /run/patroni.pid)" ;;
     # The daemon's calls for `units`.
     "start -- $name") runs || start ;;
     "stop "*"-- $name") ! runs || stop ;;

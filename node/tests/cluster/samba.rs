@@ -1,7 +1,8 @@
 //! Standin beside Debian's ctdbd and Samba, set up as `docs/ctdb/samba.md` says.
 
 use std::fs;
-use std::net::Ipv4Addr;
+use std::io::ErrorKind;
+use std::net::{Ipv4Addr, TcpStream};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -115,6 +116,18 @@ fn contests(samba: &Samba, victim: usize) -> [Contest<'_>; 2] {
     [Contest::start(samba, "moves", [lost, second]), Contest::start(samba, "stays", [second, third])]
 }
 
+/// Asks from another host, and from the host itself.
+fn assert_own_addresses_refuse_smb(samba: &Samba, node: usize) {
+    let [public, private] = [78, 77].map(|network| format!("10.{network}.0.{}", node + 1));
+    let other = others(node)[0];
+    for (from, address) in [(other, public.as_str()), (other, &private), (node, "127.0.0.1"), (node, "::1")] {
+        for port in [139, 445] {
+            let result = samba.bed.inside(from, || TcpStream::connect((address, port))).unwrap();
+            assert_eq!(result.unwrap_err().kind(), ErrorKind::ConnectionRefused, "{address}, port {port}");
+        }
+    }
+}
+
 #[test]
 #[ignore = "slow: ctdbd's start and recoveries"]
 fn slow_a_split_never_lets_two_clients_write_through_floating_addresses() {
@@ -122,12 +135,14 @@ fn slow_a_split_never_lets_two_clients_write_through_floating_addresses() {
     let follower = (samba.leader().unwrap() + 1) % ALL.len();
     let [moves, stays] = contests(&samba, follower);
     let own_address = Ipv4Addr::new(10, 78, 0, follower as u8 + 1);
+    assert_own_addresses_refuse_smb(&samba, follower);
+    assert!(samba.bed.shell(follower, "nft delete table inet samba").unwrap().ok());
     let mut unprotected = Contest::with_first(&samba, "unprotected", own_address);
     samba.settle().unwrap();
 
     samba.bed.partition(Network::Private, &[&others(follower), &[follower]]).unwrap();
     let last_write = moves.wait_for_second();
-    // Through a host's own address it does happen, as the guide warns. So this test can see it.
+    // Without the guide's firewall it does happen, through a host's own address. So this test can see it.
     // This second client starts after the split. Each of its attempts moves the file's lock record to its own node, and a
     // cut-off smbd that needs the record back would block.
     unprotected.add_second(floating_address(&samba, others(follower)[0]));

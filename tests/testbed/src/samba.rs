@@ -83,7 +83,11 @@ impl Samba {
         let bed = &samba.bed;
         bed.start_all()?;
         if matches!(failover, Failover::Standin(_)) {
-            (0..NODES).try_for_each(|node| run(&mut bed.command(node, "ctdbd")?).map(drop))?;
+            let firewall = guide("/etc/nftables.d/samba.nft")?;
+            for node in 0..NODES {
+                run(bed.command(node, "nft")?.arg(&firewall))?;
+                run(&mut bed.command(node, "ctdbd")?)?;
+            }
         }
         samba.wait_for_ctdbd()?;
         for node in 0..NODES {

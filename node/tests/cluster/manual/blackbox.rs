@@ -18,7 +18,9 @@ fn slow_the_probe_alerts_on_an_outage_that_the_status_does_not_show() {
     }
     let Some(reader) = Reader::with_cluster("guide-probe", 4) else { return };
     let page = section("guides/monitoring.md", "Probe the virtual IP");
-    let [(_, config), (_, rules)] = blocks(&page)[..] else { panic!("expected two blocks in:\n{page}") };
+    let [(_, defaults), (_, config), (_, rules)] = blocks(&page)[..] else {
+        panic!("expected three blocks in:\n{page}")
+    };
     let directory = reader.bed.root(3).unwrap().join("etc/prometheus");
     let write = |config: &str, rules: &str| {
         fs::write(directory.join("prometheus.yml"), config).unwrap();
@@ -34,12 +36,15 @@ fn slow_the_probe_alerts_on_an_outage_that_the_status_does_not_show() {
         reader.spawn(host, "web", "python3 -m http.server 80");
     }
     // As the package starts it, with its modules.
-    reader.spawn(3, "blackbox", "prometheus-blackbox-exporter --config.file /etc/prometheus/blackbox.yml");
+    let exporter = "prometheus-blackbox-exporter --config.file /etc/prometheus/blackbox.yml";
+    let arguments = reader.on(3, &format!("{defaults}echo $ARGS"));
+    reader.spawn(3, "blackbox", &format!("{exporter} {}", arguments.trim()));
     let files = "--config.file /etc/prometheus/prometheus.yml --storage.tsdb.path /run/prometheus";
     reader.spawn(3, "prometheus", &format!("prometheus {files} --web.listen-address {PROMETHEUS}"));
     wait_for(&reader, "probe_success == 1 unless on() ALERTS");
     let by_url = "curl -sS --noproxy '*' '127.0.0.1:9115/probe?module=http_2xx&target=http://10.0.0.10/'";
     reader.run(&format!("# On 10.0.0.4\n{by_url}"), Some("probe_success 1"));
+    assert!(!reader.reaches(0, "10.0.0.4:9115"), "other hosts can use the exporter");
 
     let firewall = "table ip t { chain c { type filter hook input priority 0; tcp dport 80 reject; }; }";
     reader.run(&format!("# On every host\nnft '{firewall}'"), None);

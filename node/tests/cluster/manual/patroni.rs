@@ -53,8 +53,9 @@ fn slow_patroni() {
     let page = page("guides/patroni.md");
     start_patroni(&reader, blocks(&page)[0].1);
     let (setup, switchover) = page.split_once("## 3. Try a switchover").unwrap();
-    reader.follow_text(setup);
+    reader.follow_text(&setup.replace("curl ", "curl --noproxy '*' "));
     reader.wait_until_healthy();
+    assert_only_the_operator_can_switch_over(&reader);
 
     let sql = |statement: &str| format!("psql -h 10.0.0.10 -U postgres -Atc '{statement}'");
     reader.on(3, &sql("create table written (number int)"));
@@ -95,6 +96,17 @@ fn slow_patroni() {
     }
     reader.run("# On 10.0.0.4\npsql -h 10.0.0.11 -U postgres -Atc 'select pg_is_in_recovery()'", Some("f\n"));
     assert_eq!(reader.execute(2, "standin status").status, 1, "a cluster without replicas is degraded");
+}
+
+/// A client is refused even with the password. Another user of a member lacks the password, and cannot read it.
+fn assert_only_the_operator_can_switch_over(reader: &Reader) {
+    let request =
+        r#"curl -s --noproxy '*' -o /dev/null -w '%{http_code}' -d '{"leader":"pg1","candidate":"pg2"}'"#;
+    assert_eq!(reader.on(3, &format!("{request} -u patroni:PASSWORD 10.0.0.10:8008/switchover")), "403");
+    assert_eq!(reader.on(0, &format!("{request} 10.0.0.1:8008/switchover")), "401");
+    let read = reader
+        .execute(0, "setpriv --reuid nobody --regid nogroup --clear-groups cat /etc/patroni/config.yml");
+    assert!(read.err.contains("Permission denied"), "{read:?}");
 }
 
 /// Starts the cluster that the guide assumes, with the guide's settings and `pg1` as the primary.

@@ -66,6 +66,35 @@ fn slow_a_download_survives_moves_a_power_loss_and_a_pulled_uplink() {
     download.assert_continues();
 }
 
+#[test]
+fn the_uplink_reaches_neither_the_clients_nor_the_routers_ports() {
+    if !has_programs(&["nft"]) {
+        return;
+    }
+    let Some(reader) = Reader::new("guide-uplink", 4) else { return };
+    reader.substitute("conntrackd", "");
+    reader.on(CLIENT, "ip link set eth1 down; ip route add 198.51.100.0/24 via 10.0.0.1");
+    reader.on(SERVER, "ip link set eth0 down; ip address add 198.51.100.4/24 dev eth1");
+    reader.on(SERVER, "ip route add 10.0.0.0/24 via 198.51.100.1");
+    set_up(&reader, 0);
+    reader.on(0, "ip address add 198.51.100.10/24 dev eth1; sysctl -w net.ipv4.ip_forward=0");
+    reader.reload_firewall_as_at_boot(0);
+    reader.on(0, "sysctl -p /etc/sysctl.d/router.conf");
+
+    let listen = |host| reader.bed.inside(host, || TcpListener::bind("0.0.0.0:80")).unwrap().unwrap();
+    let _listeners = [0, CLIENT, SERVER].map(listen);
+    reader.wait_for_port(CLIENT, SERVER_ADDRESS);
+    reader.wait_for_port(CLIENT, "10.0.0.1:80");
+    let closed = ["10.0.0.3:80", "10.0.0.1:80", "198.51.100.10:80"];
+    for target in closed {
+        assert!(!reader.reaches(SERVER, target), "the uplink reaches {target}");
+    }
+
+    // Only the guide's rules have kept the uplink out.
+    reader.on(0, "nft flush ruleset");
+    closed.iter().for_each(|target| reader.wait_for_port(SERVER, target));
+}
+
 /// The guide's first step, on one router.
 fn set_up(reader: &Reader, router: usize) {
     let (own, other) = (router + 1, 2 - router);
@@ -92,7 +121,7 @@ fn wait_for_connection(reader: &Reader, router: usize) {
     reader.on(router, "until conntrack -L -p tcp --dport 80 | grep ESTABLISHED; do sleep 0.1; done");
 }
 
-/// A busy connection through the NAT. Only the server sends, so a router that does not know it answers with a reset.
+/// A busy connection through the NAT. Only the server sends, so it stalls at a router that does not know it.
 struct Download {
     reads: Receiver<io::Result<()>>,
 }
