@@ -79,6 +79,19 @@ impl Testbed {
         (0..self.len()).try_for_each(|node| self.write_file(node, text))
     }
 
+    /// Copies a script of the package to all nodes, and returns its path there. A daemon would refuse to run it from a
+    /// checkout that belongs to another user.
+    ///
+    /// # Errors
+    ///
+    /// The script cannot be copied.
+    pub fn install_script(&self, name: &str) -> Result<String> {
+        let source = format!("{}/../../xtask/package/{name}", env!("CARGO_MANIFEST_DIR"));
+        let copy = self.folder(0).with_file_name("shared").join(name);
+        files::put_program(&copy, &files::read(source.as_ref())?)?;
+        Ok(format!("/run/shared/{name}"))
+    }
+
     /// Runs the `standin` that belongs to a node's daemon, on that node.
     ///
     /// # Errors

@@ -83,9 +83,12 @@ pub(crate) fn scripts(etc: &Path, program: &Program, arguments: &[String], more:
 /// A shell script that a node finds by a program's name.
 pub(crate) fn stub(etc: &Path, name: &str, body: &str) -> Result<()> {
     make_folder(&etc.join("stubs"))?;
-    let file = etc.join("stubs").join(name);
-    put(&file, &format!("#!/bin/sh\n{body}\n"))?;
-    io(&file, fs::set_permissions(&file, fs::Permissions::from_mode(0o755)))
+    put_program(&etc.join("stubs").join(name), &format!("#!/bin/sh\n{body}\n"))
+}
+
+pub(crate) fn put_program(path: &Path, text: &str) -> Result<()> {
+    put(path, text)?;
+    io(path, fs::set_permissions(path, fs::Permissions::from_mode(0o755)))
 }
 
 pub(crate) fn make_folder(path: &Path) -> Result<()> {

@@ -116,7 +116,12 @@ impl Samba {
             }
         }
         match failover {
-            Failover::Standin(_) => self.bed.go_by(&guide("/etc/standin/standin.toml")?),
+            Failover::Standin(_) => {
+                let hook = self.bed.install_script("ctdb-node-lost")?;
+                self.bed.go_by(
+                    &guide("/etc/standin/standin.toml")?.replace("/usr/lib/standin/ctdb-node-lost", &hook),
+                )
+            }
             Failover::StockCtdbd | Failover::TunedCtdbd => Ok(()),
         }
     }
@@ -277,6 +282,5 @@ fn guide(file: &str) -> Result<String> {
         .replace("10.0.0.", "10.77.0.")
         .replace("192.0.2.1", "10.78.1.")
         .replace("/24", "/16")
-        .replace("/clusterfs", "/run/shared")
-        .replace("/usr/lib/standin", &root.join("xtask/package").display().to_string()))
+        .replace("/clusterfs", "/run/shared"))
 }

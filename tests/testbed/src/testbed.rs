@@ -6,6 +6,8 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use nix::sys::stat::{Mode, umask};
+
 use crate::cleanup::{Cleanup, sweep};
 use crate::node::Node;
 use crate::options::Options;
@@ -59,6 +61,8 @@ impl Testbed {
         if !(1..=32).contains(&options.programs.len()) || options.public > 10_000 {
             return Err(Error::new("a bed has 1 to 32 nodes and at most 10000 public addresses"));
         }
+        // Daemons refuse files that others can write to. The hosts' shells inherit this too.
+        umask(Mode::S_IWGRP | Mode::S_IWOTH);
         sweep(name)?;
         let cleanup = Some(Cleanup::new(name)?);
         let folder = folder(name);

@@ -154,6 +154,23 @@ fn slow_the_aws_script_keeps_the_contract() {
 }
 
 #[test]
+fn the_aws_script_refuses_settings_that_another_user_can_write() {
+    let Some(reader) = Reader::new("guide-settings", 1) else { return };
+    for (change, action, status, remedy) in [
+        ("chmod 664", "take", 1, "chmod go-w"),
+        ("chmod 646", "verify", 75, "chmod go-w"),
+        ("chown 1", "take", 1, "chown root"),
+    ] {
+        reader.on(0, &format!("cd /etc/standin; rm -f aws; echo 'exit 9' >aws; {change} aws"));
+        let output = reader.execute(0, &format!("{SCRIPT} elastic-ip eipalloc-1 {action}"));
+        assert!(output.status == status && output.err.contains(remedy), "{change}: {output:?}");
+    }
+
+    let output = reader.execute(0, &format!("chown 0 /etc/standin/aws; {SCRIPT} elastic-ip eipalloc-1 take"));
+    assert_eq!(output.status, 9, "{output:?}");
+}
+
+#[test]
 fn the_script_for_another_cloud_keeps_the_contract() {
     let Some(reader) = Reader::new("guide-cloud", 1) else { return };
     let page = page("guides/clouds.md");
@@ -174,6 +191,8 @@ fn the_script_for_another_cloud_keeps_the_contract() {
 /// Three instances, and what they have in the mock.
 struct Aws {
     reader: Reader,
+    /// Where the hosts have `claim-aws`.
+    script: String,
     vpc: String,
     table: String,
     allocation: String,
@@ -188,8 +207,9 @@ impl Aws {
         reader.spawn(3, "proxy", &format!("python3 {PROXY}"));
         let listens = || reader.on(3, "ss -Hltn").lines().count() == 2;
         wait(LIMIT, listens, || reader.on(3, "cat /run/*.log"));
+        let script = reader.bed.install_script("claim-aws").unwrap();
         let [vpc, table, allocation] = Default::default();
-        let mut aws = Self { reader, vpc, table, allocation, interfaces: Vec::new() };
+        let mut aws = Self { reader, script, vpc, table, allocation, interfaces: Vec::new() };
         aws.vpc = aws.create("CreateVpc&CidrBlock=10.0.0.0/16", "vpcId");
         aws.table = aws.create(&format!("CreateRouteTable&VpcId={}", aws.vpc), "routeTableId");
         aws.allocation = aws.create(&format!("AllocateAddress&Domain=vpc&Address={ELASTIC}"), "allocationId");
@@ -217,7 +237,7 @@ impl Aws {
 
     /// Follows a part of the guide, with the mock's IDs.
     fn follow(&mut self, from: &str, to: &str) {
-        let page = page("guides/clouds.md").replace("/usr/lib/standin/claim-aws", SCRIPT);
+        let page = page("guides/clouds.md").replace("/usr/lib/standin/claim-aws", &self.script);
         let page = page.replace("rtb-0example", &self.table).replace("eipalloc-0example", &self.allocation);
         self.reader.follow_text(page.split_once(from).unwrap().1.split_once(to).unwrap().0);
     }

@@ -58,6 +58,8 @@ fn missing_and_invalid_settings_are_reported() {
         (r#"printf 'PAUSE=0\nMAIL_TO="a@x' >notify.conf"#, "line 2: cannot read MAIL_TO"),
         (r"printf 'set -u\n[ -e x ] && . x\nURL=a&b=c\nreturn' >notify.conf", "line 3: cannot read URL"),
         (r"printf 'URL=a\nURL=\nMAIL_TO=${UNSET:-}' >notify.conf", "has no destination"),
+        ("echo 'exit 9' >notify.conf; chmod 664 notify.conf", "run `chmod go-w /etc/standin/notify.conf`"),
+        ("chmod 600 notify.conf; chown 1 notify.conf", "run `chown root /etc/standin/notify.conf`"),
     ] {
         let output = reader.execute(0, &format!("cd /etc/standin; {prepare}; {SCRIPT} test"));
         assert!(output.status == 78 && output.err.contains(message), "{output:?}");
@@ -84,8 +86,9 @@ fn settings_may_depend_on_the_event_and_the_host() {
 fn a_standbys_check_is_mailed_but_no_role_even_if_the_webhook_cannot_be_read() {
     let Some(mut reader) = Reader::new("guide-standby", 2) else { return };
     reader.substitute("sendmail", "cat >>/run/shared/mail");
+    let script = reader.bed.install_script("notify").unwrap();
     let hooks =
-        section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", SCRIPT);
+        section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", &script);
     reader.configure_with_key(
         "nodes = [\"10.0.0.1\", \"10.0.0.2\"]\ntiming = '3s'\n\
          [[address]]\naddress = '10.0.0.10/24'\ninterface = 'eth0'\nchecks = ['web', 'primary']\n\
@@ -144,8 +147,9 @@ fn follow_the_guide(name: &str, addresses: usize) {
     let status = |reader: &Reader| reader.on(0, "standin status || true");
     wait(LIMIT, || held(&reader, 1) == addresses, || status(&reader));
     reader.wait_until_healthy();
+    let script = reader.bed.install_script("notify").unwrap();
     let guide =
-        section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", SCRIPT);
+        section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", &script);
     let url = "URL='https://chat.example.com/hooks/standin'\nPAUSE=30\n";
     assert!(guide.contains(url));
     reader.follow_text(&guide.replace(url, &format!("URL=http://10.0.0.4:8080/\nPAUSE=0\n{no_proxy}\n")));
