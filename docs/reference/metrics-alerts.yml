@@ -123,6 +123,14 @@ groups:
         annotations:
           summary: "The flight recorder has stopped on a host of {{ $labels.job }}"
           description: "An incident there could not be replayed. `standin status` has the host and the cause."
+      - alert: StandinUnsafeFiles
+        expr: max by (job, instance) (standin_problem{kind="unsafe_files"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Another user could become root on {{ $labels.instance }}"
+          description: "That user can change the configuration or a command. `standin check` there has the file and the remedy."
       - alert: StandinHostCannotVote
         expr: max by (job) (standin_problem{kind=~"cannot_vote|nothing_arrives"}) > 0
         for: 1m

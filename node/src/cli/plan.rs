@@ -55,12 +55,14 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     let own = address_of(status.this_node).filter(|_| status.config_file.is_some());
     let renumbering = own.and_then(|own| Renumbering::of(own, in_file, &config));
     let serves = in_file.is_some_and(|node| !config.only_votes(node));
+    let unsafe_files = preflight::unsafe_files::refusals(path, &file, Some(status));
     let checks = if serves {
-        health::run(&file.own_part(in_file), Some(status), |_| run_commands)
+        health::run(&file.own_part(in_file), Some(status), |_| run_commands && unsafe_files.is_empty())
     } else {
         health::skip(&file)
     };
     let mut warnings = preflight::address_warnings(path, &file, status);
+    warnings.extend(unsafe_files);
     warnings.extend(sources::ignored_file_warnings(path));
     warnings.extend(checks.iter().flat_map(health::CheckResult::warnings));
     let mut with_results = status.clone();

@@ -19,6 +19,7 @@ use super::file::sources::Sources;
 use super::interface_choice::InterfaceChoice;
 use super::last_reload::LastReload;
 use super::restart::recorder_change;
+use super::unsafe_files::{self, Executables};
 use super::{Address, ClusterFile};
 use crate::net::Net;
 use crate::net::routes::worker::WithAddress;
@@ -60,6 +61,7 @@ impl Loaded {
             Ok((parse_sources(&sources)?, sources))
         })?;
         let (loaded, mut config) = Self::check(path, file, sources, active, Some(launcher))?;
+        unsafe_files::refuse(path, &Executables::of_node(&loaded.file, loaded.node, loaded.is_witness))?;
         config.host.node = loaded.node;
         config.host.is_named_instance = instance::name().is_some();
         config.host.needs_restart.extend(recorder_change(ring_size, loaded.file.recorder));
@@ -237,6 +239,7 @@ impl Active {
         self.configured.send_replace(file.addresses.iter().map(|one| one.public.address).collect());
         self.metrics.name_nodes(file.names.clone());
         self.edits.activated(&file, &sources, labels);
+        self.edits.unsafe_files().activated(self.path(), &file, node, is_witness);
         self.sources = Arc::clone(&sources);
         self.last_reload.activated(&file, sources);
         self.file = file;

@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::file::reader::parse_sources;
 use super::file::sources::{self, Source, Sources};
 use super::unfinished_drill::UnfinishedDrill;
+use super::unsafe_files::watch::UnsafeFiles;
 use super::{ClusterFile, next_start, unfinished_apply};
 use crate::os::blocking::on_file;
 use crate::os::mutex::lock;
@@ -49,6 +50,7 @@ struct State {
     turn: tokio::sync::Mutex<()>,
     /// What the machine has last been told as [`Fact::CannotRestart`].
     obstacle: RefCell<Option<String>>,
+    unsafe_files: UnsafeFiles,
     facts: UnboundedSender<Fact>,
     /// When the comparison that is under way began.
     began: Cell<Option<Instant>>,
@@ -67,6 +69,7 @@ impl Edits {
             is_drill_undone,
             turn,
             obstacle,
+            unsafe_files: UnsafeFiles::default(),
             facts,
             began,
         }));
@@ -94,6 +97,11 @@ impl Edits {
         self.0.edit.take();
     }
 
+    /// The watch on who can change the files, whose result is added to a status too.
+    pub(super) fn unsafe_files(&self) -> &UnsafeFiles {
+        &self.0.unsafe_files
+    }
+
     /// Adds the result of the last comparison to a status.
     pub(super) fn add_to(&self, status: &mut Status) {
         if let Some(edit) = &*self.0.edit.borrow() {
@@ -104,6 +112,7 @@ impl Edits {
         }
         let killed_drill = self.0.drill.borrow().as_ref().and_then(|drill| drill.warning(status));
         status.warnings.extend(killed_drill);
+        self.0.unsafe_files.add_to(status);
         // The machine may not have got the fact yet.
         if let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) {
             own.cannot_restart.clone_from(&self.0.obstacle.borrow());

@@ -9,6 +9,7 @@
 //! | `active`, `restart`, `status_access`, [`last_reload`] | loading and activating a configuration |
 //! | `probes`, `commands`, `claims`, `programs` | running checks, hooks and claims |
 //! | `launch_policy` | what the launcher may run |
+//! | `unsafe_files` | refusing and reporting what root would run although another user can change it |
 //! | `edits`, `next_start` | noticing files that were changed and not reloaded, and what would fail the next start |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
 //! | `upkeep` | restoring files and address options that other programs have changed |
@@ -58,6 +59,7 @@ mod status_page;
 pub(crate) mod unfinished_apply;
 pub(crate) mod unfinished_drill;
 pub(crate) mod units;
+pub(crate) mod unsafe_files;
 mod upkeep;
 mod views;
 

@@ -143,8 +143,8 @@ impl ClusterFile {
         commands
     }
 
-    /// The hooks that cannot run on this host. A witness runs only those that concern no address. Blocks.
-    pub(crate) fn hook_warnings(&self, is_witness: bool) -> Vec<String> {
+    /// The hooks of a host, each after the name of its option. A witness runs only those that concern no address.
+    pub(super) fn hooks_of_host(&self, is_witness: bool) -> BTreeSet<(&'static str, &String)> {
         let Commands { address_up, address_down, start, unfit, fit, node_lost, check_down, check_up, .. } =
             &self.commands;
         let mut hooks = vec![("start", start.as_ref()), ("node-lost", node_lost.as_ref())];
@@ -156,18 +156,21 @@ impl ClusterFile {
             hooks.extend(own.map(|(name, command)| (name, Some(command))));
         }
         // A range repeats its commands thousands of times.
-        let hooks: BTreeSet<_> =
-            hooks.into_iter().filter_map(|(name, command)| Some((name, command?))).collect();
+        hooks.into_iter().filter_map(|(name, command)| Some((name, command?))).collect()
+    }
+
+    /// The hooks that cannot run on this host. Blocks.
+    pub(crate) fn hook_warnings(&self, is_witness: bool) -> Vec<String> {
         let warning = |(name, command): (&str, &String)| {
             let why = defect(&of_shell(command.clone()))?;
             Some(format!("hook {name} cannot run: {why}"))
         };
-        hooks.into_iter().filter_map(warning).collect()
+        self.hooks_of_host(is_witness).into_iter().filter_map(warning).collect()
     }
 }
 
 /// What follows `#!`. As for the kernel, a carriage return is part of the name.
-fn interpreter(program: &str) -> Option<String> {
+pub(super) fn interpreter(program: &str) -> Option<String> {
     let mut start = Vec::new();
     File::open(Some(program).filter(|path| path.starts_with('/'))?)
         .ok()?

@@ -25,6 +25,7 @@ use super::host_ops::{ClusterHostOps, Work, read_serial};
 use super::probes::Probes;
 use super::recorder::Recorder;
 use super::recorder::relay::Relay;
+use super::unsafe_files::{self, Executables};
 use super::views::Views;
 use super::{
     ClusterFile, DRAINED, effective_port, failed_starts, kept_connections, late_network, maintenance_files,
@@ -80,6 +81,10 @@ pub(crate) fn run(path: &Path, form: Form, extension: impl Extension) -> Result<
     let pid_file = PidFile::take_at_start(&instance::run_directory().join("standind.pid"));
     let pid_file = Arc::new(Mutex::new(pid_file.map_err(late_network::retried)?));
     late_network::wait(&file);
+    // A host that has run before only reports unsafe files, because it must be able to reboot.
+    if unsafe_files::is_first_start() {
+        unsafe_files::refuse(path, &Executables::of_this_host(&file)).map_err(StartupError::config)?;
+    }
     start(path, (file.clone(), sources), form, extension, Arc::downgrade(&pid_file))
         .map_err(|error| late_network::may_pass(&file, error))
 }

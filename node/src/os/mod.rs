@@ -9,6 +9,7 @@ pub(crate) mod launcher;
 pub(crate) mod lockfile;
 pub(crate) mod log;
 pub(crate) mod mutex;
+pub(crate) mod ownership;
 pub(crate) mod privileges;
 pub(crate) mod process;
 pub(crate) mod process_one;

@@ -52,6 +52,7 @@ mod surface;
 mod timing;
 mod transcript;
 mod units;
+mod unsafe_files;
 mod upgrade;
 
 use std::net::Ipv4Addr;

@@ -76,6 +76,7 @@ fn of_node(node: &mut NodeStatus, visit: Visit<'_>) {
         cannot_restart,
         cannot_store,
         recorder_stopped,
+        unsafe_files,
         remarks,
         number: _,
         address: _,
@@ -113,7 +114,7 @@ fn of_node(node: &mut NodeStatus, visit: Visit<'_>) {
         }
     }
     failures(checks.iter_mut().map(|CheckStatus { failure, .. }| failure), visit);
-    failures([fence_fallback, cannot_restart, recorder_stopped].into_iter().flatten(), visit);
+    failures([fence_fallback, cannot_restart, recorder_stopped, unsafe_files].into_iter().flatten(), visit);
     cannot_store.iter_mut().for_each(|why| visit(PrivateText::StateDirectory, why));
     for Remark { kind, detail, name: _, is_check: _ } in remarks {
         match kind {

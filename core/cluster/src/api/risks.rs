@@ -145,6 +145,13 @@ problems! {
         } => "the router{} has not answered {} on node {node} for {}",
             router.map(|router| format!(" {router}")).unwrap_or_default(),
             summarise(addresses.iter().copied()).unwrap_or_default(), rounded_up(*seconds);
+        /// This node runs a file as root that another user can change.
+        "unsafe_files" UnsafeFiles {
+            /// This node.
+            node: NodeName,
+            /// The file, the cause and the remedy.
+            why: String,
+        } => "another user could become root on node {node}, so reloads fail there: {why}";
     }
 }
 
@@ -200,6 +207,9 @@ impl Status {
             Some(Risk::RecorderStopped { node: node.name(), why: node.recorder_stopped.clone()? })
         };
         risks.extend(self.nodes.iter().filter_map(recorder_stopped));
+        for node in &self.nodes {
+            risks.extend(node.unsafe_files.clone().map(|why| Risk::UnsafeFiles { node: node.name(), why }));
+        }
         risks.extend(self.nodes.iter().flat_map(|node| self.service_risks(node)));
         risks
     }

@@ -149,6 +149,10 @@ pub struct NodeStatus {
     /// Why its flight recorder has stopped, if it has.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub recorder_stopped: Option<String>,
+    /// What it runs as root although another user can change it, with the remedy. The driver adds this to its own node, since the
+    /// machine reads no files.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub unsafe_files: Option<String>,
     /// The floating addresses for which Google Cloud's guest agent has added a local route there.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub local_routes: Vec<IpAddr>,
@@ -183,6 +187,7 @@ impl NodeStatus {
             cannot_restart: None,
             cannot_store: None,
             recorder_stopped: None,
+            unsafe_files: None,
             local_routes: Vec::new(),
             remarks: Vec::new(),
             version: None,

@@ -28,6 +28,7 @@ use crate::cli::services;
 use crate::cluster::control::SOCKET;
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::IN_FORCE;
+use crate::cluster::unsafe_files::{self, Executables};
 use crate::cluster::{self, effective_port, unfinished_apply};
 use crate::os::instance::{self, Instance};
 use crate::os::{lockfile, privileges};
@@ -186,6 +187,8 @@ fn open() -> Result<(Disk, HostState), String> {
     let disk = Disk::open(lock, config_file, active.clone(), active_key)?;
     let extras = Extras::read(disk.files(), disk.config_file());
     let paths = env::var_os("PATH").unwrap_or_default();
+    let trusted = unsafe_files::trusted_by_daemon();
+    let executables = disk.files().parse(disk.config_file()).map(|file| Executables::of_this_host(&file));
     let state = HostState {
         config_file: disk.config_file().into(),
         on_disk: disk.files().clone(),
@@ -202,6 +205,8 @@ fn open() -> Result<(Disk, HostState), String> {
         modified: disk.modified(),
         directory_modified: disk.directory_modified(),
         is_instance: instance::name().is_some(),
+        unsafe_files: unsafe_files::of_configuration(disk.config_file(), &trusted),
+        unsafe_commands: executables.unwrap_or_default().findings(&trusted),
     };
     trial::adopt_environment(state.runs());
     Ok((disk, state))

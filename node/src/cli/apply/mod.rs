@@ -191,6 +191,7 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
     let file = files.parse(&path).map_err(Failure::config)?;
     let fresh_key = key_file::generate().map_err(Failure::refused)?;
     let mut hosts = Hosts::open(arguments, &file, local, fresh_key)?;
+    refuse_unsafe_files(&files, &hosts)?;
     let scripts = read_scripts(&file, &mut hosts).map_err(Failure::refused)?;
     let is_found =
         |path: &str| scripts.get(&hosts.survey.local).is_some_and(|own| own.found.contains_key(path));
@@ -220,6 +221,19 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
         outdated: copies.outdated(),
     };
     Ok((goal, copies, hosts))
+}
+
+/// Fails before any host tries a command that another user could have written. The hosts' trials examine new commands.
+fn refuse_unsafe_files(files: &Files, hosts: &Hosts) -> Outcome<()> {
+    let mut errors = Vec::new();
+    for (node, host) in &hosts.survey.hosts {
+        let keeps_commands = host.on_disk.without_temporary() == *files;
+        let commands = if keeps_commands { &host.unsafe_commands[..] } else { &[] };
+        errors.extend(
+            host.unsafe_files.iter().chain(commands).map(|why| format!("{}: {why}", hosts.name(*node))),
+        );
+    }
+    errors.is_empty().ok_or_else(|| Failure::config(errors.join("\n")))
 }
 
 /// Each node's copies of the scripts that the file names and this host has.

@@ -120,6 +120,12 @@ pub(super) struct HostState {
     /// The same for the directory `standin.d`, which dates a deletion or a new name.
     pub(super) directory_modified: Option<i64>,
     pub(super) is_instance: bool,
+    /// How another user could change the configuration on disk.
+    #[serde(default)]
+    pub(super) unsafe_files: Vec<String>,
+    /// The same for the commands of that configuration.
+    #[serde(default)]
+    pub(super) unsafe_commands: Vec<String>,
 }
 
 /// The scripts that a host has, by their paths.

@@ -91,6 +91,11 @@ pub(super) fn check(
             .collect(),
         ..Findings::default()
     };
+    // A reload refuses these even if they are not new.
+    if !found.unsafe_files.is_empty() {
+        findings.errors.extend(found.unsafe_files.into_iter().map(in_place));
+        return Ok(findings);
+    }
     let Some(status) = status else { return Ok(findings) };
     if !findings.errors.is_empty() {
         // A daemon tolerates what is wrong already, such as a masked unit. The place in the file may differ.

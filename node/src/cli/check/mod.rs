@@ -12,6 +12,7 @@ use standin_cluster::summarise;
 use super::failure::{CONFIG, Outcome, WELL};
 use super::preflight::{self, FenceHere, Findings, Scope};
 use super::table;
+use crate::cluster::unsafe_files;
 use crate::os::instance;
 
 /// The command's arguments.
@@ -28,6 +29,9 @@ pub(crate) struct Check {
     /// Exit with 78 after a warning, except those about beacons, a competing route, a disabled service and nodes that are not started yet
     #[arg(long)]
     strict: bool,
+    /// For the packages: fail only for what would stop a restart, and print unsafe files to standard error
+    #[arg(long, hide = true, conflicts_with_all = ["no_host", "router"])]
+    restart: bool,
     /// Instead, test by pings whether the router reaches the addresses that this host holds; needs root
     #[arg(long, conflicts_with_all = ["file", "no_host", "run_checks", "strict"])]
     router: bool,
@@ -39,7 +43,7 @@ pub(crate) struct Check {
 
 /// Checks the file, then the host; or only the router.
 pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> Outcome {
-    let &Check { ref file, no_host, run_checks, strict, router, address } = arguments;
+    let &Check { ref file, no_host, run_checks, strict, restart, router, address } = arguments;
     if router {
         return router::check(address, socket, as_json);
     }
@@ -49,7 +53,16 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
     } else {
         Scope::Host { socket, run_commands: run_checks, also_run: &[], expected: &[], installed: &[] }
     };
-    let findings = preflight::run(path, scope);
+    let mut findings = preflight::run(path, scope);
+    if restart && !unsafe_files::is_first_start() {
+        for finding in &findings.unsafe_files {
+            table::error(finding);
+        }
+        findings.warnings.append(&mut findings.unsafe_files);
+    } else {
+        findings.wrong.append(&mut findings.unsafe_files);
+    }
+
     let Findings { wrong, fence, timing, key, fragments, node_name, checks, .. } = &findings;
     let warnings: Vec<_> = findings.expected.iter().chain(&findings.warnings).collect();
     let right = wrong.is_empty() && (!strict || findings.warnings.is_empty());

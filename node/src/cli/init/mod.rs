@@ -62,6 +62,7 @@ pub(crate) fn init(arguments: &Init, socket: Option<&Path>, as_json: bool) -> Ou
     let expected: &[Kind] = if arguments.key_stdin { &[Kind::OtherHolder] } else { &[] };
     let scope = Scope::Host { socket, run_commands: false, also_run: &[], expected, installed: &[] };
     let mut findings = preflight::run(instance::config_file(), scope);
+    findings.wrong.append(&mut findings.unsafe_files);
     let node_list = instance::state_directory().join("nodes");
     if written.config && node_list.exists() {
         findings.warnings.push(format!(

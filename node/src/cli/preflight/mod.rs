@@ -14,6 +14,7 @@ mod ipv6;
 mod network_manager;
 mod other_holders;
 mod peers;
+pub(super) mod unsafe_files;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -42,6 +43,8 @@ use super::client::Client;
 pub(crate) struct Findings {
     /// The daemon would not start, or not serve.
     pub(crate) wrong: Vec<String>,
+    /// What root would run although another user can change it. A reload and a first start refuse that, but no restart does.
+    pub(crate) unsafe_files: Vec<String>,
     /// Odd, and perhaps meant.
     pub(crate) warnings: Vec<String>,
     /// Warnings that a correct setup has too.
@@ -189,6 +192,8 @@ fn on_this_host(
         findings.wrong.push(format!("{}: {why}", path.display()));
         return findings;
     }
+    findings.unsafe_files = unsafe_files::refusals(path, file, running);
+    findings.advice.extend(unsafe_files::draft_advice(path, running));
     findings.node_name = file.names.get(&own).copied();
     let located = |what: &String| file.located(path, what);
     findings.wrong.extend(role.complaints(&host).iter().map(located));
@@ -229,7 +234,8 @@ fn on_this_host(
         findings.expected.extend(client_links::beaten_routes(file, &host));
         findings.expected.extend(client_links::unasked_gateways(file, own, &host, running));
         findings.advice.extend(client_links::heartbeat_advice(file, own, &host));
-        findings.checks = health::run(file, running, may_run);
+        let is_safe = findings.unsafe_files.is_empty();
+        findings.checks = health::run(file, running, |check| is_safe && may_run(check));
         findings.warnings.extend(findings.checks.iter().flat_map(CheckResult::warnings));
         let list = if expected.contains(&Kind::OtherHolder) {
             &mut expected_holders

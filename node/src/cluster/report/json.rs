@@ -108,6 +108,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     if let Some(why) = &node.recorder_stopped {
         object["recorder_stopped"] = json!(why);
     }
+    if let Some(why) = &node.unsafe_files {
+        object["unsafe_files"] = json!(why);
+    }
     if !node.local_routes.is_empty() {
         object["local_routes"] = json!(node.local_routes);
     }

@@ -153,6 +153,9 @@ fn weakness(status: &Status) -> String {
         [] if status.typed_risks().iter().all(|risk| matches!(risk, Risk::RecorderStopped { .. })) => {
             "a flight recorder has stopped".to_owned()
         }
+        [] if status.nodes.iter().any(|node| node.unsafe_files.is_some()) => {
+            "root runs files that other users can change".to_owned()
+        }
         [] if status.nodes.iter().any(|node| !node.local_routes.is_empty()) => {
             "hosts can answer without a lease".to_owned()
         }

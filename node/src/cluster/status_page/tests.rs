@@ -161,7 +161,7 @@ fn a_secret_in_any_private_text_reaches_no_route_and_changes_no_verdict() {
     node["checks"] = json!([{ "name": "db", "up": false, "failure": "http://app:SECRET@db: refused" }]);
     node["remarks"] =
         json!([{ "name": "web.service", "is_check": false, "kind": "failed-start", "detail": "SECRET" }]);
-    for field in ["fence_fallback", "cannot_restart", "cannot_store", "recorder_stopped"] {
+    for field in ["fence_fallback", "cannot_restart", "cannot_store", "recorder_stopped", "unsafe_files"] {
         node[field] = json!("/SECRET: denied");
     }
     value["addresses"] = json!([{

@@ -38,6 +38,33 @@ impl Reader {
 }
 
 #[test]
+fn files_that_another_user_can_change_are_refused_but_a_draft_may_be_a_users() {
+    let Some(reader) = Reader::new("apply-unsafe", 2) else { return };
+    let refuses = |command: &str, remedy: &str| {
+        let output = reader.execute(0, command);
+        assert!(output.status == 78 && output.err.contains(remedy), "{output:?}");
+    };
+    reader.start_sshd([1]);
+    reader.on(0, "standin init --nodes a=10.0.0.1,b=10.0.0.2 --address 192.0.2.10/24; standin apply --yes");
+
+    reader.on(1, &format!("chmod 666 {FILE}"));
+    refuses("standin apply --yes", "run `chmod go-w /etc/standin/standin.toml`");
+    reader.on(1, &format!("chmod 600 {FILE}"));
+
+    for host in 0..2 {
+        reader.on(host, "echo 'touch /run/ran' >/run/check");
+    }
+    reader.on(1, "chown daemon /run/check");
+    reader.on(0, &format!(
+        "cp {FILE} /run/home; cd /run/home; printf '[[check]]\\nname = \"app\"\\ncommand = \"sh /run/check\"\\n' >>standin.toml
+         chmod 664 standin.toml; chown -R daemon ."
+    ));
+    refuses("standin apply --yes /run/home/standin.toml", "run `chown root /run/check`");
+    reader.on(1, "test ! -e /run/ran; chown root /run/check");
+    reader.on(0, "standin apply --yes /run/home/standin.toml");
+}
+
+#[test]
 fn one_command_founds_and_changes_a_cluster() {
     let Some(reader) = Reader::new("apply", 3) else { return };
     let files = |host| reader.on(host, "cd /etc/standin; find . -type f | sort | xargs -r sha256sum");

@@ -138,8 +138,7 @@ fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
                     block.last("default_interface").map_or(default_interface, Statement::first);
                 host.startup.extend(block.find("startup_script").and_then(|line| defaults.hook(line, notes)));
                 if let Some(line) = block.last("enable_script_security") {
-                    let what =
-                        "`enable_script_security`: Standin also runs scripts that other users can modify";
+                    let what = "`enable_script_security`: Standin always refuses a script for root that other users can modify";
                     notes.add(Kind::Needless, line.place, what);
                 }
             }

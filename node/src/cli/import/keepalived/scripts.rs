@@ -10,6 +10,7 @@ use super::super::notes::{Kind, Notes, Place, quoted};
 use super::super::probe::{Probe, word};
 use super::blocks::Statement;
 use super::escapes::Word;
+use crate::cluster::unsafe_files::{Caller, Executables, trusted_by_daemon};
 
 /// keepalived runs scripts as this user if it exists and the file names no other.
 const DEFAULT_USER: &str = "keepalived_script";
@@ -66,6 +67,7 @@ impl Defaults {
     pub(super) fn hook(&self, line: &Statement, notes: &mut Notes) -> Option<String> {
         let probe = program(line.first(), line.place, notes)?;
         let Some(user) = self.user(user(&line.words[2..]), line.place, notes) else {
+            report_if_unsafe(&Caller::Hook(line.keyword().into()), &probe, line.place, notes);
             return Some(probe.shell_line());
         };
         let (name, group) =
@@ -139,6 +141,13 @@ pub(super) fn report_if_missing(probe: &Probe, place: Place, notes: &mut Notes) 
         place,
         format!("{problem}, keepalived ignores the script, while Standin's check fails"),
     );
+}
+
+/// Reports the scripts on this machine that Standin would refuse to run as root.
+pub(super) fn report_if_unsafe(caller: &Caller, probe: &Probe, place: Place, notes: &mut Notes) {
+    for finding in Executables::existing(caller, probe.shell_line()).findings(&trusted_by_daemon()) {
+        notes.add(Kind::Different, place, format!("Standin does not start while {finding}"));
+    }
 }
 
 /// The file of a program on this machine.

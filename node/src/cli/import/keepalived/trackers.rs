@@ -7,6 +7,7 @@ use super::super::probe::{Check, Probe, literal_pattern, word};
 use super::blocks::Statement;
 use super::scripts::{self, Defaults};
 use super::values::{number, seconds};
+use crate::cluster::unsafe_files::Caller;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// How often files and links are read. keepalived is notified of their changes.
@@ -101,8 +102,12 @@ fn script(block: &Statement, defaults: &Defaults, notes: &mut Notes) -> Option<C
         })
     };
     let (down_after, up_after) = (count("fall"), count("rise"));
+    let user = defaults.user(named, line.place, notes);
+    if user.is_none() {
+        scripts::report_if_unsafe(&Caller::Check(block.first().into()), &probe, line.place, notes);
+    }
     Some(Check {
-        user: defaults.user(named, line.place, notes),
+        user,
         timeout: Some(timeout.unwrap_or(every.min(Duration::from_secs(60)))),
         down_after,
         up_after,
