@@ -1,6 +1,6 @@
 //! `--instance`: one host is the witness of two clusters, and serves an address of its own.
 
-use standin_testbed::{Client, Observer, Testbed};
+use standin_testbed::{Client, KEY_LINE, Observer, Testbed};
 
 use super::common::bed::{assert_unless_stalled, served_by_any, shows, status, wait};
 use super::common::tcx::{has_tcx, programs_by_tcx};
@@ -33,7 +33,8 @@ fn one_host_is_the_witness_of_two_clusters_beside_its_own() {
     let _observer = Observer::start(&bed).unwrap();
     (0..5).for_each(|node| drop(shell(&bed, node, PRIVATE_ETC)));
     let route = "routes = ['198.51.100.0/24 dev eth1']\n";
-    bed.write_file(WITNESS, &(nodes_line(&[WITNESS]) + &section(&addresses[2]) + route)).unwrap();
+    shell(&bed, WITNESS, &format!("{STANDIN} key /etc/ctdb/key"));
+    put(&bed, WITNESS, FILE, &(nodes_line(&[WITNESS]) + KEY_LINE + &section(&addresses[2]) + route));
     for (at, name) in ["web", "db"].into_iter().enumerate() {
         let (servers, directory) = ([2 * at, 2 * at + 1], format!("/etc/standin/instances/{name}"));
         let file = nodes_line(&[servers[0], servers[1], WITNESS])

@@ -79,7 +79,7 @@ fn three_hosts_of_a_control_plane_become_a_cluster() {
         r#"priority = { "10.0.0.1" = 101, "10.0.0.2" = 100, "10.0.0.3" = 99 }"#,
         "down-after = 11",
     ];
-    let notes = ["`--with-key`", "if 2 of the 3 hosts are lost"];
+    let notes = ["the cluster key in `key-file`", "if 2 of the 3 hosts are lost"];
     becomes(&files.each_ref().map(String::as_str), &[], &lines, &notes);
 }
 

@@ -134,8 +134,9 @@ fn the_two_commands_of_the_error_give_a_cluster_its_key() {
     }
     reader.start_sshd([1]);
 
-    let refused = reader.execute(0, "standind --config");
-    let commands: Vec<_> = refused.err.lines().skip_while(|line| !line.contains("These commands")).collect();
+    assert_eq!(reader.execute(0, "standind --config").status, 78);
+    let refused = reader.execute(0, "standin check");
+    let commands: Vec<_> = refused.out.lines().skip_while(|line| !line.contains("These commands")).collect();
     assert!(refused.status == 78 && commands.len() > 2, "{refused:?}");
     reader.on(0, &format!("{}\n{} --yes", commands[1], commands[2]));
     reader.on(1, "until standin status --nagios; do sleep 0.1; done");
