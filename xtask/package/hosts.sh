@@ -2,7 +2,7 @@
 # Test hosts, for the trials that `try` runs. A host is a set of namespaces with a copy of this machine's files and a
 # systemd of its own. A trial is the first process of fresh namespaces: its network is the switch, where a client asks.
 # Before it sources this file, it sets `groups` (its control group) and `hosts` (an array of the hosts' numbers).
-# shellcheck disable=SC2154
+# shellcheck disable=SC2154,SC2016
 set -Eeuo pipefail
 folder=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
 (($$ == 1))
@@ -62,6 +62,16 @@ boot() {
     on "$host" ip link set lo up
     on "$host" ip link set eth0 up
     on "$host" ip addr add "192.0.2.$host/24" dev eth0
+}
+
+# HOST PACKAGE, of any format and version.
+install_package() {
+    case $2 in
+        *.deb) on "$1" sh -c 'cat >/tmp/standin.deb && dpkg -i /tmp/standin.deb' ;;
+        # The hosts are Debian's: the database of rpm is empty, so it cannot check dependencies.
+        *.rpm) on "$1" sh -c 'cat >/tmp/standin.rpm && rpm --dbpath /var/lib/rpm --upgrade --force --nodeps /tmp/standin.rpm' ;;
+        *) on "$1" sh -c 'cd "$(mktemp -d)" && tar -xz && ./*/install' ;;
+    esac <"$2"
 }
 
 # Starts a client of these addresses, for `passed`.

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Test hosts with Standin, sshd, sudo and the user `admin`. A trial sources this file after `hosts.sh`, and sets `package`
-# (a .deb, or a directory with the programs) and `operator` (the host on which `admin` works).
+# (a package, or a directory with the programs) and `operator` (the host on which `admin` works).
 # shellcheck disable=SC2154,SC2016
 put() { on "$1" sh -c 'mkdir -p "${0%/*}" && cat >"$0" && chmod "$1" "$0"' "$2" "${3:-644}"; }
 prepare() {
@@ -9,7 +9,7 @@ prepare() {
         put "$1" /usr/sbin/standind 755 <"$package/standind"
         for unit in standin standin@; do put "$1" "/usr/lib/systemd/system/$unit.service" <"$folder/$unit.service"; done
     else
-        on "$1" sh -c 'cat >/tmp/standin.deb && dpkg -i /tmp/standin.deb' <"$package" >/dev/null
+        install_package "$1" "$package" >/dev/null
     fi
     (cd "$HOME/.cache/standin/sshd" && tar -c ./*.deb) | on "$1" tar -x -C /tmp --one-top-level=sshd
     on "$1" sh -ec 'DEBIAN_FRONTEND=noninteractive dpkg -i --no-triggers /tmp/sshd/*.deb

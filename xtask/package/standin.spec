@@ -13,7 +13,8 @@ License: MIT OR Apache-2.0
 AutoReqProv: no
 Requires: glibc >= %{standin_glibc}
 Requires: util-linux
-Requires(post): coreutils, /usr/sbin/useradd
+Requires(pre): coreutils, grep
+Requires(post): coreutils, grep, sed, util-linux, /usr/sbin/useradd
 
 %description
 %{standin_description}
@@ -22,6 +23,8 @@ Requires(post): coreutils, /usr/sbin/useradd
 cp -al "%{_topdir}/etc" "%{_topdir}/usr" "%{buildroot}"
 
 # The argument of each script is the number of versions that are installed once rpm has finished this step.
+%pre -f %{_topdir}/pre
+
 %post
 if [ "$1" -eq 1 ]; then
     /usr/lib/standin/lifecycle installed
@@ -41,6 +44,7 @@ fi
 
 %files
 %defattr(-,root,root,-)
+%config(noreplace) /etc/needrestart/conf.d/50-standin.conf
 %config(noreplace) /etc/ufw/applications.d/standin
 /usr/bin/*
 /usr/sbin/*

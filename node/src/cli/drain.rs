@@ -5,14 +5,12 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_cluster::{
-    Maintenance, NodeStatus, Problem, Request, Risk, Status, Warning, rounded_up, summarise,
-};
+use standin_cluster::{Maintenance, NodeStatus, Request, Status, Warning, rounded_up, summarise};
 
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL, well_if};
 use super::services::{self, Progress};
-use super::{nodes, table};
+use super::{nodes, quorum, table};
 use crate::cluster::DRAINED;
 use crate::os::instance;
 
@@ -124,21 +122,12 @@ pub(crate) fn drain(
 
 /// A drained node still votes. Says so if the majority needs its vote, or that of the drained nodes together.
 fn stop_warning(status: &Status, node: &NodeStatus) -> Option<String> {
-    let voters = || status.nodes.iter().filter(|one| one.votes);
-    if !node.votes || status.majority != Some(true) || status.pair == Some(true) || voters().count() < 2 {
+    if status.nodes.iter().filter(|one| one.votes).count() < 2 {
         return None;
     }
-    let stays = |one: &&NodeStatus| one.answers() && !one.problems.contains(&Problem::ShuttingDown);
-    let others = || voters().filter(|one| one.number != node.number).filter(stays);
-    let is_too_few = |count: usize| 2 * count <= voters().count();
-    let can_vote = !node.problems.iter().any(|one| matches!(one, Problem::CannotVote { .. }));
-    let is_needed = |risk: &Risk| {
-        can_vote && matches!(risk, Risk::NoSpareVote { .. })
-            || matches!(risk, Risk::QuorumDependsOn { node: it } if it.number == node.number)
-    };
-    let which = if is_too_few(others().count()) || status.typed_risks().iter().any(is_needed) {
+    let which = if quorum::needs(status, node, |_| false) {
         format!("node {}", node.name())
-    } else if is_too_few(others().filter(|one| one.drained().is_none()).count()) {
+    } else if quorum::needs(status, node, |other| other.drained().is_some()) {
         "all drained nodes".into()
     } else {
         return None;

@@ -31,6 +31,7 @@ mod pause;
 mod pins;
 mod plan;
 mod preflight;
+mod quorum;
 mod read_timeout;
 pub mod rehearsal;
 mod reload;

@@ -18,7 +18,7 @@ use super::force_quorum::{ForceQuorum, force_quorum};
 use super::rehearsal::command::{Rehearse, rehearse};
 use super::{
     apply, check, demo, drain, drain_mark, drill, examples, help, import_command, incident, init, key,
-    move_address, pause, plan, reload, replay, status, table, unpin, watch, why,
+    move_address, pause, plan, quorum, reload, replay, status, table, unpin, watch, why,
 };
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
@@ -191,6 +191,9 @@ enum Command {
     /// If this host is drained, keep it drained after its next start; used by upgrades
     #[command(hide = true)]
     KeepDrain,
+    /// Print `true` if stopping this daemon would cost three or more nodes their majority, else `false`; used by upgrades
+    #[command(hide = true)]
+    StopEndsQuorum,
     /// Make a drained node eligible for addresses again
     #[command(after_help = examples::UNDRAIN)]
     Undrain {
@@ -346,6 +349,7 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Resume => pause::resume(&mut client()?, json),
         Command::ForceQuorum(options) => force_quorum(client, options, json),
         Command::KeepDrain => drain::keep(&snapshot()?),
+        Command::StopEndsQuorum => quorum::stop_ends_quorum(&mut client()?),
         Command::Undrain { node } => drain::undrain(&mut client()?, node.as_deref(), json),
         Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),
         Command::Unpin(args) => unpin::unpin(&mut client()?, args, json),

@@ -3,6 +3,7 @@
 mod commands;
 mod gate;
 mod gate_builds;
+mod package_scripts;
 #[path = "../../../tests/frozen/surface/mod.rs"]
 mod surface;
 

@@ -5,8 +5,8 @@ case $1:$2 in
 compare:*.deb)
     wanted=$(dpkg-deb --field "$2" Version)
     [ "$(dpkg-query --show --showformat '${db:Status-Status} ${Version}' standin)" = "installed $wanted" ] || exit 0
-    # A host may leave out documentation.
-    if dpkg-deb --fsys-tarfile "$2" | tar --extract --exclude ./usr/share --to-command "cmp --silent - \"/\$TAR_FILENAME\""; then
+    # A host may leave out documentation, and edit configuration files.
+    if dpkg-deb --fsys-tarfile "$2" | tar --extract --exclude ./usr/share --exclude ./etc --to-command "cmp --silent - \"/\$TAR_FILENAME\""; then
         echo current
     fi
     ;;

@@ -21,7 +21,8 @@ flag program_replaced is_replaced
 flag needs_restart grep -x "$pid" /run/standin/ansible-restart
 text key_hash "$([ ! -e "$1" ] || hash_of <"$1")"
 text key_access "$(stat -L -c '%u %a' "$1" 2>/dev/null)"
-text mode "$(stat -L -c %a $file 2>/dev/null || echo 644)"
+# The mode for the new file. Commands in it can hold passwords, so only the group keeps the access that it has.
+text mode "$({ stat -L -c %a $file 2>/dev/null || echo 600; } | sed 's/.$/0/')"
 text nodes_on_disk "$(grep -s '^nodes *=' $file | hash_of)"
 text nodes_loaded "$(grep -s '^nodes *=' $active | hash_of)"
 text port "$(sed -n 's/^port *= *\([0-9]*\).*/\1/p' $active 2>/dev/null)"

@@ -25,6 +25,7 @@
   ansible.builtin.shell:
     cmd: |
       {% if standin_written.backup_file is defined %}
+      chmod o= {{ standin_written.backup_file | quote }}
       mv {{ standin_written.backup_file | quote }} {{ standin_cache }}/previous.toml
       {% endif %}
       result=$(standin reload --json)

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::tools::{self, output, write};
-use super::tree::{DOCS, LICENSES, Tree, UFW_PROFILE, ZSH_COMPLETIONS};
+use super::tree::{DOCS, LICENSES, SETTINGS, Tree, ZSH_COMPLETIONS};
 use super::{DESCRIPTION, SUMMARY};
 
 const MAINTAINER: &str = "The Standin developers <standin@localhost>";
@@ -28,8 +28,8 @@ pub(super) fn make(tree: &Tree) -> io::Result<PathBuf> {
         DESCRIPTION.replace('\n', "\n ")
     );
     write(&files.join("DEBIAN/control"), control, 0o644)?;
-    write(&files.join("DEBIAN/conffiles"), format!("/{UFW_PROFILE}\n"), 0o644)?;
-    for script in ["postinst", "prerm", "postrm"] {
+    write(&files.join("DEBIAN/conffiles"), SETTINGS.map(|(_, path)| format!("/{path}\n")).concat(), 0o644)?;
+    for script in ["preinst", "postinst", "prerm", "postrm"] {
         tools::copy(&tree.sources.join(script), &files.join("DEBIAN").join(script), 0o755)?;
     }
     tools::make_readable(&files)?;

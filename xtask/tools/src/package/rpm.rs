@@ -1,5 +1,6 @@
 //! The RPM, by `xtask/package/standin.spec`.
 
+use std::fs;
 use std::io;
 use std::path::PathBuf;
 use std::process::Command;
@@ -11,6 +12,9 @@ use super::{DESCRIPTION, SUMMARY};
 pub(super) fn make(tree: &Tree) -> io::Result<PathBuf> {
     let files = tree.stage("rpm")?;
     tools::make_readable(&files)?;
+    // rpmbuild expands macros in a script.
+    let script = fs::read_to_string(tree.sources.join("preinst"))?.replace('%', "%%");
+    tools::write(&files.join("pre"), script, 0o644)?;
     // In an RPM, `-` ends the version, and `~` marks a pre-release. A Debian epoch becomes the first number.
     let version = tree.version.replace('-', "~").replace(':', ".");
     let architecture = match tree.cross {

@@ -11,7 +11,7 @@ use super::tools::{self, copy, empty_directory, output};
 use super::{Args, glibc};
 
 /// Files of `xtask/package`, where they go, and their mode.
-const TEXTS: [(&str, &str, u32); 10] = [
+const TEXTS: [(&str, &str, u32); 11] = [
     ("standin.service", "usr/lib/systemd/system", 0o644),
     ("standin@.service", "usr/lib/systemd/system", 0o644),
     ("standin-ctdb.service", "usr/lib/systemd/system", 0o644),
@@ -22,10 +22,15 @@ const TEXTS: [(&str, &str, u32); 10] = [
     ("notify", "usr/lib/standin", 0o755),
     ("witness-files", "usr/lib/standin", 0o755),
     ("lifecycle", "usr/lib/standin", 0o755),
+    ("preinst", "usr/lib/standin", 0o755),
 ];
 
-/// ufw reads profiles only from `/etc`, so this is a configuration file.
-pub(super) const UFW_PROFILE: &str = "etc/ufw/applications.d/standin";
+/// Files of `xtask/package` for programs that read only `/etc`, and their paths. Packages mark them as configuration files.
+pub(super) const SETTINGS: [(&str, &str); 2] = [
+    // Operators may have a `standin.conf` of their own there, about which dpkg would stop and ask.
+    ("needrestart.conf", "etc/needrestart/conf.d/50-standin.conf"),
+    ("ufw-profile", "etc/ufw/applications.d/standin"),
+];
 const FIREWALLD_SERVICE: &str = "usr/lib/firewalld/services/standin.xml";
 pub(super) const ZSH_COMPLETIONS: &str = "usr/share/zsh/site-functions";
 pub(super) const LICENSES: &str = "usr/share/licenses/standin";
@@ -86,7 +91,7 @@ impl Tree {
         for (name, directory, mode) in TEXTS {
             copy(&tree.sources.join(name), &tree.files.join(directory).join(name), mode)?;
         }
-        for (name, place) in [("ufw-profile", UFW_PROFILE), ("firewalld.xml", FIREWALLD_SERVICE)] {
+        for (name, place) in SETTINGS.into_iter().chain([("firewalld.xml", FIREWALLD_SERVICE)]) {
             copy(&tree.sources.join(name), &tree.files.join(place), 0o644)?;
         }
         tree.add_documents(root)?;

@@ -1,0 +1,228 @@
+//! What the packages' scripts decide, on a host that is a directory. `xtask/package/upgrade-trial` uses real hosts.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The relevant fields of `check --json` and `status --json`, as 0.8.0 prints them.
+const WITH_KEY: &str = r#"{"key":"/etc/standin/key","right":true,"warnings":[],"wrong":[]}"#;
+const WITH_WARNING: &str = r#"{"key":"/etc/standin/key","right":true,"warnings":["any"],"wrong":[]}"#;
+const WITHOUT_KEY: &str = r#"{"key":null,"right":true,"warnings":[],"wrong":[]}"#;
+const INVALID: &str = r#"{"key":null,"right":false,"warnings":[],"wrong":["any"]}"#;
+const STATUS: &str =
+    r#"{"key":{"accept_without_key":false,"file":"/key"},"nodes":[{"version":"0.8.0"}],"version":1}"#;
+
+struct Host(PathBuf);
+
+impl Host {
+    /// A host on which a daemon of 0.8.0 runs with a key.
+    fn new(name: &str) -> Self {
+        let host = Self(Path::new(env!("CARGO_TARGET_TMPDIR")).join("package-scripts").join(name));
+        let _ = fs::remove_dir_all(&host.0);
+        let programs = ["systemctl", "deb-systemd-invoke", "systemd-detect-virt", "standin", "getent"];
+        let others = ["proc/1/exe", "usr/lib/standin/witness-files"].map(String::from);
+        for path in programs.map(|name| format!("bin/{name}")).into_iter().chain(others) {
+            symlink(xtask::root().join("xtask/tests/xtask/fake-host"), host.place(&path)).unwrap();
+        }
+        host.put("run/systemd/system/any", "").put("version", "standind 0.8.0 (aa9f721d)");
+        host.put("etc/standin/standin.toml", "").put("services/standin/running", "");
+        host.put("services/standin/check", WITH_KEY).put("services/standin/status", STATUS);
+        host
+    }
+
+    fn place(&self, path: &str) -> PathBuf {
+        let path = self.0.join(path);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        path
+    }
+
+    fn put(&self, path: &str, text: &str) -> &Self {
+        fs::write(self.place(path), text).unwrap();
+        self
+    }
+
+    fn remove(&self, path: &str) {
+        fs::remove_file(self.0.join(path)).unwrap();
+    }
+
+    fn mode(&self, path: &str) -> u32 {
+        fs::metadata(self.0.join(path)).unwrap().permissions().mode() & 0o777
+    }
+
+    fn has_restarted(&self, service: &str) -> bool {
+        self.0.join("services").join(service).join("restarted").exists()
+    }
+
+    /// Runs a copy of a script whose paths lead into this directory. Returns whether it succeeds, and its standard error.
+    fn run(&self, script: &str, argument: &str, variables: &[(&str, &str)]) -> (bool, String) {
+        let mut text = fs::read_to_string(xtask::root().join("xtask/package").join(script)).unwrap();
+        for path in ["/etc/", "/run/", "/proc/", "/usr/lib/"] {
+            text = text.replace(path, &format!(".{path}"));
+        }
+        self.put(script, &text.replace("PATH=", "PATH=./bin:"));
+        let mut shell = Command::new("sh");
+        shell.args([script, argument]).envs(variables.iter().copied()).current_dir(&self.0);
+        let output = shell.output().unwrap();
+        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+    }
+
+    #[track_caller]
+    fn assert_refused(&self, words: &str) {
+        let (succeeds, said) = self.run("preinst", "upgrade", &[]);
+        assert!(!succeeds && said.contains(words), "{said}");
+    }
+
+    #[track_caller]
+    fn assert_accepted(&self) {
+        assert_eq!(self.run("preinst", "upgrade", &[]), (true, String::new()));
+    }
+
+    /// The steps after unpacking, which must always succeed. Returns their standard error.
+    #[track_caller]
+    fn finish(&self, step: &str) -> String {
+        let (succeeds, said) = self.run("lifecycle", step, &[]);
+        assert!(succeeds, "{said}");
+        said
+    }
+}
+
+#[test]
+fn a_file_without_a_key_is_refused_if_its_service_runs_or_is_enabled() {
+    let host = Host::new("no-key");
+    host.assert_accepted();
+    host.put("services/standin/check", WITHOUT_KEY).assert_refused("has no `key-file`");
+    host.remove("services/standin/running");
+    host.assert_accepted();
+    host.put("services/standin/enabled", "").assert_refused("standin apply");
+    host.put("services/standin/check", INVALID).assert_accepted();
+}
+
+#[test]
+fn an_instance_without_a_key_is_refused() {
+    let host = Host::new("instance");
+    host.put("etc/standin/instances/my-db/standin.toml", "").put("services/standin@my-db/check", WITHOUT_KEY);
+    host.assert_accepted();
+    host.put("services/standin@my-db/enabled", "").assert_refused("standin@my-db: ");
+}
+
+#[test]
+fn accepting_nodes_without_a_key_is_refused_in_each_spelling_and_file() {
+    let host = Host::new("accept");
+    host.put("services/standin/check", WITH_WARNING);
+    for path in ["etc/standin/standin.toml", "etc/standin/standin.d/the key.toml"] {
+        for line in [
+            "accept-without-key=true",
+            "\u{feff}'accept-without-key' = true\r\n",
+            "\t\"accept-without-key\"\t= true # on",
+        ] {
+            host.put(path, line).assert_refused("`accept-without-key = true`");
+        }
+        for line in [
+            "# accept-without-key = true",
+            "accept-without-key = false # true",
+            "a = 'accept-without-key = true'",
+        ] {
+            host.put(path, line).assert_accepted();
+        }
+    }
+    for ignored in ["a.toml.bak", ".a.toml", "#a.toml"] {
+        host.put(&format!("etc/standin/standin.d/{ignored}"), "accept-without-key = true");
+    }
+    host.assert_accepted();
+}
+
+#[test]
+fn a_key_that_the_daemon_has_not_loaded_is_refused() {
+    let host = Host::new("not-loaded");
+    for status in [STATUS.replace("\"/key\"", "null"), STATUS.replace("false", "true")] {
+        host.put("services/standin/status", &status).assert_refused("still accepts nodes without a key");
+    }
+}
+
+#[test]
+fn a_daemon_before_0_8_0_is_refused_here_or_on_a_peer() {
+    let host = Host::new("obsolete");
+    host.put("version", "standind 0.10.7.1").assert_accepted();
+    for version in ["0.7.0", "0.6.0 or earlier"] {
+        host.put("services/standin/status", &STATUS.replace("0.8.0", version))
+            .assert_refused("another node's daemon");
+    }
+    host.put("version", "standind 0.7.0 (21261796)").assert_refused("standin: the running daemon is older");
+    host.remove("services/standin/running");
+    host.put("services/standin/enabled", "").assert_accepted();
+    host.put("services/standin-ctdb/running", "").assert_refused("standin-ctdb: the running daemon is older");
+}
+
+#[test]
+fn only_an_upgrade_of_a_real_host_is_refused() {
+    let host = Host::new("guards");
+    host.put("services/standin/check", WITHOUT_KEY);
+    for (argument, succeeds) in [("install", true), ("abort-upgrade", true), ("1", true), ("2", false)] {
+        assert_eq!(host.run("preinst", argument, &[]).0, succeeds, "{argument}");
+    }
+    for (variable, value, succeeds) in [
+        ("STANDIN_FORCE_UPGRADE", "1", true),
+        ("STANDIN_FORCE_UPGRADE", "0", false),
+        ("DPKG_ROOT", "/image", true),
+    ] {
+        assert_eq!(host.run("preinst", "upgrade", &[(variable, value)]).0, succeeds, "{variable}={value}");
+    }
+    host.put("chroot", "").assert_accepted();
+    host.remove("chroot");
+
+    fs::copy(host.place("preinst"), host.place("usr/lib/standin/preinst")).unwrap();
+    host.assert_accepted();
+    host.put("usr/lib/standin/preinst", "that of another release").assert_refused("`key-file`");
+
+    fs::remove_dir_all(host.place("run/systemd")).unwrap();
+    host.put("services/standin/enabled", "").assert_accepted();
+}
+
+#[test]
+fn a_daemon_that_the_majority_needs_keeps_running() {
+    let host = Host::new("majority");
+    host.put("services/standin/stop-ends-quorum", "true").put("services/standin@web/running", "");
+    let said = host.finish("upgraded");
+    assert!(said.contains("its majority") && said.ends_with("run: systemctl restart standin\n"), "{said}");
+    assert!(!host.has_restarted("standin") && host.has_restarted("standin@web"));
+
+    host.put("services/standin/stop-ends-quorum", "false");
+    assert_eq!(host.finish("upgraded"), "");
+    assert!(host.has_restarted("standin"));
+}
+
+#[test]
+fn only_an_error_of_the_check_prevents_a_restart() {
+    let host = Host::new("check");
+    host.put("services/standin/check", "the error").put("services/standin/check.fails", "");
+    assert!(host.finish("upgraded").contains("the error") && !host.has_restarted("standin"));
+
+    host.remove("services/standin/check.fails");
+    host.put("services/standin/check.stderr", "chown root /check");
+    assert_eq!(host.finish("upgraded"), "chown root /check");
+    assert!(host.has_restarted("standin"));
+}
+
+#[test]
+fn other_users_cannot_read_the_configuration() {
+    let host = Host::new("modes");
+    host.remove("etc/standin/standin.toml");
+    host.finish("installed");
+    assert_eq!(host.mode("etc/standin/standin.toml"), 0o600);
+
+    let files = [
+        ("etc/standin/standin.toml", 0o644, 0o640),
+        ("etc/standin/standin.d/a b.toml", 0o666, 0o660),
+        ("etc/standin/instances/web/standin.toml", 0o604, 0o600),
+        ("etc/standin/instances/web/standin.d/a.toml", 0o644, 0o640),
+        ("etc/standin/standin.d/check.sh", 0o755, 0o755),
+    ];
+    for (path, before, _) in files {
+        fs::set_permissions(host.put(path, "").place(path), Permissions::from_mode(before)).unwrap();
+    }
+    host.finish("upgraded");
+    for (path, _, after) in files {
+        assert_eq!(host.mode(path), after, "{path}");
+    }
+}
