@@ -16,11 +16,13 @@ use std::time::Duration;
 
 use standin_core::machine::{Endpoint, How, LinkId, PortId, Why};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::{AbortHandle, spawn_local};
 
 use crate::runtime::streams::fd_limit::{Caller, LogLimiter};
-use crate::runtime::streams::{Connected as _, Cut as _, Grip, Handshake, Here, Sockets as _, Stream, why};
+use crate::runtime::streams::{
+    Connected as _, Cut as _, Grip, Handshake, Here, LINGER, Sockets as _, Stream, why,
+};
 
 /// Bytes that may wait to be written to one peer.
 pub const QUEUED_MAX: usize = 64 * 1024 * 1024;
@@ -33,8 +35,6 @@ const SLOW: usize = 1024 * 1024;
 const EVENTS_MAX: usize = 64;
 /// The largest piece.
 const PIECE: usize = 64 * 1024;
-/// How long a link that was closed in order, or by a peer that may still read, may write.
-const LINGER: Duration = Duration::from_secs(10);
 /// How long nothing is accepted after the kernel could not give us another socket.
 const ACCEPT_AGAIN: Duration = Duration::from_millis(200);
 
@@ -70,6 +70,22 @@ struct Link {
     queued: Arc<AtomicUsize>,
     /// Cuts the stream off when it is to be given up at once.
     grip: Option<Grip>,
+    /// Dropping this tells the task that the link is closed, even while it waits for a peer that does not read.
+    _open: watch::Sender<()>,
+}
+
+impl Link {
+    /// Ends the task, and resets the connection.
+    fn abort(&self) {
+        reset_when_dropped(self.grip.as_ref());
+        self.task.abort();
+    }
+}
+
+fn reset_when_dropped(grip: Option<&Grip>) {
+    if let Some(grip) = grip {
+        grip.abort_when_dropped();
+    }
 }
 
 /// All links and ports of one machine.
@@ -160,7 +176,16 @@ impl Links {
             let _ = tell.send(heard).await;
         });
         let queued = Arc::new(AtomicUsize::new(0));
-        self.links.insert(link, Link { task: task.abort_handle(), outgoing: None, queued, grip: None });
+        self.links.insert(
+            link,
+            Link {
+                task: task.abort_handle(),
+                outgoing: None,
+                queued,
+                grip: None,
+                _open: watch::channel(()).0,
+            },
+        );
     }
 
     /// A number for an accepted stream, which is read and written from now on. A peer that is silent
@@ -185,16 +210,20 @@ impl Links {
         let (outgoing, wanted) = mpsc::unbounded_channel();
         let queued = Arc::new(AtomicUsize::new(0));
         let grip = stream.settle(patience);
+        let own_grip = grip.clone();
+        let (open, closed) = watch::channel(());
         let (tell, waiting, tls_failures) =
             (self.tell.clone(), Arc::clone(&queued), Rc::clone(&self.tls_failures));
         let task = spawn_local(async move {
             let (from, to) = tokio::io::split(stream);
-            let mut writing = pin!(write(link, to, wanted, &waiting, &tell));
+            let mut writing = pin!(write(link, to, wanted, closed, &waiting, &tell));
             let why = tokio::select! {
                 why = read(link, from, &tell, &tls_failures) => why,
-                failed = &mut writing => {
-                    if let Some(why) = failed {
-                        let _ = tell.send(LinkEvent::Closed(link, why)).await;
+                end = &mut writing => {
+                    match end {
+                        WriteEnd::Complete => {}
+                        WriteEnd::Stalled => reset_when_dropped(own_grip.as_ref()),
+                        WriteEnd::Failed(why) => drop(tell.send(LinkEvent::Closed(link, why)).await),
                     }
                     return;
                 }
@@ -202,10 +231,15 @@ impl Links {
             if tell.send(LinkEvent::Closed(link, why)).await.is_ok() && why == Why::Eof {
                 // They may only have said their last word: what was heard before it is answered.
                 // `ended` closes the queue behind the answers.
-                let _ = tokio::time::timeout(LINGER, writing).await;
+                if !matches!(tokio::time::timeout(LINGER, writing).await, Ok(WriteEnd::Complete)) {
+                    reset_when_dropped(own_grip.as_ref());
+                }
             }
         });
-        self.links.insert(link, Link { task: task.abort_handle(), outgoing: Some(outgoing), queued, grip });
+        self.links.insert(
+            link,
+            Link { task: task.abort_handle(), outgoing: Some(outgoing), queued, grip, _open: open },
+        );
     }
 
     /// Queues bytes. The link is given up, and false returned, if too many wait already.
@@ -231,12 +265,7 @@ impl Links {
         match how {
             // The task writes what is queued and ends.
             How::Orderly if held.outgoing.is_some() => drop(held.outgoing.take()),
-            How::Orderly | How::Abort => {
-                if let Some(grip) = &held.grip {
-                    grip.abort_when_dropped();
-                }
-                held.task.abort();
-            }
+            How::Orderly | How::Abort => held.abort(),
         }
     }
 
@@ -251,7 +280,7 @@ impl Links {
     pub fn ended(&mut self, link: LinkId) {
         let Some(held) = self.links.remove(&link) else { return };
         if held.queued.load(Ordering::Relaxed) > SLOW {
-            held.task.abort();
+            held.abort();
         }
     }
 
@@ -374,24 +403,40 @@ async fn read(
     }
 }
 
-/// Ends with nothing when the link was closed in order.
+/// Why nothing more is written to a link.
+enum WriteEnd {
+    /// The link is closed, and the kernel has all that was queued.
+    Complete,
+    /// The link is closed, and the peer has not read for [`LINGER`].
+    Stalled,
+    Failed(Why),
+}
+
 async fn write(
     link: LinkId,
     mut to: impl AsyncWrite + Unpin,
     mut wanted: mpsc::UnboundedReceiver<Vec<u8>>,
+    mut closed: watch::Receiver<()>,
     queued: &AtomicUsize,
     tell: &mpsc::Sender<LinkEvent>,
-) -> Option<Why> {
+) -> WriteEnd {
     let mut held_back = false;
     while let Some(bytes) = wanted.recv().await {
         let all = async {
             to.write_all(&bytes).await?;
             to.flush().await
         };
-        let written =
-            if wanted.is_closed() { tokio::time::timeout(LINGER, all).await.ok()? } else { all.await };
+        let stalled = async {
+            let _ = closed.changed().await;
+            tokio::time::sleep(LINGER).await;
+        };
+        let written = tokio::select! {
+            biased;
+            written = all => written,
+            () = stalled => return WriteEnd::Stalled,
+        };
         if let Err(error) = written {
-            return Some(why(&error));
+            return WriteEnd::Failed(why(&error));
         }
         let left = queued.fetch_sub(bytes.capacity(), Ordering::Relaxed) - bytes.capacity();
         held_back |= left > PIECE;
@@ -400,8 +445,8 @@ async fn write(
             let _ = tell.send(LinkEvent::Drained(link)).await;
         }
     }
-    let _ = to.shutdown().await;
-    None
+    // TLS has a last record to write.
+    tokio::time::timeout(LINGER, to.shutdown()).await.map_or(WriteEnd::Stalled, |_| WriteEnd::Complete)
 }
 
 #[cfg(all(test, not(madsim)))]
@@ -445,6 +490,23 @@ mod tests {
     #[tokio::test(flavor = "local")]
     async fn a_peer_that_closed_its_half_still_gets_its_answers() {
         assert_eq!(half_closed(b"PING\r\n", b"+PONG\r\n").await, b"+PONG\r\n");
+    }
+
+    #[tokio::test(flavor = "local")]
+    async fn a_link_that_ends_with_a_long_queue_is_reset() {
+        let (mut links, mut heard) = Links::new();
+        let on = Endpoint::Tcp(([127, 0, 0, 1], 0).into());
+        let Ok(Endpoint::Tcp(at)) = links.listen(PortId(1), &on, Caller::Client, None) else { panic!("TCP") };
+        let mut peer = TcpStream::connect(at).unwrap();
+        let Some(LinkEvent::Accepted(_, stream, _)) = heard.recv().await else { panic!("a connection") };
+        let link = links.accept(stream, None);
+        links.send(link, vec![0; 32 * SLOW]);
+        tokio::task::yield_now().await;
+
+        links.ended(link);
+
+        let read = tokio::task::spawn_blocking(move || peer.read_to_end(&mut Vec::new()));
+        assert_eq!(read.await.unwrap().unwrap_err().kind(), io::ErrorKind::ConnectionReset);
     }
 
     #[tokio::test(flavor = "local")]

@@ -19,7 +19,7 @@ use super::fd_limit::{self, Caller};
 use super::retransmissions::{Dialled, warn_of_swallowed};
 use super::socket_file::SocketFile;
 use super::tls::{Handshake, Stream};
-use super::{Connected, Cut, Sockets, why};
+use super::{Connected, Cut, LINGER, Sockets, why};
 use crate::net::priority::prioritise;
 
 /// Connections the kernel accepts ahead of us.
@@ -89,9 +89,14 @@ impl Socket {
 
 impl Drop for Plain {
     fn drop(&mut self) {
-        if let (Socket::Tcp(stream), true) = (&self.socket, self.cut.0.get()) {
-            let _ = SockRef::from(stream).set_linger(Some(Duration::ZERO));
-        }
+        let Socket::Tcp(stream) = &self.socket else { return };
+        let socket = SockRef::from(stream);
+        let _ = if self.cut.0.get() {
+            socket.set_linger(Some(Duration::ZERO))
+        } else {
+            // Otherwise the kernel keeps the unsent bytes for minutes if the peer does not read.
+            socket.set_tcp_user_timeout(Some(LINGER))
+        };
     }
 }
 
@@ -298,6 +303,17 @@ mod tests {
         assert!(asked(None).0);
         assert_eq!(asked(Some(Duration::from_secs(30))), (true, 30, 10));
         assert_eq!(asked(Some(Duration::from_millis(200))), (true, 1, 1), "the kernel counts seconds");
+    }
+
+    #[tokio::test]
+    async fn the_kernel_keeps_a_closed_stream_only_for_a_limited_time() {
+        let (_listener, at) = Kernel::listen(&Endpoint::Tcp(([127, 0, 0, 1], 0).into())).unwrap();
+        let Endpoint::Tcp(at) = at else { unreachable!("we listen on TCP") };
+        let dialled = Kernel::dial(None, at).await.unwrap();
+        let Socket::Tcp(stream) = &dialled.plain().socket else { unreachable!("we listen on TCP") };
+        let copy = SockRef::from(stream).try_clone().unwrap();
+        drop(dialled);
+        assert_eq!(copy.tcp_user_timeout().unwrap(), Some(LINGER));
     }
 
     #[tokio::test]

@@ -59,6 +59,9 @@ pub type Grip = <Stream as Connected>::Grip;
 /// As which end of TLS we shake hands.
 pub type Handshake = <Here as Sockets>::Handshake;
 
+/// How long a stream that was closed in order, or by a peer that may still read, waits for that peer to read.
+pub(super) const LINGER: Duration = Duration::from_secs(10);
+
 /// A system's stream sockets.
 pub trait Sockets {
     /// A connected one.

@@ -37,7 +37,7 @@ pub enum Listener {
 pub enum NoTls {}
 
 /// Nothing: madsim's streams end one way only.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct NoGrip;
 
 impl Sockets for Simulated {
