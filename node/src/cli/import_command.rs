@@ -31,7 +31,8 @@ pub(crate) fn import(
                 output.display()
             )));
         }
-        write(output, &toml, overwrite, is_public)?;
+        // The configuration may get a password later, even if the inputs have none.
+        write(output, &toml, overwrite, false)?;
         written.push(output.display().to_string());
         let protected = [&inputs[..], &[output.to_owned()]].concat();
         for ExtraFile { name, text, otherwise, is_replaceable } in extra_files {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
 use std::net::IpAddr;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -160,8 +160,8 @@ impl Survey {
         let head = begin(&Record::Collection(
             Collection { incident: incident.map(|one| one.first), parts: count, missing: absent }.into(),
         ));
-        let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(output);
-        file.and_then(|mut file| file.write_all(&head).and_then(|()| file.write_all(&body)))
+        create_private(output)
+            .and_then(|mut file| file.write_all(&head).and_then(|()| file.write_all(&body)))
             .map_err(|error| Failure::refused(format!("{}: {error}", output.display())))?;
         let size = head.len() + body.len();
         if as_json {
@@ -257,6 +257,16 @@ fn group(mut events: Vec<(i64, String, String)>, names: &Names) -> Vec<Incident>
 
 fn missing_json(missing: &[(&Source, String)]) -> Vec<Value> {
     missing.iter().map(|(source, why)| json!({ "node": source.node, "reason": why })).collect()
+}
+
+/// Opens a file that only its owner may read, even if it exists. A device or a pipe keeps its mode.
+fn create_private(path: &Path) -> std::io::Result<File> {
+    let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    if file.metadata()?.is_file() {
+        // Not every file system has modes.
+        let _ = file.set_permissions(std::fs::Permissions::from_mode(0o600));
+    }
+    Ok(file)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The file that remembers which checks have passed on several nodes at once, and so mark no role.
 //!
 //! Each line has a hexadecimal digest of a check's name and of what it tests. A line that fits no check is ignored, so a changed
-//! check is observed anew.
+//! check is observed anew. The file is private, because a digest lets its reader test guesses of a password in a command.
 
 use std::path::PathBuf;
 
@@ -21,8 +21,9 @@ fn line(check: &CheckConfig) -> String {
     format!("{:016x}", digest(&identity))
 }
 
-/// The names of the checks that the file has. Blocks.
+/// The names of the checks that the file has. Makes it private if it is not. Blocks.
 pub(super) fn read(checks: &[CheckConfig]) -> Vec<String> {
+    files::make_private(&path());
     named_in(&String::from_utf8_lossy(&files::read_now(&path()).unwrap_or_default()), checks)
 }
 
@@ -36,7 +37,7 @@ pub(super) fn store(names: &[String], file: &ClusterFile) -> impl Future<Output 
     let checks = file.to_config().checks;
     let text: String =
         checks.iter().filter(|check| names.contains(&check.name)).map(|check| line(check) + "\n").collect();
-    async move { Done::Written(files::write(&path(), text.as_bytes()).await) }
+    async move { Done::Written(files::write_private(&path(), text.as_bytes()).await) }
 }
 
 #[cfg(test)]

@@ -5,10 +5,10 @@
 //! it is read anew, and one that a daemon could not start from is not touched, nor is a value
 //! written that none would read.
 
-use std::fs::{self, File, Metadata};
+use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, Write as _};
 use std::ops::Range;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +25,9 @@ use crate::runtime::jobs::files;
 
 /// How long a client waits for the file system.
 const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The widest mode that the file keeps, because it may hold passwords.
+const MODE_MAX: u32 = 0o640;
 
 /// The daemon's file.
 #[derive(Debug)]
@@ -66,6 +69,11 @@ impl ConfigRewriter {
         let new = on_file(folder.unwrap_or(Path::new(".")), move |folder| rewrite(&old, folder, &changed));
         let new = new.await.map_err(|error| reason(&error))??;
         if new == text {
+            if before.mode() & 0o777 & !MODE_MAX != 0 {
+                // This fails if another user owns the file, which is then up to date all the same.
+                let narrower = Permissions::from_mode(before.mode() & MODE_MAX);
+                let _ = on_file(&file, move |file| fs::set_permissions(file, narrower)).await;
+            }
             *said = told.to_vec();
             return Ok(());
         }
@@ -80,16 +88,18 @@ impl ConfigRewriter {
     }
 }
 
-/// Replaces the file durably, and keeps its owner and mode. Blocks.
+/// Replaces the file durably, and keeps its owner, its group, and its mode within [`MODE_MAX`]. Blocks.
 fn replace(file: &Path, text: &str, before: &Metadata) -> io::Result<()> {
     let aside = file.with_added_extension("standind-new");
     let write = || {
-        // It may hold a password, so no one else may open it before it has the old mode.
+        // It may hold a password, so no one else may open it before it has its final mode.
         let mut new = File::options().write(true).create(true).truncate(true).mode(0o600).open(&aside)?;
         // Without the right to change the owner, the file stays the daemon's.
         let _ = fchown(&new, None, Some(before.gid()));
         let _ = fchown(&new, Some(before.uid()), None);
-        new.set_permissions(before.permissions())?;
+        // Another group must not inherit the access of the old one.
+        let widest = if new.metadata()?.gid() == before.gid() { MODE_MAX } else { 0o600 };
+        new.set_permissions(Permissions::from_mode(before.mode() & widest))?;
         new.write_all(text.as_bytes())?;
         new.sync_all()?;
         fs::rename(&aside, file)?;
@@ -191,9 +201,6 @@ fn toml(choice: &Spec, value: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::Permissions;
-    use std::os::unix::fs::PermissionsExt as _;
-
     use super::*;
 
     fn told(changed: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -292,6 +299,20 @@ mod tests {
         assert_eq!(fs::read_to_string(&file).unwrap(), "port = 7000\nnode-timeout = \"5s\"\n");
         fs::remove_file(&file).unwrap();
         assert!(keep(&file, &[]).unwrap_err().starts_with("No such file or directory"));
+    }
+
+    #[tokio::test]
+    async fn config_rewrite_takes_the_access_of_other_users_away() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("w.toml");
+        for changed in [told(&[("requirepass", "hunter2")]), told(&[])] {
+            for (before, after) in [(0o644, 0o640), (0o666, 0o640), (0o604, 0o600), (0o600, 0o600)] {
+                fs::write(&file, "").unwrap();
+                fs::set_permissions(&file, Permissions::from_mode(before)).unwrap();
+                ConfigRewriter::new(file.clone(), told(&[])).keep(&changed).await.unwrap();
+                assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, after, "{before:o}");
+            }
+        }
     }
 
     #[tokio::test]

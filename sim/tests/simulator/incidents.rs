@@ -1,6 +1,7 @@
 //! Recordings of earlier builds keep their account. The samples in `tests/frozen/incidents` are never recorded again.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -176,9 +177,11 @@ fn a_recording_that_begins_long_after_the_start_knows_the_holders() {
 fn every_output_works_without_a_replay() {
     let (file, page) = (without_field(&sample("231268b9/incident"), "jobs"), temporary("derived.html"));
     let scenario = temporary("derived.scn");
+    fs::write(&page, "an earlier page, which everybody may read").unwrap();
     let (status, text) =
         replay(&file, &["--other-build", "--trace=inputs", "--html", &page, "--into-scenario", &scenario]);
     assert!(status == 0 && text.contains(" node-dead "), "{text}");
+    assert_eq!(fs::metadata(&page).unwrap().mode() & 0o777, 0o600);
     assert!(take(&page).contains("Not compared") && take(&scenario).contains("power-off n2"));
     assert!(replay(&file, &["--other-build", "--state", "n0@8s"]).1.contains("was not replayed"));
 }

@@ -97,13 +97,12 @@ fn require_regular(path: &Path) -> io::Result<()> {
     if fs::metadata(path)?.is_file() { Ok(()) } else { Err(io::Error::other("not a regular file")) }
 }
 
-/// Replaces a file atomically. Like the packaged one, it is readable by all, whatever the umask.
+/// Replaces a file atomically. Only its owner may read it, because checks often have passwords.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     let new = path.with_file_name(".standin.toml.init");
     let _ = fs::remove_file(&new);
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(&new)?;
     file.write_all(text.as_bytes())
-        .and_then(|()| file.set_permissions(Permissions::from_mode(0o644)))
         .and_then(|()| file.sync_all())
         .and_then(|()| keep_original(path))
         .and_then(|()| fs::rename(&new, path))

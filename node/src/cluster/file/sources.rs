@@ -7,6 +7,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use nix::unistd::geteuid;
 use standin_core::text::Problems;
 
 use super::ClusterFile;
@@ -26,6 +27,9 @@ const DIRECTORY: &str = "standin.d";
 const FRAGMENTS_MAX: usize = 1_000;
 /// The most bytes in all files together.
 pub(in crate::cluster) const SIZE_MAX: usize = 16 << 20;
+
+/// The end of the error for a configuration that this user may not read.
+const HOW_TO_READ: &str = "\nrun this command with `sudo`, or let one of your groups read the configuration";
 
 /// The end of the error for a missing or empty configuration.
 pub(super) fn how_to_create() -> &'static str {
@@ -73,7 +77,10 @@ pub(crate) struct Sources {
 impl Sources {
     /// Reads the main file at `path`, and its fragments. Blocks.
     pub(in crate::cluster) fn read(path: &Path) -> Result<Self, String> {
-        let failed = |path: &Path, error: io::Error| format!("{}: {error}", path.display());
+        let failed = |path: &Path, error: io::Error| {
+            let needs_root = error.kind() == ErrorKind::PermissionDenied && !geteuid().is_root();
+            format!("{}: {error}{}", path.display(), if needs_root { HOW_TO_READ } else { "" })
+        };
         let bytes = read_now(path).map_err(|error| {
             let advice = if error.kind() == ErrorKind::NotFound { how_to_create() } else { "" };
             failed(path, error) + advice

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fs::Permissions;
 use std::io::{self, Read};
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -224,6 +226,28 @@ pub async fn write(path: &Path, content: &[u8]) -> Result<(), FileError> {
     replace(path, content, |_| Ok(()), drop).await
 }
 
+/// As [`write()`], for a file that only its owner may read.
+pub(crate) async fn write_private(path: &Path, content: &[u8]) -> Result<(), FileError> {
+    replace_with_mode(path, content, 0o600, |_| Ok(()), drop).await
+}
+
+/// Takes other users' access to a file away, and removes what an interrupted [`write()`] has left. Blocks.
+pub(crate) fn make_private(path: &Path) {
+    let _ = std::fs::remove_file(aside(path));
+    if let Err(error) = std::fs::set_permissions(path, Permissions::from_mode(0o600))
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        tracing::debug!(path = %path.display(), "cannot be made private: {error}");
+    }
+}
+
+/// Where the new content of a file is written first: beside it, under a name that no other program uses.
+fn aside(path: &Path) -> PathBuf {
+    let mut aside = OsString::from(path);
+    aside.push(".standind-new");
+    aside.into()
+}
+
 /// As [`write()`]; what `mark` makes of the new file is there before its content and its name, and
 /// `keep` has it as soon as the file has its name, whatever comes then.
 ///
@@ -235,28 +259,36 @@ pub async fn replace<T>(
     mark: impl FnOnce(&fs::File) -> io::Result<T>,
     keep: impl FnOnce(T),
 ) -> Result<(), FileError> {
-    let mut aside = OsString::from(path);
-    // Beside the old file, under a name that no other program uses.
-    aside.push(".standind-new");
-    let aside = Path::new(&aside);
+    replace_with_mode(path, content, 0o666, mark, keep).await
+}
+
+async fn replace_with_mode<T>(
+    path: &Path,
+    content: &[u8],
+    mode: u32,
+    mark: impl FnOnce(&fs::File) -> io::Result<T>,
+    keep: impl FnOnce(T),
+) -> Result<(), FileError> {
+    let aside = aside(path);
     let (mut directory, mut file) = (None, None);
     let replace = async {
         // Opened while there is nothing to be undone yet.
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
         let directory = directory.insert(fs::File::open(parent.unwrap_or(Path::new("."))).await?);
-        let file = file.insert(fs::File::create(aside).await?);
+        let file = file.insert(
+            fs::File::options().write(true).create(true).truncate(true).mode(mode).open(&aside).await?,
+        );
         let marked = mark(file)?;
         file.write_all(content).await?;
         // What a write beside us could not do is told here; syncing would keep it to itself.
         file.flush().await?;
         file.sync_all().await?;
-        fs::rename(aside, path).await?;
+        fs::rename(&aside, path).await?;
         keep(marked);
         // The name is durable once its directory is.
         directory.sync_all().await
     };
     let done: io::Result<()> = replace.await;
-    let aside = aside.to_owned();
     // Closing a file can block, too.
     let finish = move |path: &Path| {
         drop((directory, file));
@@ -358,5 +390,23 @@ mod tests {
         ] {
             assert_eq!(run(command), Err(wanted.to_owned()), "{command}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_public_file_becomes_private_and_stays_so() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("digests");
+        let mode = || std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
+        for public in [&path, &aside(&path)] {
+            std::fs::write(public, "old").unwrap();
+            std::fs::set_permissions(public, Permissions::from_mode(0o644)).unwrap();
+        }
+
+        make_private(&path);
+        assert_eq!(mode(), 0o600);
+        assert!(!aside(&path).exists());
+
+        write_private(&path, b"new").await.unwrap();
+        assert_eq!(mode(), 0o600);
     }
 }

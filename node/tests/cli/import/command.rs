@@ -99,7 +99,7 @@ fn the_other_files_are_written_and_replace_no_input() {
 }
 
 #[test]
-fn no_output_is_more_readable_than_an_input_or_the_file_that_it_replaces() {
+fn the_configuration_is_private_and_no_other_output_is_more_readable_than_an_input_or_its_predecessor() {
     let set = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
     for (folder, input, old, is_private) in [
         (0o755, 0o644, 0o644, false),
@@ -120,7 +120,7 @@ fn no_output_is_more_readable_than_an_input_or_the_file_that_it_replaces() {
         let is_closed = |path: &Path| {
             path.metadata().is_ok_and(|it| it.len() > 0 && it.permissions().mode() & 0o077 == 0)
         };
-        assert_eq!(outputs.map(|path| is_closed(&path)), [is_private; 2], "{folder:o} {input:o} {old:o}");
+        assert_eq!(outputs.map(|path| is_closed(&path)), [true, is_private], "{folder:o} {input:o} {old:o}");
     }
 }
 

@@ -60,7 +60,7 @@ fn the_printed_commands_make_two_hosts_serve() {
     assert!(!joined.contains("warning: another machine"), "{joined}");
     for host in 0..2 {
         reader.on(host, "until standin status; do sleep 0.1; done");
-        assert_eq!(reader.on(host, "cd /etc/standin; stat -c '%u %a' key *.toml"), "0 600\n0 644\n");
+        assert_eq!(reader.on(host, "cd /etc/standin; stat -c '%u %a' key *.toml"), "0 600\n0 600\n");
     }
     assert_eq!(files(&reader, 0), files(&reader, 1));
     assert_eq!(reader.on(0, &init).matches("Kept the existing").count(), 2);
