@@ -1,7 +1,6 @@
 //! `standind`: the command line. A copy named `ctdbd` goes to the background by itself, as ctdbd does.
 
 use std::io::{self, Write as _};
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -16,7 +15,7 @@ use crate::os::instance::{self, Instance};
 use crate::os::log::{self, Form};
 use crate::os::startup_error::{StartupError, system};
 use crate::os::{daemon, launcher, process_one};
-use crate::runtime::metrics::parse_address;
+use crate::runtime::metrics::{ListenAddress, parse_address};
 use crate::runtime::streams::fd_limit;
 use crate::{cluster, gossip};
 use clap::{CommandFactory as _, Parser};
@@ -137,10 +136,10 @@ struct Arguments {
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1_048_576), help_heading = CTDB)]
     database_mib: u32,
 
-    /// Serve Prometheus metrics at this address: `0.0.0.0:4380` or `[::]:4380` for all addresses of this host. See
-    /// docs/reference/metrics.md
-    #[arg(long, value_name = "ADDRESS:PORT", value_parser = parse_address, help_heading = CTDB)]
-    metrics: Option<SocketAddr>,
+    /// Serve Prometheus metrics at this port of loopback and the node's address, such as `4380`, or at exactly this
+    /// address. See docs/reference/metrics.md
+    #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = parse_address, help_heading = CTDB)]
+    metrics: Option<ListenAddress>,
 
     /// Join a Redis Cluster as this file configures it; always in the foreground
     #[arg(long, value_name = "FILE.toml", conflicts_with_all = ["base", "strict", "recover_databases", "ctdb_version", "metrics"])]

@@ -126,6 +126,12 @@ impl Loaded {
     }
 }
 
+/// The addresses of these nodes on all paths. A former node address that has become a virtual IP is left out.
+fn own_addresses(file: &ClusterFile, nodes: impl Iterator<Item = IpAddr>) -> impl Iterator<Item = IpAddr> {
+    let all = nodes.flat_map(|node| file.addresses_of_node(node));
+    all.filter(|own| file.addresses.iter().all(|address| address.public.address != *own))
+}
+
 /// The active file, and what follows it.
 #[derive(Debug)]
 pub(super) struct Active {
@@ -138,6 +144,8 @@ pub(super) struct Active {
     pub(super) last_reload: LastReload,
     pub(super) key: ClusterKey,
     pub(super) metrics: Metrics,
+    /// The node that the daemon runs as, even if a reload has removed or renumbered it.
+    started_as: Option<IpAddr>,
     net: Net,
     /// The interfaces whose uplinks are watched.
     interfaces: watch::Sender<BTreeSet<String>>,
@@ -163,6 +171,7 @@ impl Active {
             last_reload,
             key,
             metrics,
+            started_as: loaded.node,
             net,
             interfaces,
             configured: super::silent_faults::watch_local_routes(kernel.facts.clone()),
@@ -224,9 +233,7 @@ impl Active {
                 false => tracing::warn!("{}: {warning}", self.path().display()),
             }
         }
-        if file.metrics != self.file.metrics {
-            self.metrics.listen(file.metrics);
-        }
+        self.metrics.listen(file.metrics, own_addresses(&file, self.started_as.into_iter().chain(node)));
         self.net.configure_addresses(file.preferred_addresses());
         let label = |one: &Address| Some((one.public.address, one.label.clone()?));
         self.net.label(file.addresses.iter().filter_map(label).collect());

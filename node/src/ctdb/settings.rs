@@ -2,6 +2,7 @@
 //! and column. (The machine reads the tunables again when it is told to.)
 
 use std::fs;
+use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -24,6 +25,8 @@ pub use crate::os::services::service_port;
 pub struct Settings {
     /// The machine's part.
     pub config: Config,
+    /// This node's address in the nodes file.
+    pub own_address: IpAddr,
     /// Where `ctdb.conf` wants the log.
     pub log: Option<LogLocation>,
     /// How scripts are run.
@@ -117,12 +120,11 @@ pub(super) fn read_at_start(
     }
     wrong.extend(startup_checks::sockets(paths).err());
     // Whether an address is taken matters where everything else is right.
-    if !wrong.is_empty() {
-        return Err((wrong.join("\n"), false));
-    }
-    if let Ok(nodes) = nodes.as_ref() {
-        startup_checks::own_address(paths, &config, nodes, &text)?;
-    }
+    let nodes = match nodes {
+        Ok(nodes) if wrong.is_empty() => nodes,
+        _ => return Err((wrong.join("\n"), false)),
+    };
+    let own_address = startup_checks::own_address(paths, &config, &nodes, &text)?;
 
     warnings.extend(paths.hidden_from_tool());
     warnings.extend(scripts_that_need_databases(Path::new(&*config.events)));
@@ -134,7 +136,7 @@ pub(super) fn read_at_start(
     };
     // As ctdbd: a test has none.
     let realtime = !paths.test_mode && conf.realtime_scheduling.unwrap_or(true);
-    Ok(Settings { config, log: conf.log_location, scripts, realtime, warnings })
+    Ok(Settings { config, own_address, log: conf.log_location, scripts, realtime, warnings })
 }
 
 pub(crate) fn below_base(paths: &Paths) -> Config {

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -44,8 +43,8 @@ use crate::os::systemd::{LOOK_EVERY, PATIENCE, Service};
 use crate::runtime::driver::{Driver, HostEvent};
 use crate::runtime::jobs::Tools;
 use crate::runtime::jobs::scripts::{Scripts, Setting};
-use crate::runtime::metrics::Metrics;
 use crate::runtime::metrics::node::NodeMetrics;
+use crate::runtime::metrics::{ListenAddress, Metrics};
 use crate::runtime::streams::socket_file::SocketFile;
 
 /// What the command line says.
@@ -64,7 +63,7 @@ pub struct StartOptions {
     /// Whether it recovers databases, of so many bytes each at most.
     pub recover_databases: Option<usize>,
     /// Where its metrics are.
-    pub metrics: Option<SocketAddr>,
+    pub metrics: Option<ListenAddress>,
 }
 
 /// Runs the daemon that the files describe to its end, and returns its exit status. Why one in the
@@ -122,7 +121,7 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
     settings::look(&paths).map_err(StartupError::config)?;
     let mut pid_file = PidFile::take_at_start(&paths.pid_file)?;
     let settings = with_own_address(|| settings::read_at_start(&paths, options.strict, options.version));
-    let Settings { mut config, log, mut scripts, realtime, warnings } = settings?;
+    let Settings { mut config, own_address, log, mut scripts, realtime, warnings } = settings?;
     if let Some(LeaseOptions { timing, .. }) = &mut quorum {
         *timing = match startup_checks::served_by_leases(&config).map_err(StartupError::config)? {
             // A witness knows no address, and waits for nodes that may have all there can be.
@@ -179,7 +178,7 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
     config.quorum = fence.as_ref().map(Chosen::timing).or(config.quorum);
     let watched = (guard, fence, log_control);
     let metrics = Metrics::default();
-    metrics.listen(options.metrics);
+    metrics.listen(options.metrics, [own_address]);
     let status = daemon::in_runtime(run(paths, config, scripts, watched, metrics));
     drop(owner);
     drop(pid_file);

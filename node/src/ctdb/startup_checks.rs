@@ -138,14 +138,14 @@ pub(super) fn served_by_leases(config: &Config) -> Result<usize, String> {
     Ok(all.entries().len())
 }
 
-/// Whether this node's address can be listened on, as the machine will: the configured one, or
+/// This node's address, if it can be listened on, as the machine will: the configured one, or
 /// the first of this host's in the nodes file that can. If not, whether the host may have it later.
 pub(crate) fn own_address(
     paths: &Paths,
     config: &Config,
     nodes: &Nodes,
     conf: &str,
-) -> Result<(), (String, bool)> {
+) -> Result<IpAddr, (String, bool)> {
     let (mut taken, mut tried) = (None, Vec::new());
     // With `net.ipv4.ip_nonlocal_bind` every address can be bound, other hosts' too.
     let local = (!paths.test_mode && config.listen.is_none()).then(local_addresses).transpose();
@@ -161,7 +161,7 @@ pub(crate) fn own_address(
             continue;
         }
         match try_to_listen(SocketAddr::new(address, config.port)) {
-            Ok(()) => return Ok(()),
+            Ok(()) => return Ok(address),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => taken = Some(address),
             Err(error) => tried.push(format!("{address}: {error}")),
         }

@@ -206,7 +206,7 @@ pub(crate) async fn serve_with(
     let secrets = secrets.map_err(|unfit| io::Error::other(unfit.to_string()))?;
     listen_to_signals(&tell, settings.tls.zip(secrets.clone()))?;
     let metrics = Metrics::default();
-    metrics.listen(settings.metrics);
+    metrics.listen(settings.metrics, [settings.config.listen]);
     let hands = GossipHostOps::new(state, file.into(), &settings.config, tell)
         .secured(secrets, settings.config.is_tls_cluster());
     let hands = GossipHostOps { metrics: WitnessMetrics::new(metrics), ..hands };

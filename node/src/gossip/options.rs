@@ -1,7 +1,7 @@
 //! Every option of the gossip daemon's file: its name, what it takes, its default, and what a
 //! person is told of it. The template is printed from this table, and files are read by it.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
@@ -16,6 +16,7 @@ use super::tls::{AUTHORITY, Auth, CERTIFICATE, KEY};
 use crate::config::toml_options::OptionSpec;
 use crate::config::toml_value::{InvalidValue, Value};
 use crate::runtime::http::listen_address;
+use crate::runtime::metrics::ListenAddress;
 
 /// What a file says, as far as it has been read.
 #[derive(Clone, Debug)]
@@ -28,7 +29,7 @@ pub(super) struct ParsedOptions {
     /// Below the file's own folder unless it is a whole path.
     pub(super) dir: PathBuf,
     pub(super) tls: ParsedTlsOptions,
-    pub(super) metrics: Option<SocketAddr>,
+    pub(super) metrics: Option<ListenAddress>,
 }
 
 /// What a file says of TLS, option by option.
@@ -360,8 +361,8 @@ pub(super) const CHOICES: &[Spec] = &[
         ])
         .read(|value, parsed| value.number(COUNTS).map(|nodes| parsed.config.sparing_from = nodes as u32)),
     Spec::new("metrics")
-        .takes(listen_address::TAKES)
-        .unset("no metrics", "\"0.0.0.0:4380\"")
+        .takes("a port on loopback and the address of bind, or an address and a port: \"10.0.0.9:4380\"")
+        .unset("no metrics", "4380")
         .says(&["Where to serve Prometheus metrics, at /metrics. Anyone who can reach it can read them."])
         .read(|value, parsed| listen_address::read(value).map(|address| parsed.metrics = Some(address))),
 ];

@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use standin_core::text::{Problem, Problems, decode};
@@ -19,6 +19,7 @@ use crate::config::toml_value::{
     self, PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note, text_of,
 };
 use crate::config::words::{joined, quoted};
+use crate::runtime::metrics::ListenAddress;
 
 /// What a daemon goes by.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +31,7 @@ pub struct Settings {
     /// Where a port speaks TLS: with what.
     pub tls: Option<Files>,
     /// Where its metrics are.
-    pub metrics: Option<SocketAddr>,
+    pub metrics: Option<ListenAddress>,
 }
 
 impl Settings {

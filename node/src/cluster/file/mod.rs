@@ -51,6 +51,7 @@ use crate::net::fence::Fence;
 use crate::net::routes::{Route, Rule};
 use crate::os::services::service_port;
 use crate::runtime::cluster_key::{Key, key_file};
+use crate::runtime::metrics::ListenAddress;
 
 /// The most nodes a file may name.
 const NODES_MAX: usize = 250;
@@ -86,7 +87,7 @@ pub struct ClusterFile {
     /// What keeps addresses off the network after their lease; none for the best that a host has.
     pub fence: Option<Fence>,
     /// Where each node's metrics are.
-    pub metrics: Option<SocketAddr>,
+    pub metrics: Option<ListenAddress>,
     /// Where each node's status page is.
     pub status_page: Option<SocketAddr>,
     /// Where each node tells load balancers which addresses it serves.

@@ -290,7 +290,7 @@ fn mistakes_are_told_with_their_place_and_the_nearest_word() {
             format!("{SMALL}[[check]]\nname = \"web\"\nprocess = \"/usr/sbin/nginx\"\n"),
             &["7:11: `/usr/sbin/nginx` is not a process name"],
         ),
-        (format!("metrics = 4380\n{SMALL}"), &["1:11: `4380` is not an address with a port"]),
+        (format!("metrics = 'web:4380'\n{SMALL}"), &["1:11: `web:4380` is not an address with a port"]),
         (String::new(), &["1:1: there is no `nodes`"]),
     ] {
         let told = reads(&text).unwrap_err();

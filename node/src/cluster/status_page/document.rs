@@ -38,7 +38,8 @@ pub(super) fn response() -> Response {
     static POLICY: LazyLock<String> = LazyLock::new(|| {
         let [style, script] = [STYLE, SCRIPT].map(hash);
         format!(
-            "default-src 'none'; connect-src 'self'; img-src data:; style-src 'sha256-{style}'; script-src 'sha256-{script}'"
+            "default-src 'none'; connect-src 'self'; img-src data:; frame-ancestors 'self'; \
+             style-src 'sha256-{style}'; script-src 'sha256-{script}'"
         )
     });
     let mut response = http::response(StatusCode::OK, "text/html; charset=utf-8", HTML.as_bytes());

@@ -94,6 +94,7 @@ impl Site for Pages {
         burst: 1_000,
     };
     const IS_BACKGROUND: bool = true;
+    const CHECKS_HOST: bool = true;
 
     async fn respond(&self, path: &str) -> Option<Response> {
         match path {

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use tokio::task::{AbortHandle, spawn_local};
 
-/// The tasks of the open connections, oldest first. They end when this is dropped.
+/// The tasks of the open connections, oldest first. They are reset when this is dropped.
 pub(super) struct Connections {
     open: VecDeque<(IpAddr, AbortHandle)>,
     limit: usize,

@@ -1,46 +1,77 @@
-//! `ADDRESS:PORT`, as people write it.
+//! `PORT` or `ADDRESS:PORT`, as people write it, and the sockets that it stands for.
 
-use std::net::{IpAddr, SocketAddr};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use super::listener::Binding;
 use crate::config::toml_value::{InvalidValue, Value};
 
 /// What is expected.
-pub(crate) const TAKES: &str =
-    "an address of this host and a port: \"0.0.0.0:4380\" or \"[::]:4380\" for all its addresses";
+pub(crate) const TAKES: &str = "a port on loopback and the node's own addresses, or an address and a port: \"0.0.0.0:4380\" for all IPv4 addresses of the host";
 
 /// For examples: no other program is known for it.
 const PORT: u16 = 4380;
 
 const NO_PORT: &str = "has no port";
 
+/// Where a server listens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListenAddress {
+    /// A port on loopback and on the node's own addresses.
+    Port(u16),
+    /// Exactly this address.
+    Socket(SocketAddr),
+}
+
+impl ListenAddress {
+    pub(crate) const fn port(self) -> u16 {
+        match self {
+            Self::Port(port) => port,
+            Self::Socket(address) => address.port(),
+        }
+    }
+
+    /// The sockets that a node with these addresses listens on.
+    pub(crate) fn bindings(self, own: impl IntoIterator<Item = IpAddr>) -> Vec<Binding> {
+        let port = match self {
+            Self::Port(port) => port,
+            Self::Socket(address) => return vec![Binding::required(address)],
+        };
+        let mut all: BTreeSet<IpAddr> = own.into_iter().collect();
+        // A wildcard includes loopback, and the kernel would refuse a second socket there.
+        if !all.iter().any(IpAddr::is_unspecified) {
+            all.extend([IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()]);
+        }
+        all.into_iter().map(|address| Binding::optional((address, port).into())).collect()
+    }
+}
+
 /// Reads the value of an option.
-pub(crate) fn read(value: &Value<'_>) -> Result<SocketAddr, InvalidValue> {
-    // A port alone has no quotes.
+pub(crate) fn read(value: &Value<'_>) -> Result<ListenAddress, InvalidValue> {
+    if value.value.is_integer() {
+        return Ok(ListenAddress::Port(value.number(1..=65_535)? as u16));
+    }
     read_text(value.value.as_str().unwrap_or(value.written))
 }
 
-/// The same for an option that also takes a port alone, which then stands for that port at `default`.
+/// The same for an option whose port alone stands for that port at `default`.
 pub(crate) fn read_or_port(value: &Value<'_>, default: IpAddr) -> Result<SocketAddr, InvalidValue> {
-    let quoted_port =
-        value.value.as_str().and_then(|text| text.trim().parse().ok()).filter(|port| *port != 0);
-    let port = match quoted_port {
-        Some(port) => port,
-        None if value.value.is_integer() => value.number(1..=65_535)? as u16,
+    match read(value) {
+        Ok(ListenAddress::Port(port)) => Ok(SocketAddr::new(default, port)),
+        Ok(ListenAddress::Socket(address)) => Ok(address),
         // The guess would add the port of the metrics to an address that has none.
-        None => {
-            return read(value).map_err(|invalid| match invalid.what.ends_with(NO_PORT) {
-                true => InvalidValue::says(invalid.what),
-                false => invalid,
-            });
-        }
-    };
-    Ok(SocketAddr::new(default, port))
+        Err(invalid) if invalid.what.ends_with(NO_PORT) => Err(InvalidValue::says(invalid.what)),
+        Err(invalid) => Err(invalid),
+    }
 }
 
-fn read_text(text: &str) -> Result<SocketAddr, InvalidValue> {
+fn read_text(text: &str) -> Result<ListenAddress, InvalidValue> {
     let text = text.trim();
+    if let Ok(port @ 1..) = text.parse::<u16>() {
+        return Ok(ListenAddress::Port(port));
+    }
     if let Some(address) = address_with_port(text) {
-        return Ok(address);
+        return Ok(ListenAddress::Socket(address));
     }
     let what = if text.parse::<IpAddr>().is_ok() { NO_PORT } else { "is not an address with a port" };
     let invalid = InvalidValue::says(format!("`{}` {what}", text.escape_debug()));
@@ -51,18 +82,18 @@ fn address_with_port(text: &str) -> Option<SocketAddr> {
     text.parse().ok().filter(|address: &SocketAddr| address.port() != 0)
 }
 
-/// Reads an address and a port of a command line.
+/// Reads a port, or an address and a port, of a command line.
 ///
 /// # Errors
 /// What is wrong, and what is expected instead.
-pub fn parse(text: &str) -> Result<SocketAddr, String> {
+pub fn parse(text: &str) -> Result<ListenAddress, String> {
     read_text(text).map_err(|InvalidValue { what, nearest, .. }| match nearest {
         Some(nearest) => format!("{what} (did you mean {nearest}?)"),
         None => format!("{what} (expected {TAKES})"),
     })
 }
 
-/// What a text probably stands for: the link to the page, a port alone, an address alone, IPv6 without brackets.
+/// What a text probably stands for: the link to the page, `:PORT`, an address alone, IPv6 without brackets.
 fn meant(text: &str) -> Option<SocketAddr> {
     let text = text.strip_prefix("http://").unwrap_or(text);
     let text = text.split('/').next()?;
@@ -84,10 +115,9 @@ mod tests {
     #[test]
     fn an_address_has_a_port_and_what_was_meant_is_guessed() {
         for right in ["10.0.0.1:9100", "0.0.0.0:1", "[::]:4380", " [fd00::1]:65535 "] {
-            assert_eq!(read_text(right).map(|read| read.to_string()), Ok(right.trim().to_owned()));
+            assert_eq!(parse(right), Ok(ListenAddress::Socket(right.trim().parse().unwrap())));
         }
         for (wrong, meant) in [
-            ("4380", "0.0.0.0:4380"),
             (":9100", "0.0.0.0:9100"),
             ("*:9100", "0.0.0.0:9100"),
             ("10.0.0.1", "10.0.0.1:4380"),
@@ -100,7 +130,21 @@ mod tests {
             assert!(told.ends_with(&format!(" (did you mean \"{meant}\"?)")), "{wrong}: {told}");
         }
         for wrong in ["", "yes", "10.0.0.1:0", "host:9100", "10.0.0.1:99999", "10.0.0:9100", "0", "a\nb"] {
-            assert!(parse(wrong).unwrap_err().contains(" (expected an address of this host"), "{wrong}");
+            assert!(parse(wrong).unwrap_err().contains(" (expected a port on loopback"), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_port_alone_stands_for_loopback_and_the_own_addresses() {
+        for (text, own, expected) in [
+            ("4380", "10.0.0.1", "10.0.0.1:4380 127.0.0.1:4380 [::1]:4380"),
+            ("4380", "127.0.0.1", "127.0.0.1:4380 [::1]:4380"),
+            ("4380", "0.0.0.0", "0.0.0.0:4380"),
+            ("10.0.0.9:4380", "10.0.0.1", "10.0.0.9:4380"),
+        ] {
+            let bindings = parse(text).unwrap().bindings([own.parse().unwrap()]);
+            let addresses: Vec<_> = bindings.iter().map(|binding| binding.address.to_string()).collect();
+            assert_eq!(addresses.join(" "), expected);
         }
     }
 }

@@ -2,6 +2,7 @@
 //! waits for its clients. A connection carries one request.
 
 mod connections;
+pub(crate) mod host_header;
 pub(crate) mod listen_address;
 mod listener;
 
@@ -16,7 +17,10 @@ use std::time::Duration;
 
 use http_body_util::Full;
 use hyper::body::{Buf, Bytes, Incoming};
-use hyper::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue, SERVER, X_CONTENT_TYPE_OPTIONS};
+use hyper::header::{
+    ALLOW, CACHE_CONTROL, CONTENT_TYPE, HOST, HeaderValue, REFERRER_POLICY, SERVER, X_CONTENT_TYPE_OPTIONS,
+    X_FRAME_OPTIONS,
+};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, StatusCode};
@@ -25,14 +29,18 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::LocalSet;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use self::connections::Connections;
-pub(crate) use self::listener::bind;
+pub(crate) use self::listener::Binding;
+use self::listener::Listener;
 use crate::os::realtime;
 
 /// The value of the header `Server`, by which `standin check` recognises a port as the daemon's own.
 pub(crate) const SERVER_NAME: &str = "standind";
+
+/// How often a connection is checked for the acknowledgement of its last bytes.
+const DELIVERY_POLL: Duration = Duration::from_millis(20);
 
 /// A body may consist of shared parts, so that a slow client holds no copy of it.
 pub(crate) type Response = hyper::Response<Full<Box<dyn Buf>>>;
@@ -46,7 +54,7 @@ pub(crate) struct Limits {
     pub(crate) request_bytes: usize,
     /// The time until those have arrived.
     pub(crate) request_within: Duration,
-    /// The life of a connection.
+    /// The life of a connection. One that is still open then is reset.
     pub(crate) connection_time: Duration,
     /// Connections that are accepted in a second. Others wait in the kernel's queue.
     pub(crate) per_second: u32,
@@ -67,6 +75,8 @@ pub(crate) trait Site: Send + Sync + 'static {
     const IS_BACKGROUND: bool = false;
     /// Whether `[::]` includes IPv4 even if the host's `bindv6only` says otherwise.
     const IS_DUAL_STACK: bool = true;
+    /// Whether it refuses requests for [other host names](host_header) while it listens on loopback.
+    const CHECKS_HOST: bool = false;
 
     /// The answer to a request for a path; none if there is no such page.
     fn respond(&self, path: &str) -> impl Future<Output = Option<Response>>;
@@ -76,17 +86,18 @@ pub(crate) trait Site: Send + Sync + 'static {
 #[derive(Debug, Default)]
 pub(crate) struct Server<S> {
     pub(crate) site: Arc<S>,
-    address: watch::Sender<Option<SocketAddr>>,
+    bindings: watch::Sender<Vec<Binding>>,
     has_thread: AtomicBool,
 }
 
 impl<S: Site> Server<S> {
     pub(crate) fn new(site: S) -> Self {
-        Self { site: Arc::new(site), address: watch::Sender::default(), has_thread: AtomicBool::new(false) }
+        Self { site: Arc::new(site), bindings: watch::Sender::default(), has_thread: AtomicBool::new(false) }
     }
 
+    /// The first address that it is to listen at.
     pub(crate) fn address(&self) -> Option<SocketAddr> {
-        *self.address.borrow()
+        self.bindings.borrow().first().map(|binding| binding.address)
     }
 
     pub(crate) fn has_thread(&self) -> bool {
@@ -95,9 +106,14 @@ impl<S: Site> Server<S> {
 
     /// Serves at this address from now on, and no longer at the former one. A port that cannot be had is logged, and tried again.
     pub(crate) fn listen(&self, address: Option<SocketAddr>) {
-        self.address.send_if_modified(|known| std::mem::replace(known, address) != address);
-        if address.is_some() && !self.has_thread.swap(true, Ordering::Relaxed) {
-            let (site, wanted) = (Arc::clone(&self.site), self.address.subscribe());
+        self.listen_at_all(address.map(Binding::required).as_slice());
+    }
+
+    /// As [`listen`](Self::listen), at several addresses, which share the limits.
+    pub(crate) fn listen_at_all(&self, bindings: &[Binding]) {
+        self.bindings.send_if_modified(|known| std::mem::replace(known, bindings.to_vec()) != bindings);
+        if !bindings.is_empty() && !self.has_thread.swap(true, Ordering::Relaxed) {
+            let (site, wanted) = (Arc::clone(&self.site), self.bindings.subscribe());
             if let Err(error) = thread::Builder::new().name(S::NAME.into()).spawn(move || run(&site, wanted))
             {
                 self.has_thread.store(false, Ordering::Relaxed);
@@ -108,7 +124,7 @@ impl<S: Site> Server<S> {
 }
 
 /// Serves until the [`Server`] is dropped.
-fn run<S: Site>(site: &Arc<S>, mut wanted: watch::Receiver<Option<SocketAddr>>) {
+fn run<S: Site>(site: &Arc<S>, mut wanted: watch::Receiver<Vec<Binding>>) {
     if S::IS_BACKGROUND {
         realtime::run_in_background();
     }
@@ -118,34 +134,37 @@ fn run<S: Site>(site: &Arc<S>, mut wanted: watch::Receiver<Option<SocketAddr>>) 
     };
     LocalSet::new().block_on(&runtime, async {
         loop {
-            let address = *wanted.borrow_and_update();
+            let bindings = wanted.borrow_and_update().clone();
             tokio::select! {
-                () = serve(site, address) => {}
+                () = serve(site, &bindings) => {}
                 changed = wanted.changed() => if changed.is_err() { return },
             }
         }
     });
 }
 
-async fn serve<S: Site>(site: &Arc<S>, address: Option<SocketAddr>) {
-    let Some(address) = address else { return std::future::pending().await };
-    let mut listener = listener::Listener::open::<S>(address).await;
+async fn serve<S: Site>(site: &Arc<S>, bindings: &[Binding]) {
+    let checks_host =
+        S::CHECKS_HOST && bindings.iter().all(|binding| binding.address.ip().to_canonical().is_loopback());
+    let mut listener = Listener::<S>::new(bindings);
     let mut connections = Connections::new(S::LIMITS.connections);
     loop {
         let (stream, client) = listener.accept().await;
-        let conversation = timeout(S::LIMITS.connection_time, converse(stream, Arc::clone(site)));
-        connections.spawn(client, async { drop(conversation.await) });
+        let conversation =
+            timeout(S::LIMITS.connection_time, converse(stream, Arc::clone(site), checks_host));
+        connections.spawn(client.ip(), async { drop(conversation.await) });
         // A request that has arrived with its connection is answered before later connections can replace it.
         tokio::task::yield_now().await;
     }
 }
 
-async fn converse<S: Site>(mut stream: TcpStream, site: Arc<S>) -> io::Result<()> {
+/// Answers one request. To return or to be cancelled before the kernel has finished the connection resets it.
+async fn converse<S: Site>(mut stream: TcpStream, site: Arc<S>, checks_host: bool) -> io::Result<()> {
     {
         let has_request = AtomicBool::new(false);
         let service = service_fn(|request| {
             has_request.store(true, Ordering::Relaxed);
-            answer(&*site, request)
+            answer(&*site, request, checks_host)
         });
         let mut http = http1::Builder::new();
         http.keep_alive(false)
@@ -161,30 +180,56 @@ async fn converse<S: Site>(mut stream: TcpStream, site: Arc<S>) -> io::Result<()
             let _ = exchange.await;
         }
     }
-    // Closing a socket that has unread bytes resets the connection, and the client would lose the answer.
-    let _ = stream.shutdown().await;
-    let mut rest = stream.take(2 * S::LIMITS.request_bytes as u64);
-    tokio::io::copy(&mut rest, &mut tokio::io::sink()).await.map(drop)
+    finish(stream, 2 * S::LIMITS.request_bytes as u64).await
 }
 
-async fn answer<S: Site>(site: &S, request: Request<Incoming>) -> Result<Response, Infallible> {
+/// Waits until the client has closed its side and has acknowledged the whole answer, unless it sends too much.
+async fn finish(mut stream: TcpStream, unread_max: u64) -> io::Result<()> {
+    let _ = stream.shutdown().await;
+    let unread = tokio::io::copy(&mut (&mut stream).take(unread_max), &mut tokio::io::sink()).await?;
+    // A client may close its side before it reads. The socket has a peer until our last byte is acknowledged.
+    while unread < unread_max && stream.peer_addr().is_ok() {
+        sleep(DELIVERY_POLL).await;
+    }
+    Ok(())
+}
+
+/// A request without a host passes: no browser sends one, but health checks do.
+fn names_other_host(request: &Request<Incoming>) -> bool {
+    let headers = request.headers().get_all(HOST).into_iter().map(|value| value.to_str().unwrap_or_default());
+    !headers.chain(request.uri().host()).all(host_header::is_local_or_numeric)
+}
+
+async fn answer<S: Site>(
+    site: &S,
+    request: Request<Incoming>,
+    checks_host: bool,
+) -> Result<Response, Infallible> {
     let refusal = |status: StatusCode| text(status, format!("{status}: expected GET {}\n", S::PATH));
     let is_allowed = S::METHODS.split(", ").any(|method| method == request.method());
-    let mut response = match site.respond(request.uri().path()).await {
-        None => refusal(StatusCode::NOT_FOUND),
-        Some(response) if is_allowed => response,
-        Some(_) => refusal(StatusCode::METHOD_NOT_ALLOWED),
+    let mut response = if checks_host && names_other_host(&request) {
+        text(StatusCode::FORBIDDEN, host_header::REFUSAL)
+    } else {
+        match site.respond(request.uri().path()).await {
+            None => refusal(StatusCode::NOT_FOUND),
+            Some(response) if is_allowed => response,
+            Some(_) => refusal(StatusCode::METHOD_NOT_ALLOWED),
+        }
     };
+
     let headers = response.headers_mut();
     if !is_allowed || request.method() == Method::OPTIONS {
         headers.insert(ALLOW, HeaderValue::from_static(S::METHODS));
     }
-    for (name, value) in
-        [(SERVER, SERVER_NAME), (CACHE_CONTROL, "no-store"), (X_CONTENT_TYPE_OPTIONS, "nosniff")]
-    {
+    for (name, value) in [
+        (SERVER, SERVER_NAME),
+        (CACHE_CONTROL, "no-store"),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (X_FRAME_OPTIONS, "SAMEORIGIN"),
+        (REFERRER_POLICY, "no-referrer"),
+    ] {
         headers.insert(name, HeaderValue::from_static(value));
     }
-    headers.insert("referrer-policy", HeaderValue::from_static("no-referrer"));
     Ok(response)
 }
 

@@ -9,6 +9,8 @@ use standin_testbed::comes_true;
 use super::*;
 
 const LONG: Duration = Duration::from_secs(60);
+/// More than a slow reader accepts, and less than the send buffer takes at once.
+const LONG_ANSWER: usize = 12_000;
 
 #[derive(Default)]
 struct Hello<const WITHIN_MS: u64>;
@@ -24,9 +26,14 @@ impl<const WITHIN_MS: u64> Site for Hello<WITHIN_MS> {
         per_second: 1_000,
         burst: 0,
     };
+    const CHECKS_HOST: bool = true;
 
     async fn respond(&self, path: &str) -> Option<Response> {
-        (path == Self::PATH).then(|| text(StatusCode::OK, "hello"))
+        match path {
+            "/hello" => Some(text(StatusCode::OK, "hello")),
+            "/long" => Some(text(StatusCode::OK, "a".repeat(LONG_ANSWER))),
+            _ => None,
+        }
     }
 }
 
@@ -49,9 +56,22 @@ fn exchange(mut stream: TcpStream, request: &str) -> String {
     answer
 }
 
-fn is_closed(stream: &mut TcpStream) -> bool {
+fn is_reset(stream: &mut TcpStream) -> bool {
     stream.set_read_timeout(Some(LONG)).unwrap();
-    stream.read(&mut [0]).is_ok_and(|length| length == 0)
+    stream.read(&mut [0]).is_err_and(|error| error.kind() == io::ErrorKind::ConnectionReset)
+}
+
+/// A client with a small window that has sent its request, has closed its side, and has seen the answer begin.
+fn slow_reader(address: SocketAddr) -> TcpStream {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    socket.set_recv_buffer_size(2_048).unwrap();
+    socket.connect(&address.into()).unwrap();
+    let mut stream = TcpStream::from(socket);
+    stream.set_read_timeout(Some(LONG)).unwrap();
+    stream.write_all(b"GET /long HTTP/1.0\r\n\r\n").unwrap();
+    stream.shutdown(Shutdown::Write).unwrap();
+    stream.peek(&mut [0]).unwrap();
+    stream
 }
 
 #[test]
@@ -66,6 +86,10 @@ fn only_the_page_is_served_and_only_for_reading() {
         ("OPTIONS /hello HTTP/1.1", "405", ""),
         ("GET / HTTP/1.1", "404", "expected GET /hello\n"),
         ("GET /hello/../etc HTTP/1.1", "404", ""),
+        ("GET /hello HTTP/1.1\r\nHost: localhost:8000", "200", "hello"),
+        ("GET /hello HTTP/1.1\r\nHost: other.example", "403", host_header::REFUSAL),
+        ("GET /hello HTTP/1.1\r\nHost: localhost\r\nHost: other.example", "403", ""),
+        ("GET http://other.example/hello HTTP/1.1\r\nHost: localhost", "403", ""),
         ("GET /hello", "400", ""),
         ("\u{16}\u{3}\u{1}", "400", ""),
         (&too_large, "431", ""),
@@ -87,11 +111,46 @@ fn a_client_with_many_silent_connections_loses_only_its_own() {
     for stream in [TcpStream::connect(address).unwrap(), other.into()] {
         assert!(exchange(stream, "GET /hello HTTP/1.0\r\n\r\n").ends_with("hello"));
     }
-    assert!(silent[..17].iter_mut().all(is_closed));
+    assert!(silent[..17].iter_mut().all(is_reset));
 }
 
 #[test]
 fn a_request_that_does_not_arrive_in_time_ends_its_connection() {
     let (_server, address) = start::<50>(3);
-    assert!(is_closed(&mut TcpStream::connect(address).unwrap()));
+    assert!(is_reset(&mut TcpStream::connect(address).unwrap()));
+}
+
+#[test]
+fn a_slow_reader_gets_its_whole_answer() {
+    let (_server, address) = start::<600_000>(4);
+    let mut slow = slow_reader(address);
+    // By the time it answers another client, the server has written all of the first answer.
+    exchange(TcpStream::connect(address).unwrap(), "GET /hello HTTP/1.0\r\n\r\n");
+
+    let answer = io::read_to_string(&mut slow).unwrap();
+    assert_eq!(answer.split_once("\r\n\r\n").unwrap().1.len(), LONG_ANSWER);
+}
+
+#[test]
+fn an_evicted_slow_reader_is_reset_although_the_kernel_has_its_whole_answer() {
+    let (_server, address) = start::<600_000>(5);
+    let slow: Vec<_> = (0..5).map(|_| slow_reader(address)).collect();
+    assert!(comes_true(LONG, || slow[0].take_error().unwrap().is_some()));
+}
+
+#[test]
+fn neither_an_absent_address_nor_a_taken_port_keeps_the_others_closed() {
+    let taken = TcpListener::bind("127.0.80.6:0").unwrap();
+    let port = taken.local_addr().unwrap().port();
+    let addresses = [[192, 0, 2, 1], [127, 0, 80, 6], [127, 0, 80, 7], [127, 0, 80, 8]];
+    let bindings = addresses.map(|address| Binding::optional((address, port).into()));
+    let server = Server::<Hello<600_000>>::default();
+    server.listen_at_all(&bindings);
+
+    for Binding { address, .. } in &bindings[2..] {
+        assert!(comes_true(LONG, || TcpStream::connect(address).is_ok()));
+        assert!(
+            exchange(TcpStream::connect(address).unwrap(), "GET /hello HTTP/1.0\r\n\r\n").ends_with("hello")
+        );
+    }
 }

@@ -10,7 +10,7 @@ pub(crate) mod recorder;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -20,7 +20,7 @@ use standin_cluster::HostName;
 use tokio::sync::watch;
 
 use self::page::Page;
-pub use super::http::listen_address::parse as parse_address;
+pub use super::http::listen_address::{ListenAddress, parse as parse_address};
 use super::http::{self, Limits, Server, Site};
 use crate::os::log;
 
@@ -50,10 +50,10 @@ impl fmt::Debug for Metrics {
 }
 
 impl Metrics {
-    /// Has the page there from now on, and at its former address no more. A port that cannot be had is logged, and
-    /// tried again.
-    pub fn listen(&self, address: Option<SocketAddr>) {
-        self.0.listen(address);
+    /// Serves the page there from now on, and no longer at its former address. `own` are the node's addresses. A port that
+    /// cannot be had is logged, and tried again.
+    pub fn listen(&self, address: Option<ListenAddress>, own: impl IntoIterator<Item = IpAddr>) {
+        self.0.listen_at_all(&address.map(|address| address.bindings(own)).unwrap_or_default());
     }
 
     /// From now on, each sample whose label `node` is one of these addresses has the label `node_name` too.

@@ -405,6 +405,7 @@ mod tests {
 
     use super::*;
     use crate::reference_pages::{compare, metrics_table};
+    use crate::runtime::metrics::ListenAddress;
 
     #[test]
     fn the_least_margin_is_told_for_a_minute_at_least() {
@@ -470,7 +471,7 @@ mod tests {
     #[test]
     fn the_reference_pages_are_current() {
         let metrics = Metrics::default();
-        metrics.listen(Some(([127, 0, 0, 1], 0).into()));
+        metrics.listen(Some(ListenAddress::Socket(([127, 0, 0, 1], 0).into())), []);
         metrics.copy(|| full_state(1));
         compare("docs/reference/metrics.md", "metrics", &metrics_table(&metrics.0.site.page()));
     }

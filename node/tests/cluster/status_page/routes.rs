@@ -65,7 +65,8 @@ fn page_json_and_command_agree_and_no_route_has_a_secret() {
             assert!(![SECRET, "/etc/", "/run/"].iter().any(|text| answer.body.contains(text)), "{answer:?}");
             let has = |header| answer.head.contains(header);
             assert!(has("Cache-Control: no-store") && has("nosniff") && has("no-referrer"), "{answer:?}");
-            assert_eq!(has("default-src 'none'"), path == "/");
+            assert!(has("X-Frame-Options: SAMEORIGIN"), "{answer:?}");
+            assert_eq!(has("default-src 'none'") && has("frame-ancestors 'self'"), path == "/");
         }
     });
     verify([List::open("status-page.json").compare(&fields)]);
@@ -97,6 +98,7 @@ fn a_reload_opens_the_page_on_loopback_and_it_costs_no_copy_without_a_viewer() {
         "{findings}"
     );
     assert!(on_client(&bed.space("client"), || request(port_of(0, PAGE), "GET /")).is_err());
+    assert_eq!(local("http://other.example/status.json").unwrap().status, 403);
     for copies in 1..=2 {
         sleep(Duration::from_millis(1_200 * copies));
         let answer = local("/page.json").unwrap();
@@ -105,4 +107,32 @@ fn a_reload_opens_the_page_on_loopback_and_it_costs_no_copy_without_a_viewer() {
     configure("");
     reload_by_signal(bed, 0);
     wait(LIMIT, || local("/").is_err(), || "the page stays".into());
+}
+
+#[test]
+fn metrics_on_a_bare_port_follow_the_own_addresses_and_avoid_the_virtual_ip() {
+    let Some(bed) = &hosts("metrics-port", 1) else { return };
+    let virtual_ip = bed.addresses()[0].split('/').next().unwrap().to_owned();
+    let configure = |metrics: &str| {
+        let nodes = "nodes = [['10.77.0.1', '10.79.0.1']]";
+        write(bed, &format!("{nodes}\nmetrics = {metrics}\n{}", section(&bed.addresses()[0])));
+    };
+    let answers = |address: &str| {
+        let server = format!("{address}:4380").parse().unwrap();
+        bed.inside(0, || request(server, "GET /metrics")).unwrap().is_ok_and(|answer| answer.status == 200)
+    };
+    configure("'0.0.0.0:4380'");
+    bed.start(0).unwrap();
+    wait(LIMIT, || answers(&virtual_ip), || "no metrics on all addresses".into());
+
+    configure("4380");
+    let check = || standin(bed, 0, &format!("check {FILE}"));
+    assert!(!check().contains("cannot serve metrics"), "{}", check());
+    reload_by_signal(bed, 0);
+    wait(LIMIT, || !answers(&virtual_ip) && answers("10.77.0.1"), || "the sockets stay".into());
+    assert!(answers("127.0.0.1"));
+    assert!(!check().contains("cannot serve metrics"), "{}", check());
+
+    shell(bed, 0, "ip address add 10.79.0.1/32 dev lo");
+    assert!(answers("10.79.0.1"));
 }

@@ -11,7 +11,7 @@ use super::{Spec, nodes};
 use crate::config::toml_value::{InvalidValue, Value};
 use crate::net::fence::Fence;
 use crate::os::instance;
-use crate::runtime::http::listen_address;
+use crate::runtime::http::listen_address::{self, ListenAddress};
 
 pub(super) const CLUSTER: &[Spec] = &[
     Spec::new("nodes")
@@ -137,9 +137,10 @@ pub(super) const CLUSTER: &[Spec] = &[
         .read(|value, parsed| value.number(1..=10_000).map(|rate| parsed.file.announcement_rate = Some(rate as u32))),
     Spec::new("metrics")
         .takes(listen_address::TAKES)
-        .unset("no metrics", "\"0.0.0.0:4380\"")
+        .unset("no metrics", "4380")
         .says(&[
             "Where each node serves Prometheus metrics, at /metrics. Any host that can reach it can read them.",
+            "A node's own addresses are those in `nodes`, so a port alone does not answer on a virtual IP.",
         ])
         .read(|value, parsed| listen_address::read(value).map(|address| parsed.file.metrics = Some(address))),
     Spec::new("status-page")
@@ -168,7 +169,7 @@ pub(super) const CLUSTER: &[Spec] = &[
 fn require_own_port(value: &Value<'_>, address: SocketAddr, file: &ClusterFile) -> Result<(), InvalidValue> {
     let others = [
         ("the nodes' `port`", Some(file.port.unwrap_or(PORT))),
-        ("`metrics`", file.metrics.map(|other| other.port())),
+        ("`metrics`", file.metrics.map(ListenAddress::port)),
         ("`status-page`", file.status_page.map(|other| other.port())),
     ];
     let same = others.into_iter().find(|(_, port)| *port == Some(address.port()));
