@@ -112,7 +112,7 @@ fn a_reload_opens_the_page_on_loopback_and_it_costs_no_copy_without_a_viewer() {
 #[test]
 fn metrics_on_a_bare_port_follow_the_own_addresses_and_avoid_the_virtual_ip() {
     let Some(bed) = &hosts("metrics-port", 1) else { return };
-    let virtual_ip = bed.addresses()[0].split('/').next().unwrap().to_owned();
+    let virtual_ip = bed.addresses()[0].to_string();
     let configure = |metrics: &str| {
         let nodes = "nodes = [['10.77.0.1', '10.79.0.1']]";
         write(bed, &format!("{nodes}\nmetrics = {metrics}\n{}", section(&bed.addresses()[0])));
