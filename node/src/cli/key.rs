@@ -21,14 +21,14 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
     match existing {
         Existing::None | Existing::Replaced if file.is_none() && instance::name().is_some() => {
             table::say(format_args!(
-                "{shown} has a new key. Copy it to {0} on the other nodes, readable only by root, and add `key-file = \
-             \"{0}\"` to standin.toml on all.",
+                "{shown} has a new key. Copy it to {0} on the other nodes, readable only by root. On all, standin.toml must have \
+                 `key-file = \"{0}\"`.",
                 key_file::PATH
             ));
         }
         Existing::None | Existing::Replaced => table::say(format_args!(
-            "{shown} has a new key. Copy this file to the other nodes, readable only by root, and add `key-file = \
-             \"{shown}\"` to standin.toml."
+            "{shown} has a new key. Copy this file to the other nodes, readable only by root. standin.toml must have \
+             `key-file = \"{shown}\"`."
         )),
         Existing::Kept => table::say(format_args!(
             "{shown} has a new key, and the old one below it. Copy this file to the other nodes and run `standin reload` on \

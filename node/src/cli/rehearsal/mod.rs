@@ -353,7 +353,6 @@ fn with_fewest_interfaces(file: &ClusterFile) -> ClusterFile {
 /// Lists the options that never reach the machine. A new field does not compile until it is sorted in here.
 fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
     let ClusterFile {
-        key_file,
         status_group,
         metrics,
         status_page,
@@ -361,6 +360,8 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         addresses,
         recorder,
         fragments: _,
+        // Every cluster has one, and it changes no decision.
+        key_file: _,
         // `Config` has the rest.
         nodes: _,
         additional_addresses: _,
@@ -381,7 +382,6 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         claim_options: _,
     } = file;
     translated.omit_if(file.host_specific().next().is_some(), "differences between the hosts' interfaces");
-    translated.omit_if(key_file.is_some(), "`key-file`");
     translated.omit_if(status_group.is_some(), "`status-group`");
     translated.omit_if(metrics.is_some(), "`metrics`");
     translated.omit_if(status_page.is_some(), "`status-page`");
