@@ -11,12 +11,10 @@ use crate::runtime::cluster_key::peers::Has;
 
 /// Why a node's key keeps it out of the cluster, in the words of the daemon's log.
 pub(crate) fn mismatch(key: &KeyStatus, node: IpAddr) -> Option<String> {
-    if !key.rejects(node) {
-        return None;
-    }
     let has = match key.peers.get(&node)? {
-        PeerKey::None => Has::None,
-        _ => Has::Other,
+        PeerKey::None if key.rejects(node) => Has::None,
+        PeerKey::Other => Has::Other,
+        PeerKey::This | PeerKey::Older | PeerKey::None => return None,
     };
     has.problem(Path::new(key.file.as_ref()?))
 }
