@@ -155,6 +155,25 @@ fn a_daemon_before_0_8_0_is_refused_here_or_on_a_peer() {
 }
 
 #[test]
+fn settings_that_others_can_write_are_refused_only_if_claims_need_them() {
+    let host = Host::new("settings");
+    let set_mode = |mode| {
+        for path in ["etc/standin/aws", "etc/standin/notify.conf"] {
+            fs::set_permissions(host.put(path, "").place(path), Permissions::from_mode(mode)).unwrap();
+        }
+    };
+    set_mode(0o664);
+    host.assert_accepted();
+    host.put("etc/standin/standin.toml", "start = '/usr/lib/standin/notify start'");
+    let (succeeds, said) = host.run("preinst", "upgrade", &[]);
+    assert!(succeeds && said.contains("chmod go-w ./etc/standin/notify.conf"), "{said}");
+    host.put("etc/standin/standin.d/a.toml", "take = '/usr/lib/standin/claim-aws take'");
+    host.assert_refused("chmod go-w ./etc/standin/aws");
+    set_mode(0o644);
+    host.assert_accepted();
+}
+
+#[test]
 fn only_an_upgrade_of_a_real_host_is_refused() {
     let host = Host::new("guards");
     host.put("services/standin/check", WITHOUT_KEY);
