@@ -99,6 +99,22 @@ fn a_file_without_a_key_is_refused_if_its_service_runs_or_is_enabled() {
 }
 
 #[test]
+fn the_printed_command_makes_the_key_the_first_line() {
+    let host = Host::new("key-line");
+    host.put("services/standin/check", WITHOUT_KEY).remove("etc/standin/standin.toml");
+    symlink("linked", host.place("etc/standin/standin.toml")).unwrap();
+    for (before, rest) in [("", ""), ("[a]\n", "[a]\n"), ("\u{feff}[a]\n", "[a]\n")] {
+        let (_, said) = host.put("etc/standin/linked", before).run("preinst", "upgrade", &[]);
+        let command = said.lines().find(|line| line.contains("sudo ")).unwrap().replace("sudo ", "");
+        assert!(
+            Command::new("sh").args(["-c", &command]).current_dir(&host.0).output().unwrap().status.success()
+        );
+        let after = fs::read_to_string(host.place("etc/standin/linked")).unwrap();
+        assert_eq!(after, format!("key-file = \"./etc/standin/key\"\n{rest}"));
+    }
+}
+
+#[test]
 fn an_instance_without_a_key_is_refused() {
     let host = Host::new("instance");
     host.put("etc/standin/instances/my-db/standin.toml", "").put("services/standin@my-db/check", WITHOUT_KEY);
