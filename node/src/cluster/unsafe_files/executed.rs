@@ -186,6 +186,7 @@ mod tests {
             ("timeout -s KILL 5s nice -n 3 env -C /data A=1 /a", "/a"),
             ("flock -w 1 /lock /a; flock /lock -c '/b /data'", "/a, /b"),
             ("sudo -n /a; runuser -u root -- /b", "/a, /b"),
+            ("case $1 in up) /a ;; /data/*) /b ;; esac", "/a, /b"),
             ("cat <<END\n/data\nEND\n/a \\\n /data", "/a"),
         ] {
             assert_eq!(found(&of_shell(text.into())), expected, "{text}");

@@ -34,12 +34,17 @@ impl Reader<'_> {
                 ' ' | '\t' => _ = self.letters.next(),
                 '#' => while self.letters.next_if(|letter| *letter != '\n').is_some() {},
                 '<' | '>' => here_documents.extend(self.read_redirection(end)),
+                // It ends a pattern of `case`.
+                ')' if open_parentheses == 0 => {
+                    self.letters.next();
+                    words.clear();
+                }
                 ';' | '&' | '|' | '(' | ')' | '\n' => {
                     self.letters.next();
                     self.commands.push(take(&mut words));
                     match letter {
                         '(' => open_parentheses += 1,
-                        ')' => open_parentheses = open_parentheses.saturating_sub(1),
+                        ')' => open_parentheses -= 1,
                         '\n' => self.skip_here_documents(take(&mut here_documents)),
                         _ => {}
                     }
