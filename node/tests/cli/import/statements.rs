@@ -1,6 +1,7 @@
 //! Single statements: each keeps its meaning, or a note names its line.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use standin_node::cli::import::{Imported, import, report};
@@ -52,6 +53,22 @@ fn scripts_keep_their_arguments_and_users() {
     script("script /bin/true\nweight 0 reverse\nfall 3", &["invert = true", "up-after = 3"], &[]);
     let user = "global_defs { script_user nobody }";
     becomes(user, "notify_master \"/bin/up $x\"", &["runuser -u nobody -- /bin/up '$x'"], &[]);
+}
+
+#[test]
+fn a_script_for_root_that_others_can_change_is_reported() {
+    let script = tempfile::NamedTempFile::new().unwrap();
+    fs::set_permissions(&script, fs::Permissions::from_mode(0o777)).unwrap();
+    let path = script.path().display();
+
+    for (user, count) in [("root", 2), ("nobody", 0)] {
+        let top = format!(
+            "global_defs {{ script_user {user}\nenable_script_security }}\nvrrp_script s {{ script {path} }}"
+        );
+        let own = format!("track_script {{ s }}\nnotify_master {path}");
+        let (_, notes) = imported(&top, [&own, &own]);
+        assert_eq!(notes.matches("go-w").count(), count, "{notes}");
+    }
 }
 
 /// The expected arguments are those that keepalived 2.2.7 has passed.
