@@ -60,7 +60,7 @@ impl TrustedUsers {
         Self([0, daemon.as_raw()].into_iter().chain(outsiders).collect())
     }
 
-    pub(crate) fn contains(&self, user: u32) -> bool {
+    fn contains(&self, user: u32) -> bool {
         self.0.contains(&user)
     }
 
@@ -78,7 +78,7 @@ impl TrustedUsers {
             let next = match component {
                 Component::ParentDir => reached.parent().unwrap_or(&reached).to_owned(),
                 Component::CurDir => reached.clone(),
-                _ => reached.join(component),
+                Component::Prefix(_) | Component::RootDir | Component::Normal(_) => reached.join(component),
             };
             rest = components.as_path().to_owned();
 
