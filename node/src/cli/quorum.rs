@@ -50,8 +50,7 @@ mod tests {
 
     /// The status on node 0, which has a majority.
     fn cluster(nodes: u8, up: u8) -> Status {
-        let mut status = Status::default();
-        status.majority = Some(true);
+        let mut status = Status { majority: Some(true), ..Status::default() };
         status.nodes.extend((0..nodes).map(|at| {
             let mut node = NodeStatus::new(at.into(), [10, 0, 0, at + 1].into());
             (node.votes, node.up) = (true, at < up);
