@@ -116,8 +116,8 @@ impl Disk {
         found.copied().ok_or_else(|| "it lacks a key that it should have".into())
     }
 
-    pub(super) fn learn(&mut self, secrets: &[Secret]) {
-        self.secrets.extend(secrets);
+    pub(super) fn learn(&mut self, secret: Secret) {
+        self.secrets.push(secret);
     }
 
     /// Whether a daemon would accept the key file.
@@ -192,7 +192,12 @@ impl Disk {
             }
             let existing = fs::metadata(&path).map_or(0o644, |file| file.mode() & 0o777);
             let fallback = Access::with_mode(if is_private { existing & 0o770 } else { existing });
-            staging.file(&path, bytes, extras.access.get(&name).unwrap_or(&fallback))?;
+            let mut access = extras.access.get(&name).cloned().unwrap_or(fallback);
+            // A command in it may have a password.
+            if name == MAIN && !path.exists() {
+                access.mode = 0o600;
+            }
+            staging.file(&path, bytes, &access)?;
         }
         for name in self.files.fragments.keys().filter(|name| !files.fragments.contains_key(*name)) {
             staging.remove(sources::directory(&self.config_file).join(name));

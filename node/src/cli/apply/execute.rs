@@ -84,7 +84,9 @@ impl Execution<'_> {
                 "{why}\nStopped at {line}.\nThe steps before it are done. Run the same command again to continue."
             )));
         }
-        let has_changed_key = self.plan.changes_key || self.plan.unfinished.new_key.is_some();
+        let has_changed_key = self.plan.changes_key
+            || self.plan.unfinished.new_key.is_some()
+            || !self.plan.losing_key.is_empty();
         finish(self.hosts, has_changed_key).map_err(|why| {
             Failure::refused(format!("{why}\nAll steps are done. Run the same command again to finish."))
         })
@@ -98,11 +100,19 @@ impl Execution<'_> {
         (extras, is_private): (Extras, bool),
         reload: Reload,
     ) -> Result<Option<String>, String> {
-        let secrets = self.hosts.secrets_for(node, &content.keys)?;
+        let sealed_keys = self.hosts.sealed_keys_for(node, &content.keys)?;
         let labels = content.keys.clone();
         self.hosts.ask(
             node,
-            &Request::Install { files: content.files.clone(), is_private, secrets, labels, extras, reload },
+            &Request::Install {
+                files: content.files.clone(),
+                is_private,
+                sealed_keys,
+                secrets: [],
+                labels,
+                extras,
+                reload,
+            },
         )
     }
 
@@ -188,15 +198,17 @@ impl Execution<'_> {
             if let Step::Stop(node) = step {
                 table::sentence(format_args!("Starting {} again", self.hosts.name(*node)));
                 self.hosts.ask::<()>(*node, &Request::Start { forget_list: false })?;
-            } else if let Step::Install { node, reloads, .. } = step {
+            } else if let Step::Install { node, content, reloads, .. } = step {
                 table::sentence(format_args!("Restoring {}", self.hosts.name(*node)));
                 let host = self.hosts.survey.hosts[node].clone();
                 let has_reloaded = *reloads && at + 1 < steps.len();
                 let active =
                     if has_reloaded { host.active.map(|files| (files, Reload::Forced)) } else { None };
+                // Unless the cluster's key was to change, a host's earlier key may be a retired one.
+                let keys = if self.plan.changes_key { &host.keys } else { &content.keys };
                 // The disk may have had an edit that was not loaded.
                 for (files, reload) in active.into_iter().chain([(host.on_disk, Reload::No)]) {
-                    let content = Content { files, keys: host.keys.clone() };
+                    let content = Content { files, keys: keys.clone() };
                     let extras = (host.extras.clone(), host.is_private);
                     self.install(*node, &content, extras, reload)?.map_or(Ok(()), Err)?;
                 }

@@ -114,8 +114,7 @@ mod tests {
             (format!("# new-cluster = false\n{nodes}\n"), "\"new-cluster\" = true"),
         ] {
             let files = Files { main, fragments: [("a.toml".into(), fragment.into())].into() };
-            let changed =
-                files.with_temporary("new-cluster", false).with_temporary("accept-without-key", false);
+            let changed = files.with_temporary("new-cluster", false);
             assert!(changed.parse(Path::new("standin.toml")).unwrap().join_only, "{changed:?}");
             assert_eq!(changed.without_temporary(), files);
         }

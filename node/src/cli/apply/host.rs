@@ -20,6 +20,7 @@ use super::disk::{self, Disk};
 use super::extras::Extras;
 use super::files::Files;
 use super::protocol::{GREETING, HostState, Reload, Request, SILENCE_MAX, Unfinished, label};
+use super::sealing::Recipient;
 use super::staging::{Staging, at};
 use super::{previous, trial};
 use crate::cli::client::Client;
@@ -48,6 +49,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) fn serve() -> Outcome {
     privileges::forbid_core_dumps();
     let _ = SigSet::from_iter([Signal::SIGHUP, Signal::SIGINT]).thread_block();
+    let recipient = Recipient::new().map_err(Failure::refused)?;
     let mut disk = None;
     // A login script may have left its last line unfinished.
     let _ = writeln!(io::stdout(), "\n{GREETING}");
@@ -57,19 +59,25 @@ pub(crate) fn serve() -> Outcome {
     thread::Builder::new().spawn(read).map_err(Failure::refused)?;
     for line in iter::from_fn(|| lines.recv_timeout(SILENCE_MAX).ok()).filter(|line| !line.is_empty()) {
         // The parser's message could quote a key.
-        let request = serde_json::from_str(&line).map_err(|_| "it runs another release".to_owned());
-        let reply = request.and_then(|request| carry_out(request, &mut disk));
+        let request = serde_json::from_str(&line)
+            .map_err(|_| "it runs another release: finish the upgrade first".to_owned());
+        let reply = request.and_then(|request| carry_out(request, &mut disk, &recipient));
         let _ = writeln!(io::stdout(), "{}", json!(reply));
     }
     Ok(WELL)
 }
 
-fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String> {
+fn carry_out(request: Request, disk: &mut Option<Disk>, recipient: &Recipient) -> Result<Value, String> {
     match (request, disk) {
-        (Request::Open { addresses, instance, port, .. }, disk @ None) => {
+        (Request::Open { addresses, instance, port, seals_keys, .. }, disk @ None) => {
             require_address(&addresses)?;
             select_instance(instance.as_deref(), port)?;
-            let (opened, state) = open()?;
+            let (opened, state) = open(recipient)?;
+            if state.keys.is_empty() && !seals_keys {
+                return Err("it needs the key, which your release would expose to sudo's log: finish the upgrade first, or copy \
+                            the key file there with `scp -p`"
+                    .into());
+            }
             *disk = Some(opened);
             serde_json::to_value(state).map_err(|error| error.to_string())
         }
@@ -77,8 +85,13 @@ fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String>
         (Request::Check { files, with_moves, trial }, Some(disk)) => {
             Ok(json!(trial::check(disk, &files, with_moves, &trial, &socket(), status()?.as_ref())?))
         }
-        (Request::Install { files, is_private, secrets, labels, extras, reload: how }, Some(disk)) => {
-            disk.learn(&secrets);
+        (
+            Request::Install { files, is_private, sealed_keys, labels, extras, reload: how, .. },
+            Some(disk),
+        ) => {
+            for sealed in &sealed_keys {
+                disk.learn(recipient.open(sealed)?);
+            }
             disk.install(&files, &extras, is_private, &labels)?;
             Ok(json!(reload(how)?))
         }
@@ -92,7 +105,9 @@ fn carry_out(request: Request, disk: &mut Option<Disk>) -> Result<Value, String>
         (Request::RestartUnits(units), Some(_)) => restart_units(&units).map(|()| Value::Null),
         (Request::Status, Some(_)) => Ok(json!(status()?)),
         (Request::Store(unfinished), Some(_)) => store(unfinished.as_ref()).map(|()| Value::Null),
-        (Request::ReadKey(key), Some(disk)) => Ok(json!(disk.secret(key)?)),
+        (Request::ReadSealedKey { key, recipient }, Some(disk)) => {
+            Ok(json!(recipient.seal(&disk.secret(key)?)?))
+        }
         (Request::ReadScripts(paths), Some(disk)) => Ok(json!(disk.scripts.read(&paths))),
         (Request::RecordHistories(histories), Some(disk)) => {
             disk.scripts.record(&histories).map(|()| Value::Null)
@@ -177,7 +192,7 @@ fn await_status(
     }
 }
 
-fn open() -> Result<(Disk, HostState), String> {
+fn open(recipient: &Recipient) -> Result<(Disk, HostState), String> {
     let lock = disk::lock()?;
     let status = await_status(SETTLE_TIMEOUT, |now| now.is_none_or(|now| now.majority == Some(true)))?;
     let config_file = status.as_ref().and_then(|now| now.config_file.as_ref()).map(PathBuf::from);
@@ -198,6 +213,7 @@ fn open() -> Result<(Disk, HostState), String> {
         node_list: committed_list()?,
         keys: disk.secrets().iter().map(label).collect(),
         secrets: [],
+        public_key: Some(recipient.public_key()),
         is_key_usable: disk.is_key_usable(),
         has_systemctl: env::split_paths(&paths).any(|directory| directory.join("systemctl").exists()),
         unfinished: read_json(&unfinished_apply::path()).ok(),

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use super::Apply;
 use super::destinations::{self, Destinations, Remembered};
 use super::protocol::{HostState, Request, Secret, label};
+use super::sealing::{Recipient, Sealed};
 use super::session::Session;
 use super::survey::Survey;
 use crate::cli::failure::{Failure, Outcome};
@@ -54,6 +55,7 @@ impl Local {
             instance: instance::name().map(String::from),
             port: None,
             hides_keys: true,
+            seals_keys: true,
         };
         let state = session.ask(&open).map_err(failed)?;
         Ok(Self { session, state, password })
@@ -275,8 +277,13 @@ impl Hosts {
             }
         };
         let addresses = file.addresses_of_node(node).collect();
-        let open =
-            Request::Open { addresses, instance, port: Some(effective_port(file.port)), hides_keys: true };
+        let open = Request::Open {
+            addresses,
+            instance,
+            port: Some(effective_port(file.port)),
+            hides_keys: true,
+            seals_keys: true,
+        };
         let mut failure = None;
         let mut wrong_host = None;
         for destination in &candidates {
@@ -301,26 +308,28 @@ impl Hosts {
         Ok(failure.map(|why| format!("{}: {why}", self.name(node))))
     }
 
-    /// Those of these keys that a host lacks.
-    pub(super) fn secrets_for(&mut self, node: IpAddr, keys: &[Label]) -> Result<Vec<Secret>, String> {
-        let mut secrets = Vec::new();
+    /// Those of these keys that a host lacks, sealed for it.
+    pub(super) fn sealed_keys_for(&mut self, node: IpAddr, keys: &[Label]) -> Result<Vec<Sealed>, String> {
+        let mut sealed = Vec::new();
         for key in keys {
-            let host = &self.survey.hosts[&node];
-            if !host.keys.contains(key) && self.sent.insert((node, *key)) {
-                secrets.push(self.secret(*key)?);
+            if !self.survey.hosts[&node].keys.contains(key) && self.sent.insert((node, *key)) {
+                let secret = self.secret(*key)?;
+                let public_key = self.survey.hosts[&node].public_key.as_ref();
+                sealed.push(public_key.ok_or("the host's release cannot decrypt a key")?.seal(&secret)?);
             }
         }
-        Ok(secrets)
+        Ok(sealed)
     }
 
     fn secret(&mut self, key: Label) -> Result<Secret, String> {
         if let Some(secret) = self.secrets.get(&key) {
             return Ok(*secret);
         }
-        let owners =
-            self.survey.hosts.iter().filter(|(_, host)| host.keys.contains(&key)).map(|(node, _)| *node);
-        let owner = owners.min_by_key(|node| *node != self.survey.local).ok_or("no host has the key")?;
-        let secret = self.ask(owner, &Request::ReadKey(key))?;
+
+        let owner = self.survey.owner_of(key).ok_or("no host has the key")?;
+        let recipient = Recipient::new()?;
+        let sealed = self.ask(owner, &Request::ReadSealedKey { key, recipient: recipient.public_key() })?;
+        let secret = recipient.open(&sealed)?;
         self.secrets.insert(key, secret);
         Ok(secret)
     }

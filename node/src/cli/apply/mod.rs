@@ -3,7 +3,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `hosts`, `destinations`, `session`, `protocol` | logging in, and talking to each host |
+//! | `hosts`, `destinations`, `session`, `protocol`, `sealing` | logging in, and talking to each host |
 //! | `files`, `extras` | a configuration's text; its bytes, modes and scripts |
 //! | `host`, `trial`, `disk`, `script_store`, `staging`, `previous` | the other end, which runs as root |
 //! | `survey`, `copies`, `versions`, `plan`, `forecast` | what the hosts have, and the steps and moves that follow from it; all pure |
@@ -23,6 +23,7 @@ mod preview;
 mod previous;
 mod protocol;
 mod script_store;
+mod sealing;
 mod session;
 mod staging;
 mod survey;
@@ -250,6 +251,8 @@ fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr
     let mut paths = file.named_paths(own_directory());
     // A hook may read it like a script, but it has a token, and another server's ID on each host.
     paths.retain(|path, _| Path::new(path) != Path::new("/etc/standin/hetzner"));
+    // A command may name the key, which must not travel like a script.
+    paths.retain(|path, _| Some(Path::new(path)) != file.key_file.as_deref());
     let notifies = file.named_paths(Path::new("/")).keys().any(|path| path.ends_with("lib/standin/notify"));
     if notifies {
         paths.insert(NOTIFY_SETTINGS.into(), true);

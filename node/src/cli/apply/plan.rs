@@ -1,16 +1,19 @@
 //! The steps of `standin apply`, as a pure function of the goal and the hosts. They are the procedures of
 //! `docs/guides/maintenance.md`, and follow from what the hosts have now, so a second run continues the first.
 
+mod keys;
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_leases::node_list::NodeList;
 
+use self::keys::Keys;
 use super::files::Files;
 use super::protocol::{HostState, Unfinished};
 use super::survey::Survey;
-use crate::cluster::{ClusterFile, next_start};
-use crate::runtime::cluster_key::{KEYS_MAX, Label};
+use crate::cluster::ClusterFile;
+use crate::runtime::cluster_key::Label;
 
 /// What the operator wants.
 pub(super) struct Goal {
@@ -58,6 +61,8 @@ pub(super) struct Plan {
     pub(super) added: Vec<IpAddr>,
     pub(super) leaving: BTreeSet<IpAddr>,
     pub(super) changes_key: bool,
+    /// The members that have a key on disk which the cluster will not have.
+    pub(super) losing_key: Vec<IpAddr>,
     /// To be stored until the last step is done.
     pub(super) unfinished: Unfinished,
 }
@@ -68,24 +73,6 @@ struct Parts {
     staying: Vec<IpAddr>,
     joining: Vec<IpAddr>,
     leaving: Vec<IpAddr>,
-}
-
-/// The cluster key during a change and after it. Both are empty without `key-file`.
-#[derive(Default)]
-struct Keys {
-    during: Vec<Label>,
-    after: Vec<Label>,
-    /// A running node has none so far.
-    is_introduced: bool,
-    changes: bool,
-}
-
-impl Keys {
-    /// What a host that leaves needs for its last reload. That is not the new key, unless there is no other.
-    fn for_leaving(&self) -> Vec<Label> {
-        let old: Vec<_> = self.during.iter().copied().filter(|key| !self.after.contains(key)).collect();
-        if old.is_empty() { self.during.clone() } else { old }
-    }
 }
 
 /// Fails with the reason why nothing may be changed. A node that is not in the survey is skipped or removed unseen.
@@ -112,7 +99,7 @@ pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
         Some(_) if !parts.joining.is_empty() => require_quorum(survey)?,
         Some(_) => {}
     }
-    let keys = keys(goal, survey, &parts)?;
+    let keys = Keys::choose(goal, survey, &parts, current.is_none())?;
     let is_unfinished = survey.own().unfinished.as_ref().is_some_and(|it| !it.is_reversible);
     let mut steps = Steps {
         survey,
@@ -127,6 +114,8 @@ pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
         }
         steps.all.retain(|step| matches!(step, Step::Install { reloads: false, .. }));
     }
+    keys::check_sealing(goal, survey, &steps.all)?;
+    let loses_key = |node: &IpAddr| survey.hosts[node].keys.iter().any(|key| !keys.after.contains(key));
     let name = |node: &IpAddr| {
         let stored = || survey.own().unfinished.as_ref()?.leaving.get(node)?.clone();
         survey.own().sees(*node).and_then(|it| it.host_name).map(String::from).or_else(stored)
@@ -138,7 +127,7 @@ pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
         {
             Some(key)
         } else {
-            begun_key(survey)
+            survey.begun_key()
         },
         is_reversible: !keys.changes && !changes_nodes && !is_unfinished,
     };
@@ -148,13 +137,9 @@ pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
         added,
         leaving,
         changes_key: keys.changes,
+        losing_key: parts.staying.iter().copied().filter(loses_key).collect(),
         unfinished,
     })
-}
-
-/// The key that an interrupted run was introducing.
-fn begun_key(survey: &Survey) -> Option<Label> {
-    survey.own().unfinished.as_ref()?.new_key
 }
 
 fn check_hosts(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<(), String> {
@@ -202,7 +187,7 @@ fn check_founding(goal: &Goal, survey: &Survey) -> Result<(), String> {
 }
 
 fn require_quorum(survey: &Survey) -> Result<(), String> {
-    match survey.statuses().any(|status| status.majority == Some(true)) {
+    match survey.hosts.values().any(HostState::has_quorum) {
         true => Ok(()),
         false => Err("nodes can only join or leave a cluster that has a quorum: start its daemons, or see \
                       `standin force-quorum --help`"
@@ -249,77 +234,6 @@ fn check_membership_change(
     }
 }
 
-fn keys(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<Keys, String> {
-    let is_member = |node: &IpAddr| !parts.joining.contains(node) || survey.hosts[node].runs();
-    let members: Vec<_> =
-        survey.hosts.iter().filter(|(node, _)| is_member(node)).map(|(_, host)| host).collect();
-    let active: Vec<_> = survey.statuses().filter_map(|status| status.key.as_ref()).collect();
-    if goal.file.key_file.is_none() {
-        return if goal.rotates_key {
-            Err("the cluster has no key: set `key-file = \"/etc/standin/key\"`, and `standin apply` creates one".into())
-        } else if active.iter().any(|key| key.file.is_some() && !key.accept_without_key) {
-            Err("without `key-file` the nodes would reject each other: first apply `accept-without-key = true`".into())
-        } else {
-            require_all_hosts(goal, survey, active.iter().any(|key| key.file.is_some()))
-                .map(|()| Keys::default())
-        };
-    }
-    let has_lost_key = |host: &&HostState| {
-        let why =
-            host.status.as_ref().and_then(|status| status.node(status.this_node)?.cannot_restart.as_ref());
-        why.is_some_and(|why| host.keys.is_empty() || why.contains(next_start::KEY_REPLACED))
-    };
-    let keyed: Vec<_> = members
-        .iter()
-        .copied()
-        .filter(|host| host.status.iter().flat_map(|it| &it.key).any(|it| it.file.is_some()))
-        .collect();
-    if keyed.len() > 1 && keyed.iter().all(has_lost_key) {
-        return Err("no host has the key on disk that the daemons use: restore it on one of them".into());
-    }
-    // The key of a host that has been out of the cluster may have been retired since.
-    let is_trusted = |host: &&HostState| host.runs() || keyed.is_empty();
-    let own = Some(survey.own()).filter(is_trusted);
-    let known: Vec<Label> = own
-        .into_iter()
-        .chain(members.iter().copied().filter(is_trusted))
-        .flat_map(|host| host.keys.clone())
-        .collect();
-    let begun = begun_key(survey);
-    let after = match known.iter().find(|key| Some(**key) == begun) {
-        Some(key) => vec![*key],
-        None if goal.rotates_key || known.is_empty() => vec![goal.fresh_key],
-        None => {
-            own.filter(|own| !own.keys.is_empty()).map_or_else(|| known[..1].into(), |own| own.keys.clone())
-        }
-    };
-    let mut during = after.clone();
-    for key in known {
-        during.extend((!during.contains(&key)).then_some(key));
-    }
-    if during.len() > KEYS_MAX {
-        return Err(format!(
-            "the hosts have too many different keys (expected at most {KEYS_MAX}, with the new one)"
-        ));
-    }
-    let is_introduced = active.iter().any(|key| key.file.is_none());
-    let is_edited =
-        keyed.iter().any(|host| !host.keys.is_empty() && (host.keys != after || has_lost_key(host)));
-    let changes = is_introduced || during != after || is_edited;
-    require_all_hosts(goal, survey, changes)?;
-    Ok(Keys { during, after, is_introduced, changes })
-}
-
-fn require_all_hosts(goal: &Goal, survey: &Survey, changes_key: bool) -> Result<(), String> {
-    let skipped = goal.file.nodes.iter().find(|node| changes_key && !survey.hosts.contains_key(node));
-    skipped.map_or(Ok(()), |node| {
-        Err(format!(
-            "the key changes, so {} cannot be skipped: it would be locked out",
-            goal.file.describe_node(*node)
-        ))
-    })
-}
-
 struct Steps<'a> {
     survey: &'a Survey,
     outdated: &'a BTreeSet<IpAddr>,
@@ -339,10 +253,7 @@ impl Steps<'_> {
     ) {
         let hosts = &self.survey.hosts;
         let last = Content { files: goal.files.clone(), keys: keys.after.clone() };
-        let mut first = Content { files: goal.files.clone(), keys: keys.during.clone() };
-        if keys.is_introduced {
-            first.files = first.files.with_temporary("accept-without-key", true);
-        }
+        let first = Content { files: goal.files.clone(), keys: keys.during.clone() };
         let mut joining = first.clone();
         if current.is_some() && !goal.file.join_only {
             joining.files = joining.files.with_temporary("new-cluster", false);
@@ -362,7 +273,8 @@ impl Steps<'_> {
         parts.staying.iter().for_each(|node| self.install(*node, &first, what));
         for node in stopped_last.iter().chain(&stopped_first) {
             let reloads = hosts[node].runs() && stopped_last.contains(node);
-            let keys = if reloads && !hosts[node].is_key_usable { keys.for_leaving() } else { Vec::new() };
+            let needs_key = !hosts[node].is_key_usable || hosts[node].has_lost_key();
+            let keys = if reloads && needs_key { keys.for_leaving() } else { Vec::new() };
             let content = Content { keys, ..first.clone() };
             self.all.push(Step::Install { node: *node, content, reloads, what: "the configuration" });
         }
@@ -379,7 +291,7 @@ impl Steps<'_> {
         if first != last {
             self.all.push(Step::AwaitKey(running.clone()));
         }
-        let what = if keys.during == keys.after { "the final configuration" } else { "the new key alone" };
+        let what = if first == last { "the final configuration" } else { "the new key alone" };
         let staying = parts.staying.iter().filter(|_| first != last);
         for node in parts.joining.iter().filter(|_| joining != last).chain(staying) {
             self.all.push(Step::Install {
@@ -394,7 +306,7 @@ impl Steps<'_> {
     /// Adds a host's first step, unless it has that content already.
     fn install(&mut self, node: IpAddr, content: &Content, what: &'static str) {
         let host = &self.survey.hosts[&node];
-        let has_keys = content.keys.is_empty() || host.keys == content.keys && host.is_key_usable;
+        let has_keys = host.keys == content.keys && host.is_key_usable && !host.has_lost_key();
         let has_loaded = !host.runs() || !self.reloads_all && host.active.as_ref() == Some(&content.files);
         if !(host.on_disk == content.files && has_keys && has_loaded) {
             self.all.push(Step::Install { node, content: content.clone(), reloads: host.runs(), what });

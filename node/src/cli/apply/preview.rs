@@ -112,6 +112,11 @@ pub(super) fn print(goal: &Goal, plan: &Plan, copies: &Copies, hosts: &Hosts) {
     }
     if plan.changes_key {
         table::item("The cluster key changes.");
+    } else if !plan.losing_key.is_empty() {
+        table::item(format_args!(
+            "The key file is replaced by the cluster's on {}.",
+            hosts.names(&plan.losing_key)
+        ));
     }
 }
 

@@ -1,6 +1,7 @@
 //! What `standin apply` and `standin apply-host` exchange: one line of JSON for each request, and one for its reply.
 //!
-//! Everything that an operator has typed travels here, and never in a command line. Types with a key do not implement `Debug`.
+//! Everything that an operator has typed travels here, and never in a command line. sudo may record these lines, so a key
+//! travels only as [`Sealed`].
 //!
 //! Either side may be 0.8.0. It ignores unknown fields, but fails if one that it requires is missing.
 
@@ -14,6 +15,7 @@ use standin_cluster::Status;
 
 use super::extras::{Access, Extras};
 use super::files::Files;
+use super::sealing::{PublicKey, Sealed};
 use super::versions::History;
 use crate::runtime::cluster_key::{Key, Label};
 
@@ -43,6 +45,9 @@ pub(super) enum Request {
         port: Option<u16>,
         /// Always true. Without it, a host with 0.8.0 would answer with its keys.
         hides_keys: bool,
+        /// False from 0.8.0, which would send a missing key in clear text.
+        #[serde(default)]
+        seals_keys: bool,
     },
     /// Answers with the [`Findings`] about these files.
     Check { files: Files, with_moves: bool, trial: Trial },
@@ -52,8 +57,11 @@ pub(super) enum Request {
         /// For the files whose mode `extras` does not have.
         is_private: bool,
         /// The keys that the host lacks.
+        #[serde(default)]
+        sealed_keys: Vec<Sealed>,
+        /// Always empty, but 0.8.0 requires the field. A request in which 0.8.0 has filled it is refused.
         #[serde(rename = "keys")]
-        secrets: Vec<Secret>,
+        secrets: [Secret; 0],
         /// All keys that the key file is to have.
         labels: Vec<Label>,
         extras: Extras,
@@ -69,8 +77,8 @@ pub(super) enum Request {
     Status,
     /// Stores what a later run has to finish, or removes that.
     Store(Option<Unfinished>),
-    /// Answers with a key that the host has had during this run.
-    ReadKey(Label),
+    /// Answers with a key that the host has had during this run, as [`Sealed`].
+    ReadSealedKey { key: Label, recipient: PublicKey },
     /// Answers with the [`Scripts`] among these paths. Each comes with whether a command is known to run it.
     ReadScripts(BTreeMap<String, bool>),
     /// Puts back the scripts that were read, and removes those that were installed since.
@@ -109,6 +117,8 @@ pub(super) struct HostState {
     /// Always empty, but 0.8.0 requires the field.
     #[serde(rename = "keys")]
     pub(super) secrets: [Secret; 0],
+    /// What keys for this host are sealed with. None from 0.8.0.
+    pub(super) public_key: Option<PublicKey>,
     /// Whether a daemon would accept that file.
     pub(super) is_key_usable: bool,
     pub(super) has_systemctl: bool,

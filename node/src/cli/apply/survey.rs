@@ -8,6 +8,8 @@ use standin_leases::node_list::NodeList;
 use standin_leases::node_list_file;
 
 use super::protocol::HostState;
+use crate::cluster::next_start::KEY_REPLACED;
+use crate::runtime::cluster_key::Label;
 
 /// The hosts that have answered.
 pub(super) struct Survey {
@@ -19,6 +21,28 @@ pub(super) struct Survey {
 impl HostState {
     pub(super) const fn runs(&self) -> bool {
         self.status.is_some()
+    }
+
+    pub(super) fn has_quorum(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.majority == Some(true))
+    }
+
+    /// Whether its daemon runs, and uses no key from its key file.
+    pub(super) fn has_lost_key(&self) -> bool {
+        let Some(status) = &self.status else { return false };
+        let obstacle = status.node(status.this_node).and_then(|own| own.cannot_restart.as_ref());
+        self.keys.is_empty()
+            || self.runs_without_key()
+            || obstacle.is_some_and(|why| why.contains(KEY_REPLACED))
+    }
+
+    /// Only a daemon of 0.8.0 can.
+    pub(super) fn runs_without_key(&self) -> bool {
+        self.status.as_ref().and_then(|status| status.key.as_ref()).is_some_and(|key| key.file.is_none())
+    }
+
+    pub(super) fn names_key_file(&self) -> bool {
+        self.on_disk.parse(&self.config_file).is_ok_and(|file| file.key_file.is_some())
     }
 
     /// The node address that its daemon runs with.
@@ -53,6 +77,23 @@ impl Survey {
 
     pub(super) fn statuses(&self) -> impl Iterator<Item = &Status> {
         self.hosts.values().filter_map(|host| host.status.as_ref())
+    }
+
+    pub(super) fn nodes_with(&self, condition: fn(&HostState) -> bool) -> impl Iterator<Item = IpAddr> {
+        self.hosts.iter().filter(move |(_, host)| condition(host)).map(|(node, _)| *node)
+    }
+
+    /// The key that an interrupted run was introducing.
+    pub(super) fn begun_key(&self) -> Option<Label> {
+        self.own().unfinished.as_ref()?.new_key
+    }
+
+    /// The host to read a key from: if possible one that can encrypt it, and the local one.
+    pub(super) fn owner_of(&self, key: Label) -> Option<IpAddr> {
+        let owners = self.hosts.iter().filter(|(_, host)| host.keys.contains(&key));
+        owners
+            .min_by_key(|(node, host)| (host.public_key.is_none(), **node != self.local))
+            .map(|(node, _)| *node)
     }
 
     /// Whether a host runs, or would run, in another cluster than the local one.

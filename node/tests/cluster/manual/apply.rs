@@ -143,6 +143,46 @@ fn the_two_commands_of_the_error_give_a_cluster_its_key() {
 }
 
 #[test]
+fn a_restored_host_brings_no_retired_key_back_and_no_message_has_a_key() {
+    let Some(reader) = Reader::new("apply-restored", 3) else { return };
+    let key = |host| reader.on(host, "cat /etc/standin/key");
+    reader.start_sshd([0, 1, 2]);
+    // It records what sudo would.
+    reader.substitute("plain-ssh", CLIENT);
+    reader.substitute(
+        "ssh",
+        r#"[ "$1" != -G ] || exit 0; tee -a /run/messages | plain-ssh "$@" | tee -a /run/messages"#,
+    );
+    reader.on(0, "standin init --nodes a=10.0.0.1,b=10.0.0.2,c=10.0.0.3 --address 192.0.2.10/24");
+    reader.on(0, &format!("chmod 644 {FILE}; standin apply --yes"));
+    assert_eq!(reader.on(1, &format!("stat -c %a {FILE}")).trim(), "600");
+    let retired = key(0);
+    reader.on(0, "cp -p /etc/standin/key /run/backup; standin apply --yes --rotate-key");
+    let current = key(0);
+
+    // Only the file is restored, so this host reads the key from another.
+    let output = reader.on(0, "cp /run/backup /etc/standin/key; standin apply --yes");
+    assert!(output.contains("replaced by the cluster's on a") && output.contains("[1/1] a"), "{output}");
+    assert_eq!(key(0), current);
+
+    reader.on(0, "systemctl stop standin; cp /run/backup /etc/standin/key; systemctl start standin");
+    let refusal = reader.execute(0, "standin apply --yes");
+    assert!(refusal.status == 1 && refusal.err.contains("has another key than b"), "{refusal:?}");
+    let output = reader.on(1, "standin apply --yes");
+    assert!(output.contains("[1/1] a"), "{output}");
+    assert_eq!([0, 1, 2].map(key), [0, 1, 2].map(|_| current.clone()));
+    reader.on(0, &format!("! grep -r {} /etc/standin /var/lib/standin", retired.trim()));
+
+    let messages = [0, 1].map(|host| reader.on(host, "cat /run/messages")).concat();
+    assert!(messages.contains("ReadSealedKey"));
+    for hex in [retired.trim(), current.trim()] {
+        let bytes = (0..64).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap());
+        let numbers = Vec::from_iter(bytes.map(|byte| byte.to_string())).join(",");
+        assert!(!messages.contains(hex) && !messages.contains(&numbers), "a message has a key");
+    }
+}
+
+#[test]
 fn scripts_and_modes_are_copied_and_no_run_ends_silently() {
     const SCRIPT: &str = "/etc/standin/checks/web";
     let Some(reader) = Reader::new("apply-files", 2) else { return };

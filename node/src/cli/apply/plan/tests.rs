@@ -5,18 +5,26 @@ use std::path::Path;
 
 use standin_cluster::{AddressStatus, KeyStatus, NodeStatus, Status};
 
+use super::super::sealing::PublicKey;
 use super::*;
+use crate::cluster::next_start::KEY_REPLACED;
 
+mod keys;
+
+/// The key that a cluster has at the start of a test, and the one before it.
 const OLD: Label = [1; 4];
+const RETIRED: Label = [9; 4];
 
 fn node(number: u8) -> IpAddr {
     [10, 0, 0, number].into()
 }
 
-fn goal(nodes: &[u8], has_key: bool) -> Goal {
+fn goal(nodes: &[u8]) -> Goal {
     let nodes: Vec<_> = nodes.iter().map(|number| format!("'{}'", node(*number))).collect();
-    let key = if has_key { "key-file = '/etc/standin/key'\n" } else { "" };
-    let files = Files { main: format!("nodes = [{}]\n{key}", nodes.join(", ")), ..Files::default() };
+    let files = Files {
+        main: format!("nodes = [{}]\nkey-file = '/etc/standin/key'\n", nodes.join(", ")),
+        ..Files::default()
+    };
     Goal {
         file: parse(&files),
         files,
@@ -31,27 +39,58 @@ fn parse(files: &Files) -> ClusterFile {
     files.parse(Path::new("standin.toml")).unwrap()
 }
 
-/// Hosts 1 to 4. The command runs on the first.
+/// Hosts 1 to 4.
 #[derive(Clone)]
 struct Model {
     hosts: BTreeMap<IpAddr, HostState>,
+    /// The keys that each daemon has loaded last.
+    loaded: BTreeMap<IpAddr, Vec<Label>>,
     members: Vec<IpAddr>,
     version: u32,
+    /// Where the command runs.
+    local: IpAddr,
+    /// The keys that no host may get any more.
+    retired: Vec<Label>,
 }
 
 impl Model {
-    fn new(members: &[u8], has_key: bool) -> Self {
-        let fresh = HostState { has_systemctl: true, ..HostState::default() };
-        let hosts = (1..=4).map(|number| (node(number), fresh.clone())).collect();
-        let mut model = Self { hosts, members: Vec::new(), version: 0 };
+    fn new(members: &[u8]) -> Self {
+        let fresh =
+            HostState { has_systemctl: true, public_key: Some(PublicKey::default()), ..HostState::default() };
+        let mut model = Self {
+            hosts: (1..=4).map(|number| (node(number), fresh.clone())).collect(),
+            loaded: BTreeMap::new(),
+            members: Vec::new(),
+            version: 0,
+            local: node(1),
+            retired: vec![RETIRED],
+        };
         for number in members {
-            let host = model.hosts.get_mut(&node(*number)).unwrap();
-            (host.on_disk, host.is_key_usable) = (goal(members, has_key).files, has_key);
-            (host.active, host.keys) =
-                (Some(host.on_disk.clone()), has_key.then_some(OLD).into_iter().collect());
+            let host = model.host(*number);
+            host.on_disk = goal(members).files;
+            host.active = Some(host.on_disk.clone());
+            host.keys = vec![OLD];
+            host.is_key_usable = true;
+            model.loaded.insert(node(*number), vec![OLD]);
         }
         model.settle();
         model
+    }
+
+    fn host(&mut self, number: u8) -> &mut HostState {
+        self.hosts.get_mut(&node(number)).unwrap()
+    }
+
+    /// Whether both daemons run, and share a key.
+    fn can_talk(&self, one: IpAddr, other: IpAddr) -> bool {
+        [one, other].iter().all(|node| self.hosts[node].active.is_some())
+            && self.loaded[&one].iter().any(|key| self.loaded[&other].contains(key))
+    }
+
+    /// Each node of a pair has a quorum by itself.
+    fn has_quorum(&self, own: IpAddr) -> bool {
+        let heard = self.members.iter().filter(|other| self.can_talk(own, **other)).count();
+        self.members.contains(&own) && (self.members.len() == 2 || 2 * heard > self.members.len())
     }
 
     fn running(&self) -> Vec<(IpAddr, ClusterFile)> {
@@ -71,15 +110,19 @@ impl Model {
         let entries = self.members.iter().enumerate().map(|(at, node)| format!("{at} {node} votes stays\n"));
         let list = format!("made 1 0 1 {} cluster 5 6\n{}", self.version, entries.collect::<String>());
         self.hosts.values_mut().for_each(|host| host.status = None);
-        for (own, file) in &running {
+        for (own, _) in &running {
             let (mut status, mut key) = (Status::default(), KeyStatus::default());
             let nodes =
                 self.members.iter().chain([own].into_iter().filter(|own| !self.members.contains(own)));
             status.nodes.extend(nodes.zip(0..).map(|(node, number)| NodeStatus::new(number, *node)));
-            status.nodes.iter_mut().for_each(|node| node.up = runs(&node.address));
+            status.nodes.iter_mut().for_each(|node| node.up = self.can_talk(*own, node.address));
             status.this_node = status.nodes.iter().find(|node| node.address == *own).unwrap().number;
-            key.file = file.key_file.as_ref().map(|_| "key".into());
-            (status.majority, status.protected, status.key) = (Some(true), Some(true), Some(key));
+            if !self.hosts[own].keys.iter().any(|key| self.loaded[own].contains(key)) {
+                status.nodes[status.this_node as usize].cannot_restart = Some(KEY_REPLACED.into());
+            }
+            key.file = Some("key".into());
+            (status.majority, status.protected, status.key) =
+                (Some(self.has_quorum(*own)), Some(true), Some(key));
             let host = self.hosts.get_mut(own).unwrap();
             host.status = Some(status);
             if self.members.contains(own) || host.node_list.is_some() {
@@ -89,9 +132,11 @@ impl Model {
     }
 
     fn survey(&self, goal: &Goal, unreachable: &[u8]) -> Survey {
-        let mut survey = Survey { local: node(1), hosts: self.hosts.clone() };
+        let mut survey = Survey { local: self.local, hosts: self.hosts.clone() };
         let leaving = survey.leaving(&goal.file.nodes);
-        survey.hosts.retain(|at, _| *at == node(1) || goal.file.nodes.contains(at) || leaving.contains(at));
+        survey
+            .hosts
+            .retain(|at, _| *at == self.local || goal.file.nodes.contains(at) || leaving.contains(at));
         survey.hosts.retain(|at, _| !unreachable.iter().any(|number| node(*number) == *at));
         survey
     }
@@ -100,12 +145,14 @@ impl Model {
     fn apply(&mut self, goal: &Goal, unreachable: &[u8], count: usize) -> bool {
         let plan = plan(goal, &self.survey(goal, unreachable)).unwrap();
         for step in plan.steps.iter().take(count) {
+            let rejected = self.loaded.iter().filter(|(_, keys)| **keys == [RETIRED]);
+            let rejected: Vec<_> = rejected.map(|(node, _)| *node).collect();
             self.take(step, goal);
             self.settle();
-            self.assert_all_can_talk(goal);
+            self.assert_all_can_talk(goal, &rejected);
         }
         let is_done = count > plan.steps.len();
-        self.hosts.get_mut(&node(1)).unwrap().unfinished = (!is_done).then_some(plan.unfinished);
+        self.hosts.get_mut(&self.local).unwrap().unfinished = (!is_done).then_some(plan.unfinished);
         is_done
     }
 
@@ -116,7 +163,15 @@ impl Model {
                 assert_eq!(*reloads, host.runs());
                 (host.on_disk, host.active) = (content.files.clone(), reloads.then(|| content.files.clone()));
                 if !content.keys.is_empty() {
+                    let mut gained = content.keys.iter().filter(|key| !host.keys.contains(key));
+                    assert!(!gained.any(|key| self.retired.contains(key)), "{node} gets a retired key");
+                    if host.keys.contains(&OLD) && !content.keys.contains(&OLD) {
+                        self.retired.push(OLD);
+                    }
                     (host.keys, host.is_key_usable) = (content.keys.clone(), true);
+                }
+                if *reloads {
+                    self.loaded.insert(*node, host.keys.clone());
                 }
             }
             Step::Start { node, .. } => {
@@ -129,6 +184,7 @@ impl Model {
                     "it must not found a second cluster"
                 );
                 host.active = Some(host.on_disk.clone());
+                self.loaded.insert(*node, host.keys.clone());
             }
             Step::Stop(node) => {
                 assert!(!self.members.contains(node), "a host stops only when it has been removed");
@@ -141,17 +197,13 @@ impl Model {
         }
     }
 
-    fn assert_all_can_talk(&self, goal: &Goal) {
-        let running = self.running();
-        let needed = || {
-            running.iter().filter(|(node, _)| self.members.contains(node) || goal.file.nodes.contains(node))
-        };
-        for ((one, file), (other, other_file)) in
-            needed().flat_map(|one| needed().map(move |other| (one, other)))
-        {
-            let shares_key = self.hosts[one].keys.iter().any(|key| self.hosts[other].keys.contains(key));
-            let accepts = file.key_file.is_none() || (other_file.key_file.is_some() && shares_key);
-            assert!(accepts, "{one} rejects {other}");
+    fn assert_all_can_talk(&self, goal: &Goal, rejected: &[IpAddr]) {
+        let is_needed = |node: &&IpAddr| self.hosts[node].runs() && !rejected.contains(node);
+        let needed: Vec<_> = self.members.iter().chain(&goal.file.nodes).filter(is_needed).collect();
+        for one in &needed {
+            for other in &needed {
+                assert!(self.can_talk(**one, **other), "{one} rejects {other}");
+            }
         }
     }
 }
@@ -169,25 +221,19 @@ fn every_change_is_safe_after_each_step_and_a_second_run_completes_it() {
         (&[1, 2], &[1, 3], &[2]),
     ];
     for (before, after, dead) in changes {
-        for (had_key, rotates_key) in [(true, false), (true, true), (false, false)] {
-            let mut start = Model::new(before, had_key);
+        for rotates_key in [false, true] {
+            let mut start = Model::new(before);
             dead.iter().for_each(|number| start.hosts.get_mut(&node(*number)).unwrap().active = None);
             start.settle();
-            let first = Goal { rotates_key, ..goal(after, true) };
+            let first = Goal { rotates_key, ..goal(after) };
             for count in 0.. {
                 let mut model = start.clone();
                 let is_done = model.apply(&first, dead, count);
                 if !is_done {
-                    model.apply(
-                        &Goal { rotates_key, fresh_key: [3; 4], ..goal(after, true) },
-                        dead,
-                        usize::MAX,
-                    );
+                    model.apply(&Goal { rotates_key, fresh_key: [3; 4], ..goal(after) }, dead, usize::MAX);
                 }
                 let keys = model.hosts[&node(after[0])].keys.clone();
-                assert!(
-                    keys.len() == 1 && (keys == [OLD]) == (had_key && !rotates_key && !before.is_empty())
-                );
+                assert!(keys.len() == 1 && (keys == [OLD]) == (!rotates_key && !before.is_empty()));
                 for (at, host) in &model.hosts {
                     let is_wanted = first.file.nodes.contains(at);
                     assert_eq!(
@@ -197,7 +243,7 @@ fn every_change_is_safe_after_each_step_and_a_second_run_completes_it() {
                     );
                     assert!(!is_wanted || host.keys == keys);
                 }
-                assert!(plan(&goal(after, true), &model.survey(&first, dead)).unwrap().steps.is_empty());
+                assert!(plan(&goal(after), &model.survey(&first, dead)).unwrap().steps.is_empty());
                 if is_done {
                     break;
                 }
@@ -208,8 +254,8 @@ fn every_change_is_safe_after_each_step_and_a_second_run_completes_it() {
 
 #[test]
 fn another_script_or_mode_is_installed_without_a_reload() {
-    let wanted = Goal { outdated: [node(2)].into(), ..goal(&[1, 2], true) };
-    let plan = plan(&wanted, &Model::new(&[1, 2], true).survey(&wanted, &[])).unwrap();
+    let wanted = Goal { outdated: [node(2)].into(), ..goal(&[1, 2]) };
+    let plan = plan(&wanted, &Model::new(&[1, 2]).survey(&wanted, &[])).unwrap();
     assert!(matches!(plan.steps[..], [Step::Install { node: at, reloads: false, .. }] if at == node(2)));
     assert!(plan.unfinished.is_reversible);
 }
@@ -222,24 +268,22 @@ fn assert_refused(goal: &Goal, survey: &Survey, words: &str) {
 
 #[test]
 fn a_host_is_not_skipped_where_that_would_lock_it_out_or_stall_the_change() {
-    let (three, same, more) =
-        (Model::new(&[1, 2, 3], true), goal(&[1, 2, 3], true), goal(&[1, 2, 3, 4], true));
+    let (three, same, more) = (Model::new(&[1, 2, 3]), goal(&[1, 2, 3]), goal(&[1, 2, 3, 4]));
     assert!(plan(&same, &three.survey(&same, &[3])).unwrap().steps.is_empty());
     assert_refused(
-        &Goal { rotates_key: true, ..goal(&[1, 2, 3], true) },
+        &Goal { rotates_key: true, ..goal(&[1, 2, 3]) },
         &three.survey(&same, &[3]),
         "the key changes",
     );
     assert_refused(&more, &three.survey(&more, &[3]), "must load the new `nodes`");
-    assert_refused(&same, &Model::new(&[], true).survey(&same, &[3]), "only if every host answers");
-    assert_refused(&goal(&[1, 2, 3], false), &three.survey(&same, &[]), "would reject each other");
-    let (alone, pair) = (goal(&[1], true), Model::new(&[1, 2], true));
+    assert_refused(&same, &Model::new(&[]).survey(&same, &[3]), "only if every host answers");
+    let (alone, pair) = (goal(&[1]), Model::new(&[1, 2]));
     assert_refused(&alone, &pair.survey(&alone, &[2]), "a majority of the current nodes");
 }
 
 #[test]
 fn a_partner_is_not_removed_while_only_its_beacons_arrive_and_is_stopped_first_without_beacons() {
-    let (alone, pair) = (goal(&[1], true), Model::new(&[1, 2], true));
+    let (alone, pair) = (goal(&[1]), Model::new(&[1, 2]));
     let mut survey = pair.survey(&alone, &[2]);
     let status = survey.hosts.get_mut(&node(1)).unwrap().status.as_mut().unwrap();
     status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
@@ -257,10 +301,10 @@ fn a_partner_is_not_removed_while_only_its_beacons_arrive_and_is_stopped_first_w
 
 #[test]
 fn a_node_of_another_cluster_is_not_taken_over() {
-    let (wanted, other) = (goal(&[1, 2, 3], true), Model::new(&[3, 4], true));
+    let (wanted, other) = (goal(&[1, 2, 3]), Model::new(&[3, 4]));
     // From a fresh host, and from a node of a pair that happens to have the same key.
     assert_refused(&wanted, &other.survey(&wanted, &[]), "another cluster");
-    let mut both = Model::new(&[1, 2], true);
+    let mut both = Model::new(&[1, 2]);
     let mut foreign = other.hosts[&node(3)].clone();
     (foreign.node_list, foreign.status) =
         (foreign.node_list.map(|list| list.replace("cluster 5", "cluster 7")), None);
@@ -276,11 +320,10 @@ fn a_host_that_is_out_of_the_cluster_neither_gets_the_new_key_nor_brings_an_old_
                 if content.keys.contains(&key) && hosts.iter().any(|number| node(*number) == *at))
         })
     };
-    let (mut model, fewer) =
-        (Model::new(&[1, 2, 3], true), Goal { rotates_key: true, ..goal(&[2, 3], true) });
+    let (mut model, fewer) = (Model::new(&[1, 2, 3]), Goal { rotates_key: true, ..goal(&[2, 3]) });
     model.hosts.get_mut(&node(1)).unwrap().is_key_usable = false;
     assert!(!gets(&plan(&fewer, &model.survey(&fewer, &[])).unwrap(), fewer.fresh_key, &[1]));
     model.apply(&fewer, &[], usize::MAX);
-    let again = goal(&[1, 2, 3], true);
+    let again = goal(&[1, 2, 3]);
     assert!(!gets(&plan(&again, &model.survey(&again, &[])).unwrap(), OLD, &[1, 2, 3]));
 }
