@@ -257,19 +257,26 @@ impl Baseline {
 
     /// Why the next start would fail, given the last comparison. Blocks.
     fn obstacle(&self) -> Option<String> {
+        // No other obstacle may hide this one, or `apply` would take a restored file for the cluster's key.
+        let replaced_key =
+            |file: &ClusterFile| next_start::of_replaced_key(file.key_file.as_ref()?, &self.keys);
         let last = lock(&self.last);
         let (sources, file) = match &*last {
             None => (&*self.sources, &*self.file),
             Some(Edited { sources: Some(sources), file: Some(file), .. }) => (sources, file),
-            Some(_) => return Some(next_start::invalid_files()),
+            Some(_) => return replaced_key(&self.file).or_else(|| Some(next_start::invalid_files())),
         };
+        if let Some(why) = replaced_key(file) {
+            return Some(why);
+        }
+
         let mut on_host = lock(&self.on_host);
         on_host.take_if(|(checked, _)| checked.elapsed() >= HOST_INTERVAL);
         let (_, of_host) =
             on_host.get_or_insert_with(|| (Instant::now(), next_start::of_host(sources, file, &self.file)));
         of_host
             .clone()
-            .or_else(|| next_start::of_key(file.key_file.as_ref()?, &self.keys))
+            .or_else(|| next_start::of_key(file.key_file.as_ref()?))
             .or_else(next_start::of_service)
     }
 

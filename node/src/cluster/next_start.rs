@@ -9,7 +9,7 @@ use super::ClusterFile;
 use super::file::host::Host;
 use super::file::sources::Sources;
 use crate::os::instance;
-use crate::runtime::cluster_key::{Label, key_file};
+use crate::runtime::cluster_key::{Key, Label, key_file};
 
 /// A part of the text for a key file that has none of the active keys. Never reword this or the next: the status has
 /// only the text, in which `apply` and `check` of every release look for them.
@@ -37,17 +37,23 @@ pub(super) fn of_host(sources: &Sources, on_disk: &ClusterFile, active: &Cluster
     (is_unmet || role.instance_refusal().is_some()).then(invalid_files)
 }
 
-/// What is wrong with the key file of a daemon that uses the `active` keys. Blocks.
-pub(super) fn of_key(path: &Path, active: &[Label]) -> Option<String> {
-    let shown = path.display();
-    let Ok(keys) = key_file::read(path) else {
-        return Some(format!("{shown} is missing, invalid or not private; `standin check` there shows why"));
-    };
-    let is_replaced = !keys.iter().any(|key| active.contains(&key.label));
+/// Whether the key file has only other keys than the `active` ones, whatever its mode and owner are. Blocks.
+pub(super) fn of_replaced_key(path: &Path, active: &[Label]) -> Option<String> {
+    let secrets = key_file::secrets_of_any_mode(path);
+    let is_active = |secret| active.contains(&Key::new(secret).label);
+    let is_replaced = !secrets.is_empty() && !secrets.iter().any(is_active);
     is_replaced.then(|| {
         format!(
-            "{shown} {KEY_REPLACED}; copy the cluster's key there, or run `standin apply` on another host"
+            "{} {KEY_REPLACED}; copy the cluster's key there, or run `standin apply` on another host",
+            path.display()
         )
+    })
+}
+
+/// Whether a start would refuse the key file. Blocks.
+pub(super) fn of_key(path: &Path) -> Option<String> {
+    key_file::read(path).is_err().then(|| {
+        format!("{} is missing, invalid or not private; `standin check` there shows why", path.display())
     })
 }
 
@@ -86,11 +92,13 @@ mod tests {
         key_file::make(&path, Existing::None).unwrap();
         let active = [key_file::read(&path).unwrap()[0].label];
         key_file::make(&path, Existing::Kept).unwrap();
-        assert_eq!(of_key(&path, &active), None);
+        assert_eq!(of_key(&path), None);
+        assert_eq!(of_replaced_key(&path, &active), None);
         key_file::make(&path, Existing::Replaced).unwrap();
-        assert!(of_key(&path, &active).unwrap().contains(KEY_REPLACED));
+        assert!(of_replaced_key(&path, &active).unwrap().contains(KEY_REPLACED));
         fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
-        assert!(of_key(&path, &active).unwrap().contains("not private"));
+        assert!(of_key(&path).unwrap().contains("not private"));
+        assert!(of_replaced_key(&path, &active).is_some());
     }
 
     #[test]

@@ -7,7 +7,6 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::fcntl::Flock;
-use standin_core::text::decode;
 
 use super::extras::{Access, Extras, own_directory, path_of};
 use super::files::{Files, MAIN};
@@ -73,9 +72,7 @@ impl Disk {
             .and_then(|file| file.key_file)
             .filter(|path| key_file::read(path).is_ok());
         let key_file = named.unwrap_or_else(|| active_key.unwrap_or(instance::key_file()).into());
-        // Even if their file has a wrong mode or owner.
-        let bytes = if key_file.is_file() { read_now(&key_file).unwrap_or_default() } else { Vec::new() };
-        let secrets = key_file::parse(&decode(&bytes)).unwrap_or_default();
+        let secrets = key_file::secrets_of_any_mode(&key_file);
         Ok(Self {
             _lock: lock,
             config_file,

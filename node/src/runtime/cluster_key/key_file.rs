@@ -10,6 +10,7 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use standin_core::text::decode;
 
 use super::{KEYS_MAX, Key};
+use crate::runtime::jobs::files::read_now;
 
 /// Where it is, unless a file says otherwise.
 pub const PATH: &str = crate::os::instance::KEY;
@@ -69,6 +70,12 @@ pub(crate) fn secrets(path: &Path) -> Result<Vec<[u8; 32]>, String> {
         return Err(format!("{shown}: it is too large for a key ({EXPECTED})"));
     }
     parse(&decode(&bytes)).map_err(|what| format!("{shown}:{what}"))
+}
+
+/// The secrets of a file even if it has a wrong mode or owner; none if it is missing or invalid.
+pub(crate) fn secrets_of_any_mode(path: &Path) -> Vec<[u8; 32]> {
+    let bytes = if path.is_file() { read_now(path).unwrap_or_default() } else { Vec::new() };
+    parse(&decode(&bytes)).unwrap_or_default()
 }
 
 /// The secrets in a text. Empty lines, and lines that begin with `#`, are no keys.

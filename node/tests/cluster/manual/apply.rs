@@ -161,7 +161,7 @@ fn a_restored_host_brings_no_retired_key_back_and_no_message_has_a_key() {
     let current = key(0);
 
     // Only the file is restored, so this host reads the key from another.
-    let output = reader.on(0, "cp /run/backup /etc/standin/key; standin apply --yes");
+    let output = reader.on(0, "install -m 644 /run/backup /etc/standin/key; standin apply --yes");
     assert!(output.contains("replaced by the cluster's on a") && output.contains("[1/1] a"), "{output}");
     assert_eq!(key(0), current);
 
