@@ -1,7 +1,7 @@
 //! The shell commands that finish the setup.
 //!
 //! The other hosts run `standin init` too, which protects their files and checks them. The key reaches them through a
-//! pipe, so it appears in no command line, shell history or log.
+//! pipe, so it appears in no command line or shell history. Unlike with `apply`, sudo can record it there.
 
 use std::net::IpAddr;
 
