@@ -156,6 +156,10 @@ fn a_restored_host_brings_no_retired_key_back_and_no_message_has_a_key() {
     reader.on(0, "standin init --nodes a=10.0.0.1,b=10.0.0.2,c=10.0.0.3 --address 192.0.2.10/24");
     reader.on(0, &format!("chmod 644 {FILE}; standin apply --yes"));
     assert_eq!(reader.on(1, &format!("stat -c %a {FILE}")).trim(), "600");
+    // Until a new cluster has its identity, only the key shows that a host belongs to it.
+    for host in 0..3 {
+        reader.on(host, "until grep '^made .* cluster ' /var/lib/standin/nodes; do sleep 0.1; done");
+    }
     let retired = key(0);
     reader.on(0, "cp -p /etc/standin/key /run/backup; standin apply --yes --rotate-key");
     let current = key(0);
