@@ -225,15 +225,15 @@ fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("standin.toml");
     assert!(read(&path).unwrap_err().contains("`standind --template` prints a template"));
-    let text = format!("key-file = '/key'\n{SMALL}").replace(" = ", "\u{a0}=\u{a0}")
-        + "[commands]\naddress-up = \"echo '\u{a0}'\"\n";
+    let plain = format!("key-file = '/key'\n{SMALL}");
+    let text = plain.replace(" = ", "\u{a0}=\u{a0}") + "[commands]\naddress-up = \"echo '\u{a0}'\"\n";
     let utf_16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in [text.into_bytes(), utf_16] {
         std::fs::write(&path, bytes).unwrap();
         let file = read(&path).unwrap();
         // What stands in quotes is a user's own.
         assert_eq!(file.commands.address_up.as_deref(), Some("echo '\u{a0}'"));
-        assert_eq!(file.addresses, reads(SMALL).unwrap().addresses);
+        assert_eq!(file.addresses, reads(&plain).unwrap().addresses);
     }
 }
 
