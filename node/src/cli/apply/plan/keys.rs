@@ -101,8 +101,14 @@ fn without_retired(file: &[Label], shared: &[Label]) -> Vec<Label> {
 }
 
 fn sources(goal: &Goal, survey: &Survey) -> Result<Vec<IpAddr>, String> {
+    // A daemon of 0.8.0 does not compare a key file that has the wrong mode or owner, so that file may hold a retired key.
+    let is_certain = |host: &HostState| host.has_quorum() && !host.has_lost_key() && host.is_key_usable;
+    let has_certain_source = survey.hosts.values().any(is_certain);
     let (with_lost_key, sources): (Vec<IpAddr>, Vec<_>) =
-        survey.nodes_with(HostState::has_quorum).partition(|node| survey.hosts[node].has_lost_key());
+        survey.nodes_with(HostState::has_quorum).partition(|node| {
+            let host = &survey.hosts[node];
+            host.has_lost_key() || (has_certain_source && !host.is_key_usable)
+        });
     if sources.is_empty() {
         return Ok(sources);
     }

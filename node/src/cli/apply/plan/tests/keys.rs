@@ -106,6 +106,22 @@ fn only_the_restored_host_gets_a_file() {
 }
 
 #[test]
+fn a_restored_file_with_the_wrong_mode_is_no_source_although_its_daemon_does_not_report_it() {
+    let goal = goal(&[1, 2, 3]);
+    let mut survey = cluster(&[Runs, Runs, FileRestored]).survey(&goal, &[]);
+    let restored = survey.hosts.get_mut(&node(3)).unwrap();
+    restored.is_key_usable = false;
+    for node in &mut restored.status.as_mut().unwrap().nodes {
+        node.cannot_restart = None;
+    }
+
+    let plan = plan(&goal, &survey).unwrap();
+
+    assert!(!plan.changes_key);
+    assert!(matches!(plan.steps[..], [Step::Install { node: at, .. }] if at == node(3)));
+}
+
+#[test]
 fn a_refusal_names_the_next_step() {
     let rejected = "10.0.0.1 has another key than 10.0.0.2 and 10.0.0.3. Run `standin apply` on 10.0.0.2.";
     let refusals: [(&[Fate], &str); 7] = [
