@@ -1,7 +1,8 @@
 //! The shell commands that finish the setup.
 //!
 //! The other hosts run `standin init` too, which protects their files and checks them. The key reaches them through a
-//! pipe, so it appears in no command line or shell history. Unlike with `apply`, sudo can record it there.
+//! pipe, so it appears in no command line or shell history. sudo could record what passes through that pipe, so
+//! the command is for root, and a user of sudo is offered only `apply`, which encrypts the key.
 
 use std::net::IpAddr;
 
@@ -15,30 +16,34 @@ const ROOM: usize = COLUMNS - 5;
 pub(super) struct Commands {
     /// Starts the daemon.
     pub(super) start: String,
-    /// Sets up and starts another host. It has several lines.
+    /// Sets up and starts another host, as root. It has several lines.
     pub(super) join: String,
     pub(super) status: String,
+    /// Whether `init` itself was run with sudo.
+    pub(super) uses_sudo: bool,
 }
 
 impl Commands {
     /// The commands for root, or for the user who has run this one with sudo.
     pub(super) fn new(arguments: &Init, own: IpAddr) -> Self {
-        let is_usable = |user: &String| !user.is_empty() && user != "root" && !user.starts_with('-');
-        let user = std::env::var("SUDO_USER").ok().filter(is_usable);
-        let sudo = if user.is_some() { "sudo " } else { "" };
-        let login = word(&format!("{}@{own}", user.as_deref().unwrap_or("root")));
-        let fetch = folded(format!("ssh {login}"), [format!("{sudo}cat {}", instance::KEY)]);
+        let uses_sudo = std::env::var_os("SUDO_USER").is_some_and(|user| !user.is_empty() && user != "root");
+        let sudo = if uses_sudo { "sudo " } else { "" };
+
+        let login = word(&format!("root@{own}"));
+        let fetch = folded(format!("ssh {login}"), [format!("cat {}", instance::KEY)]);
         let flags = [
             flag("--nodes", &arguments.nodes),
             flag("--address", &arguments.address),
             flag("--interface", arguments.interface.as_slice()),
         ];
-        let init = folded(format!("  {sudo}standin init --key-stdin"), flags.concat());
-        let start = format!("{sudo}systemctl enable --now standin");
+        let init = folded("  standin init --key-stdin".into(), flags.concat());
+        let start = "systemctl enable --now standin";
+
         Self {
             join: format!("{fetch} |\n{init} &&\n  {start}"),
-            start,
+            start: format!("{sudo}{start}"),
             status: format!("{sudo}standin status"),
+            uses_sudo,
         }
     }
 }

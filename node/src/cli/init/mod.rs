@@ -167,6 +167,9 @@ fn print_next_steps(Draft { file, own, .. }: &Draft, commands: &Commands) {
     };
     if file.nodes.len() > 1 {
         step("Install Standin on the other hosts. Then set up and start all over ssh:", "standin apply");
+        if commands.uses_sudo {
+            return;
+        }
         table::say("");
         say("Or do that by hand.", 0);
     }
@@ -177,8 +180,7 @@ fn print_next_steps(Draft { file, own, .. }: &Draft, commands: &Commands) {
         table::say("");
         say(
             &format!(
-                "Without ssh to this host, or if sudo needs a password here, leave out `ssh … |` and paste the \
-                 line from {} when asked.",
+                "Without ssh to this host, leave out `ssh … |` and paste the line from {} when asked.",
                 instance::KEY
             ),
             0,

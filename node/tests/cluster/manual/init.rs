@@ -31,7 +31,6 @@ fn the_readme_sets_up_a_cluster_without_a_warning() {
 #[test]
 fn the_printed_commands_make_two_hosts_serve() {
     let Some(reader) = Reader::new("init-pair", 2) else { return };
-    reader.substitute("sudo", "exec \"$@\"");
     // Long addresses, so that the commands need continuation lines.
     let network = "fd00:1111:2222:3333:4444:5555:6666";
     for host in 0..2 {
@@ -40,10 +39,13 @@ fn the_printed_commands_make_two_hosts_serve() {
     }
     reader.on(0, &format!("ln -s 10.0.0.1 /run/shared/{network}:1"));
     let flags = format!("--nodes a={network}:1,b={network}:2 --address 192.0.2.10/24,{network}:10/64");
-    let init = format!("umask 077; SUDO_USER=\"o'neil x\" standin init {flags}");
+    let init = format!("umask 077; standin init {flags}");
     let output = reader.on(0, &init);
     assert_fits(&output);
-    assert!(output.contains("interface: eth0 for ") && !output.contains("root@"), "{output}");
+    assert!(output.contains("interface: eth0 for ") && !output.contains("sudo"), "{output}");
+    let with_sudo = reader.on(0, &format!("export SUDO_USER=admin; {init}"));
+    assert!(with_sudo.trim_end().ends_with("standin apply"), "{with_sudo}");
+    assert!(!with_sudo.contains("--key-stdin"), "sudo would record the key: {with_sudo}");
     assert!(!output.contains(reader.on(0, "cat /etc/standin/key").trim()), "it prints the key");
     let command = |title: &str| {
         let step = output.split("\n\n").find(|step| step.starts_with(title)).expect(&output);
