@@ -89,7 +89,9 @@ fn read_help(help: &str) -> (Vec<String>, Vec<String>) {
         } else if head.starts_with('-') && section.ends_with(':') && section != "Examples:" {
             let words = head.split([' ', ',', '[', '=']);
             for flag in words.filter(|word| word.starts_with('-')).map(|flag| flag.trim_end_matches('.')) {
-                let (takes_value, is_optional) = (head.contains('<'), head.contains('['));
+                let takes_value = head.contains('<');
+                // Brackets inside a value's name, as in `<[ADDRESS:]PORT>`, do not make the value optional.
+                let is_optional = head.split('<').next().is_some_and(|before| before.contains('['));
                 arguments.extend((!takes_value || is_optional).then(|| flag.to_owned()));
                 arguments.extend(takes_value.then(|| format!("{flag}=VALUE")));
                 arguments.extend(possible_values(&description).iter().map(|value| format!("{flag}={value}")));
