@@ -217,8 +217,10 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
         let holders = || [0, 1, 2].map(|at| cluster.json(0, "addresses")["addresses"][at]["node"].as_u64());
         let node = holders().map(|node| format!("127.0.0.{}", node.unwrap() + 1));
         let other = node[2].as_str();
+        let key = cluster.base(0).join("key").display().to_string();
+        assert_eq!(cluster.standin(0, &format!("key {key}")).status, 0);
         let text = format!(
-            "nodes = [\"127.0.0.1\", \"127.0.0.2\", \"127.0.0.3\"]\nkey-file = '/etc/standin/key'\n\
+            "nodes = [\"127.0.0.1\", \"127.0.0.2\", \"127.0.0.3\"]\nkey-file = '{key}'\n\
              [[address]]\naddress = \"192.168.100.1/24\"\ninterface = \"lo\"\nprefer = [\"{other}\"]\n\
              [[address]]\naddress = \"192.168.100.2/24\"\ninterface = \"lo\"\n\
              [placement]\nreturn-home = true\n"
@@ -248,7 +250,7 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
         let check = format!("check {}", file.display());
         let right = json!({
             "version": 1, "file": file, "right": true, "wrong": [], "warnings": [],
-            "fence": { "uses": "packets", "why": null }, "key": null,
+            "fence": { "uses": "packets", "why": null }, "key": key,
         });
         let mut checked = cluster.json(0, &check);
         let timing = checked.as_object_mut().unwrap().remove("timing").unwrap();
@@ -259,7 +261,7 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
         std::fs::write(&file, text.replace("\"lo\"", "\"eth7\"")).unwrap();
         let said = cluster.standin(0, &check);
         assert_eq!(said.status, 78);
-        let wrong = format!("{}:2: there is no interface eth7 here (expected one of lo)\n", file.display());
+        let wrong = format!("{}:3: there is no interface eth7 here (expected one of lo)\n", file.display());
         assert_eq!(said.out, wrong);
         std::fs::write(&file, text.replace("\"lo\"", "[\"lo\", \"eth7\"]")).unwrap();
         let warnings = ["there is no interface eth7 here: it will be used when it appears"];
