@@ -32,7 +32,7 @@ impl Testbed {
         format!("nodes = {nodes:?}\n{options}\n{}", self.addresses().iter().map(address).collect::<String>())
     }
 
-    /// Every daemon goes by this file from its next start. The bed's key replaces the usual one.
+    /// Every daemon uses this file from its next start. The testbed's key replaces the default one.
     ///
     /// # Errors
     ///
