@@ -116,7 +116,7 @@ pub use self::api::service_types::{
     HolderCheckConfig, Remark, RemarkKind, START_PROVEN_AFTER, ServiceOutage, ServiceState, ServiceStatus,
     UnitState,
 };
-pub use self::api::startup::Startup;
+pub use self::api::startup::{DrainEnd, DrainRecord, Startup};
 pub use self::api::status::{
     AddressStatus, CheckStatus, FailingCheck, HeldBack, HostList, InterfaceStatus, KeyStatus, LastMove,
     NodeName, NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, SharedFailure, Status, Warning,

@@ -10,18 +10,32 @@ pub(super) struct Stored<T> {
     /// A write has failed since, and may have replaced that all the same.
     in_doubt: bool,
     writing: Option<T>,
+    /// See [`Stored::invalidate`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_outdated: bool,
 }
 
 impl<T: Copy + Eq> Stored<T> {
     pub(super) const fn new(on_disk: T) -> Self {
-        Self { wanted: on_disk, on_disk, in_doubt: false, writing: None }
+        Self { wanted: on_disk, on_disk, in_doubt: false, writing: None, is_outdated: false }
     }
 
     /// Returns the value if a write has to start now.
     pub(super) fn set(&mut self, value: T) -> Option<T> {
         self.wanted = value;
-        let starts = self.writing.is_none() && (self.in_doubt || self.on_disk != value);
-        starts.then(|| *self.writing.insert(value))
+        let is_needed = self.in_doubt || self.is_outdated || self.on_disk != value;
+        if self.is_writing() || !is_needed {
+            return None;
+        }
+
+        self.is_outdated = false;
+        self.writing = Some(value);
+        self.writing
+    }
+
+    /// What the file holds beside the value has changed, so the next [`set`](Self::set) writes it in any case.
+    pub(super) const fn invalidate(&mut self) {
+        self.is_outdated = true;
     }
 
     /// A write has ended. Returns the next value to write, if it has changed meanwhile.
@@ -31,11 +45,15 @@ impl<T: Copy + Eq> Stored<T> {
         if succeeded {
             self.on_disk = written;
         }
-        if written == self.wanted { None } else { self.set(self.wanted) }
+        if written == self.wanted && !self.is_outdated { None } else { self.set(self.wanted) }
     }
 
     pub(super) const fn is_writing(&self) -> bool {
         self.writing.is_some()
+    }
+
+    pub(super) const fn wanted(&self) -> T {
+        self.wanted
     }
 
     pub(super) const fn on_disk(&self) -> T {

@@ -60,8 +60,8 @@ fn message(frame: &[u8], is_copy: bool) -> Option<String> {
         }
         Message::Lease { datagram, .. } => format!("{} (by TCP)", lease(&datagram)?),
         Message::Command { command, .. } => match command {
-            Command::Drain { .. } => "drain".into(),
-            Command::DrainPersistently => "drain persistently".into(),
+            Command::Drain { persists: false, .. } => "drain".into(),
+            Command::Drain { persists: true, .. } | Command::DrainPersistently => "drain persistently".into(),
             Command::Undrain { .. } => "undrain".into(),
             Command::MoveHere { address } => format!("move {address} to you"),
             Command::Pin { .. } => "pin addresses".into(),

@@ -8,7 +8,7 @@ use serde_json::json;
 use standin_cluster::{Maintenance, NodeStatus, Request, Status, Warning, rounded_up, summarise};
 
 use super::client::Client;
-use super::failure::{Failure, Outcome, WELL, well_if};
+use super::failure::{Failure, OUT, Outcome, WELL, well_if};
 use super::services::{self, Progress};
 use super::{nodes, quorum, table};
 use crate::cluster::DRAINED;
@@ -27,15 +27,23 @@ const SHORT_DRAIN_SECONDS: u32 = 20;
 const FAILBACK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The same in a `standin.toml` cluster, where it gets them at once or only after `return-home-after`.
 const PROMPT_FAILBACK: Duration = Duration::from_secs(1);
+/// How long the status may lag behind a node's answer.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Drains a node for so many seconds, or until it is undrained, with `persist` even across restarts. Without `force` it refuses if that would leave an
-/// address unserved, or split a group. It waits for the addresses' services, and undoes the drain if one fails on all other nodes.
-pub(crate) fn drain(
-    client: &mut Client,
-    named: Option<&str>,
-    (seconds, force, persist): (Option<u32>, bool, bool),
-    as_json: bool,
-) -> Outcome {
+/// The options of `standin drain`.
+#[derive(Clone, Copy)]
+pub(crate) struct Options {
+    /// The drain ends by itself after this time.
+    pub(crate) seconds: Option<u32>,
+    /// Drain the node even if that leaves an address unserved, or splits a group.
+    pub(crate) force: bool,
+    /// Fail if the drain will not outlast a restart.
+    pub(crate) must_persist: bool,
+}
+
+/// Drains a node. It waits for the addresses' services, and undoes the drain if one fails on all other nodes.
+pub(crate) fn drain(client: &mut Client, named: Option<&str>, options: Options, as_json: bool) -> Outcome {
+    let Options { seconds, force, must_persist } = options;
     let mut before = client.status()?;
     let number = reachable(&before, named)?.number;
     if !force && awaits_standby(&before, number) {
@@ -48,13 +56,9 @@ pub(crate) fn drain(
             "node {name} is not drained: {why} (`--force` drains it anyway)"
         )));
     }
-    let request = match persist {
-        true => Request::DrainPersistently { node: number, force },
-        false => Request::Drain { node: number, state: Maintenance::Drained, seconds, force },
-    };
-    client.request(&request, format_args!("draining node {name}"))?;
-    let moved: Vec<_> = before.served_by(number).collect();
     let start = Instant::now();
+    let not_stored = begin(client, &before, node, options)?;
+    let moved: Vec<_> = before.served_by(number).collect();
     let timeout =
         seconds.map_or(RELEASE_TIMEOUT, |seconds| RELEASE_TIMEOUT.min(Duration::from_secs(seconds.into())));
     let now = client.wait_until(timeout, |now| {
@@ -85,8 +89,9 @@ pub(crate) fn drain(
         false => client.wait_until(limit, |now| other_unserved(now).is_empty())?,
     };
     let (kept, unserved): (Vec<_>, Vec<_>) = (now.served_by(number).collect(), now.unserved().collect());
-    let persists = persist || seconds.is_none() && node.drain_persists;
-    let exit_status = well_if(kept.is_empty() && unserved.is_empty() && progress <= Progress::Unproven);
+    let persists = before.config_file.is_some() && not_stored.is_none();
+    let has_moved = kept.is_empty() && unserved.is_empty() && progress <= Progress::Unproven;
+    let exit_status = well_if(has_moved && (persists || !must_persist));
     let stop_warning = stop_warning(&now, node);
     if as_json {
         let mut object = json!({
@@ -102,22 +107,86 @@ pub(crate) fn drain(
         if persists {
             object["persists"] = true.into();
         }
+        if let Some(why) = not_stored {
+            object["not_stored"] = why.into();
+        }
         table::print_json(nodes::with_names(&before, &["node"], object));
         return Ok(exit_status);
     }
     let short = nodes::short(&now, number);
     let until = match seconds {
         Some(seconds) => format!("for {}", rounded_up(seconds)),
-        None if persists => format!("until `standin undrain {short}`, also across restarts"),
         None => format!("until `standin undrain {short}`"),
     };
-    table::say(format_args!("Node {name} is drained {until}."));
+    let restarts = if persists { ", also across restarts" } else { "" };
+    table::say(format_args!("Node {name} is drained {until}{restarts}."));
     for address in other_unserved(&now) {
         table::say(format_args!("{address} is NOT SERVED: see `standin status`"));
     }
     print_holders(&now, &moved);
+    if let Some(why) = not_stored {
+        table::item(format_args!("Warning: {why}."));
+    }
     stop_warning.iter().for_each(table::item);
     Ok(exit_status)
+}
+
+/// Requests the drain. If it is in effect on a `standin.toml` node but has not been stored, returns why.
+fn begin(
+    client: &mut Client,
+    before: &Status,
+    node: &NodeStatus,
+    options: Options,
+) -> Outcome<Option<String>> {
+    let Options { seconds, force, must_persist } = options;
+    let number = node.number;
+    let context = format!("draining node {}", node.name());
+    let old_release = format!(
+        "the drain of node {} will not outlast a restart, because release 0.8.0 stores no `--for`",
+        node.name()
+    );
+
+    // CTDB mode stores no drain, and refuses if it is asked to.
+    let is_ctdb = before.config_file.is_none();
+    let asks_to_store = if is_ctdb { must_persist } else { seconds.is_none() || before.stores_timed_drains };
+    if !asks_to_store {
+        client.request(
+            &Request::Drain { node: number, state: Maintenance::Drained, seconds, force },
+            context,
+        )?;
+        return Ok((!is_ctdb).then_some(old_release));
+    }
+
+    let start = Instant::now();
+    match client.request(&Request::DrainPersistently { node: number, seconds, force }, context) {
+        Ok(_) if seconds.is_none() => Ok(None),
+        Ok(_) => {
+            // A node with 0.8.0 answers that too, but has stored nothing.
+            let is_stored = |now: &Status| now.node(number).is_some_and(|node| node.drain_persists);
+            let is_settled = |now: &Status| is_stored(now) && is_in_effect(now, number, seconds, start);
+            let now = client.wait_until(HEARTBEAT_TIMEOUT, is_settled)?;
+            let has_ended = now.node(number).is_some_and(|node| node.drained().is_none());
+            Ok((!is_stored(&now) && !has_ended).then_some(old_release))
+        }
+        Err(failure) if must_persist || failure.status != OUT => Err(failure),
+        Err(failure) => {
+            // A node whose disk fails refuses the request, but is drained all the same.
+            let is_drained = |now: &Status| is_in_effect(now, number, seconds, start);
+            let now = client.wait_until(HEARTBEAT_TIMEOUT, is_drained)?;
+            if is_drained(&now) { Ok(Some(failure.what)) } else { Err(failure) }
+        }
+    }
+}
+
+/// Whether a node is drained for as long as a request that was sent at `start` has asked.
+fn is_in_effect(status: &Status, node: u32, seconds: Option<u32>, start: Instant) -> bool {
+    let Some(left) = status.node(node).and_then(NodeStatus::drained) else { return false };
+    match (left, seconds) {
+        (Some(left), Some(seconds)) => {
+            seconds.checked_sub(left).is_some_and(|passed| u64::from(passed) <= start.elapsed().as_secs() + 1)
+        }
+        _ => left == seconds,
+    }
 }
 
 /// A drained node still votes. Says so if the majority needs its vote, or that of the drained nodes together.
@@ -196,11 +265,20 @@ fn print_holders(now: &Status, addresses: &[IpAddr]) {
     nodes::print_risks(now);
 }
 
-/// If this node is drained, makes its daemon start drained the next time.
-pub(crate) fn keep(status: &Status) -> Outcome {
-    if let Some(seconds_left) = status.node(status.this_node).and_then(NodeStatus::drained) {
-        let text = seconds_left.map_or_else(String::new, |left| left.to_string());
-        fs::write(instance::run_directory().join(DRAINED), text).map_err(Failure::refused)?;
+/// If this node is drained, makes its daemon start drained the next time, even if the drain is not stored.
+pub(crate) fn keep(client: &mut Client) -> Outcome {
+    let status = client.status()?;
+    let node = status.this_node;
+    let Some(seconds_left) = status.node(node).and_then(NodeStatus::drained) else { return Ok(WELL) };
+
+    let text = seconds_left.map_or_else(String::new, |left| left.to_string());
+    fs::write(instance::run_directory().join(DRAINED), text).map_err(Failure::refused)?;
+
+    // Release 0.8.0 stores a drain only if it is asked to, and the restart may be postponed. If its disk fails, the file
+    // above still serves a restart that follows now.
+    if status.config_file.is_some() && !status.stores_timed_drains && seconds_left.is_none() {
+        _ = client
+            .request(&Request::DrainPersistently { node, seconds: None, force: true }, "storing the drain");
     }
     Ok(WELL)
 }

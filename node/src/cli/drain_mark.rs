@@ -1,13 +1,14 @@
-//! `standin drain --persist` and `standin undrain` on a host whose daemon does not run: they change how it will start.
+//! `standin drain` and `standin undrain` on a host whose daemon does not run: they change how it will start.
 
-use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 
 use serde_json::json;
+use standin_cluster::rounded_up;
+use standin_core::time::Duration;
 
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
-use crate::cluster::maintenance_files::{DRAINED_TEXT, drained};
+use crate::cluster::drain_file;
 use crate::cluster::sources::is_unconfigured;
 use crate::os::{instance, lockfile};
 
@@ -20,32 +21,39 @@ pub(super) fn awaits_daemon() -> bool {
 }
 
 pub(super) fn exists() -> bool {
-    drained().exists()
+    drain_file::path().exists()
 }
 
-/// Creates the mark or removes it, durably.
-pub(super) fn store(is_drained: bool, as_json: bool) -> Outcome {
-    write(is_drained).map_err(|error| {
-        let advice =
-            if error.kind() == ErrorKind::PermissionDenied { ": run this command with `sudo`" } else { "" };
-        Failure::refused(format!("{}: {error}{advice}", drained().display()))
-    })?;
+/// Makes the next daemon start drained, for so many seconds from now or until it is undrained.
+pub(super) fn store(seconds: Option<u32>, as_json: bool) -> Outcome {
+    let length = seconds.map(|seconds| Duration::from_secs(seconds.into()));
+    drain_file::begin_now(length).map_err(|error| failure(&error))?;
+
     if as_json {
-        table::print_json(json!({ "drained": is_drained, "persists": is_drained, "running": false }));
-    } else if is_drained {
-        table::say("No daemon runs here. It will start drained, until `standin undrain`.");
+        table::print_json(json!({ "drained": true, "seconds": seconds, "persists": true, "running": false }));
+    } else {
+        let limit =
+            seconds.map(|seconds| format!("for {} from now or ", rounded_up(seconds))).unwrap_or_default();
+        table::say(format_args!(
+            "No daemon runs here. It will start drained, {limit}until `standin undrain`."
+        ));
+    }
+    Ok(WELL)
+}
+
+pub(super) fn remove(as_json: bool) -> Outcome {
+    drain_file::remove_now().map_err(|error| failure(&error))?;
+
+    if as_json {
+        table::print_json(json!({ "drained": false, "persists": false, "running": false }));
     } else {
         table::say("No daemon runs here. It will no longer start drained.");
     }
     Ok(WELL)
 }
 
-fn write(is_drained: bool) -> io::Result<()> {
-    if is_drained {
-        fs::create_dir_all(instance::state_directory())?;
-        fs::write(drained(), DRAINED_TEXT)?;
-    } else {
-        fs::remove_file(drained())?;
-    }
-    File::open(instance::state_directory())?.sync_all()
+fn failure(error: &io::Error) -> Failure {
+    let advice =
+        if error.kind() == ErrorKind::PermissionDenied { ": run this command with `sudo`" } else { "" };
+    Failure::refused(format!("{}: {error}{advice}", drain_file::path().display()))
 }

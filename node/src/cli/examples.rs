@@ -87,8 +87,8 @@ pub(super) const FORCE_QUORUM: &str = "Examples:
 pub(super) const DRAIN: &str = "Examples:
   # Take web2 out of service for half an hour
   standin drain web2 --for 30m
-  # Take this host out of service, also across reboots
-  standin drain --persist";
+  # Take this host out of service until `standin undrain`
+  standin drain";
 
 pub(super) const UNDRAIN: &str = "Examples:
   # Return web2 to service after maintenance

@@ -173,19 +173,22 @@ enum Command {
     #[command(after_help = examples::FORCE_QUORUM)]
     ForceQuorum(ForceQuorum),
     /// Move a node's addresses to other nodes for maintenance, and wait until they have moved
+    ///
+    /// The drain lasts until `standin undrain` or the end of `--for`, also across restarts and reboots. Without NODE, this
+    /// also works while no daemon runs.
     #[command(after_help = examples::DRAIN)]
     Drain {
         /// The node's name, its IP address, or its number (from 0) [default: this host]
         node: Option<String>,
         /// Undrain automatically after this time, such as `10m` or `1h30m`. The timer runs on the drained node,
-        /// independently of this command; restarting its daemon ends the drain
+        /// independently of this command, and goes on while that node is off
         #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
         seconds: Option<u32>,
         /// Drain it even if no other node can serve one of its addresses, which is then down
         #[arg(long)]
         force: bool,
-        /// Stay drained across restarts and reboots, until `standin undrain`. Without NODE, this also works while no daemon runs
-        #[arg(long, conflicts_with = "seconds")]
+        /// Exit with 1 if the drain cannot be stored, and so would not outlast a restart. By default that is only a warning
+        #[arg(long)]
         persist: bool,
     },
     /// If this host is drained, keep it drained after its next start; used by upgrades
@@ -338,17 +341,16 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Incident(what) => incident::incident(what, arguments.socket.as_deref(), json),
         Command::Replay(args) => replay::replay(args, json),
         Command::Reload { force } => reload::reload(&mut client()?, *force, json),
-        Command::Drain { node: None, persist: true, .. } if is_stopped() => drain_mark::store(true, json),
-        Command::Undrain { node: None } if drain_mark::exists() && is_stopped() => {
-            drain_mark::store(false, json)
-        }
+        Command::Drain { node: None, seconds, .. } if is_stopped() => drain_mark::store(*seconds, json),
+        Command::Undrain { node: None } if drain_mark::exists() && is_stopped() => drain_mark::remove(json),
         Command::Drain { node, seconds, force, persist } => {
-            drain::drain(&mut client()?, node.as_deref(), (*seconds, *force, *persist), json)
+            let options = drain::Options { seconds: *seconds, force: *force, must_persist: *persist };
+            drain::drain(&mut client()?, node.as_deref(), options, json)
         }
         Command::Pause { seconds } => pause::pause(&mut client()?, *seconds, json),
         Command::Resume => pause::resume(&mut client()?, json),
         Command::ForceQuorum(options) => force_quorum(client, options, json),
-        Command::KeepDrain => drain::keep(&snapshot()?),
+        Command::KeepDrain => drain::keep(&mut client()?),
         Command::StopEndsQuorum => quorum::stop_ends_quorum(&mut client()?),
         Command::Undrain { node } => drain::undrain(&mut client()?, node.as_deref(), json),
         Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),

@@ -244,8 +244,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let attached = self.fencing.attach(interfaces, self.facts.clone());
                 self.spawn(job, async { Done::PacketFence(attached) });
             }
-            Job::StoreDrain(is_set) => {
-                self.spawn(job, async move { Done::Written(maintenance_files::store_drain(is_set).await) });
+            Job::StoreDrain(record) => {
+                self.spawn(job, async move { Done::Written(super::drain_file::store(record).await) });
             }
             Job::StorePauseVersion(version) => self.spawn(job, async move {
                 Done::Written(maintenance_files::store_pause_version(version).await)

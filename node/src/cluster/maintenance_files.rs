@@ -1,27 +1,21 @@
-//! What `drain --persist` and `pause` keep in the state directory, and the limit for long grants.
+//! What `drain` and `pause` keep in the state directory, and the limit for long grants.
 //!
-//! `drained` counts by being there. `pause-version` has one decimal number, which orders `pause` and `resume` commands.
+//! `pause-version` has one decimal number, which orders `pause` and `resume` commands.
 //! `grant-limit` has one too: the longest `timing` for which this node may have given grants, in microseconds. If the
 //! kernel fence or many addresses make grants longer, a second line says by how much.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use standin_cluster::Startup;
 use standin_core::host::FileError;
 use standin_core::time::Duration;
 use standin_leases::timing::{KERNEL_FENCE, Timing};
 
-use crate::os::blocking::on_file;
+use super::drain_file;
 use crate::os::instance;
 use crate::runtime::jobs::files;
-
-pub(crate) const DRAINED_TEXT: &[u8] = b"This node starts drained until `standin undrain`.\n";
-
-pub(crate) fn drained() -> PathBuf {
-    instance::state_directory().join("drained")
-}
 
 fn pause_version() -> PathBuf {
     instance::state_directory().join("pause-version")
@@ -33,8 +27,10 @@ fn grant_limit() -> PathBuf {
 
 /// Reads the files. Blocks.
 pub(super) fn read(startup: &mut Startup) {
-    // In doubt the node stays drained.
-    startup.drain_persists = !fs::symlink_metadata(drained()).is_err_and(|error| is_missing(&error));
+    if let Some(record) = drain_file::read() {
+        startup.drain_persists = true;
+        startup.drain_record = record;
+    }
     let text = files::read_now(&pause_version()).unwrap_or_default();
     startup.pause_version = String::from_utf8_lossy(&text).trim().parse().unwrap_or(0);
     // In doubt the start-up silence is the longest.
@@ -53,21 +49,6 @@ fn parse_grant_limit(text: &str) -> Option<(Duration, Duration)> {
     micros(limit).zip(micros(allowance))
 }
 
-/// Creates the mark of a persistent drain or removes it, durably.
-pub(super) async fn store_drain(is_set: bool) -> Result<(), FileError> {
-    if is_set {
-        return files::write(&drained(), DRAINED_TEXT).await;
-    }
-    let remove = |path: &Path| {
-        let removed = match fs::symlink_metadata(path) {
-            Err(error) if is_missing(&error) => Ok(()),
-            _ => fs::remove_file(path).and_then(|()| File::open(instance::state_directory())?.sync_all()),
-        };
-        removed.map_err(|error| files::told(path, &error))
-    };
-    on_file(&drained(), remove).await.unwrap_or(Err(FileError::Other))
-}
-
 pub(super) async fn store_pause_version(version: u64) -> Result<(), FileError> {
     files::write(&pause_version(), format!("{version}\n").as_bytes()).await
 }
@@ -77,7 +58,7 @@ pub(super) async fn store_grant_limit(limit: Duration, allowance: Duration) -> R
     files::write(&grant_limit(), text.as_bytes()).await
 }
 
-fn is_missing(error: &io::Error) -> bool {
+pub(super) fn is_missing(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
 }
 

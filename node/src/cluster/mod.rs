@@ -28,6 +28,7 @@ mod claims;
 mod commands;
 mod connections;
 pub(crate) mod control;
+pub(crate) mod drain_file;
 mod edits;
 mod facts;
 mod failed_starts;
@@ -41,7 +42,7 @@ pub mod last_reload;
 pub(crate) mod late_network;
 pub(crate) mod launch_policy;
 pub(crate) mod log;
-pub(crate) mod maintenance_files;
+mod maintenance_files;
 pub(crate) mod next_start;
 mod probes;
 pub(crate) mod programs;
@@ -82,5 +83,5 @@ pub const PATH: &str = instance::CONFIG;
 pub const RUN: &str = instance::RUN;
 
 /// The file in [`RUN`] that makes the next start begin drained: for as many seconds as it holds, or else until an
-/// operator ends that.
+/// operator ends that. An upgrade uses it to hand over a drain that is not stored.
 pub const DRAINED: &str = "drained";

@@ -1,4 +1,4 @@
-//! `pause`, `resume` and `drain --persist`, and what commands say when they cannot do their work.
+//! `pause`, `resume` and `drain`, and what commands say when they cannot do their work.
 
 use std::fs;
 
@@ -7,7 +7,7 @@ use standin_testbed::{Network, Testbed};
 
 use super::common::bed::log;
 use super::{
-    ALL, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, status_shows, write,
+    ALL, FILE, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, status_shows, write,
 };
 
 /// One address that prefers node 0 and returns there at once. Node 2 is a witness.
@@ -80,24 +80,70 @@ fn a_drain_names_an_unserved_address_that_its_node_did_not_have() {
     }
 }
 
-#[test]
-fn a_persistent_drain_outlasts_a_restart_and_a_failed_write_is_reported() {
-    let Some(bed) = cluster("toml-persist") else { return };
-    let (mark, aside) =
-        (bed.folder(0).join("moves/drained"), bed.folder(0).join("moves/drained.standind-new"));
-    fs::create_dir(&aside).unwrap();
-    fails(&bed, 1, "drain 0 --persist", (1, "cannot write /var/lib/standin/drained"));
-    fs::remove_dir(&aside).unwrap();
-    assert!(standin(&bed, 1, "drain 0 --persist").contains("also across restarts") && mark.exists());
+/// Restarts node 0, and waits until it has a lease.
+fn restart(bed: &Testbed) {
     bed.stop(0).unwrap();
     bed.start(0).unwrap();
-    status_shows(&bed, 0, |it| {
-        it["majority"] == true && it["nodes"][0]["drained"] == true && holder(it) == 1
-    });
-    let log = log(&bed, 0);
-    let (_, since_start) = log.rsplit_once("stays drained until").expect("it is logged");
-    assert!(!since_start.contains(" taking "), "{since_start}");
-    standin(&bed, 2, "undrain 0");
-    assert!(!mark.exists());
-    status_shows(&bed, 1, |it| it["nodes"][0]["drain_persists"].is_null() && holder(it) == 0);
+    status_shows(bed, 0, |it| it["majority"] == true);
+}
+
+#[test]
+fn a_drain_outlasts_a_restart_with_its_beginning_and_its_end() {
+    let Some(bed) = cluster("toml-persist") else { return };
+    let mark = bed.folder(0).join("moves/drained");
+    for (options, has_end) in [("", false), ("--for 1h", true)] {
+        assert!(standin(&bed, 1, &format!("drain 0 {options}")).contains("also across restarts"));
+        status_shows(&bed, 1, |it| it["nodes"][0]["drained_since"].is_string());
+        let before: Value = serde_json::from_str(&crate::standin(&bed, 1, "status --json")).unwrap();
+
+        restart(&bed);
+        for node in [0, 1] {
+            status_shows(&bed, node, |it| {
+                let drained = &it["nodes"][0];
+                drained["drained"] == true
+                    && drained["drained_since"] == before["nodes"][0]["drained_since"]
+                    && drained["drained_seconds_left"].is_number() == has_end
+                    && holder(it) == 1
+            });
+        }
+        let log = log(&bed, 0);
+        let (_, since_start) = log.rsplit_once("this node stays drained").expect("it is logged");
+        assert!(!since_start.contains(" taking "), "{since_start}");
+
+        standin(&bed, 2, "undrain 0");
+        assert!(!mark.exists());
+        status_shows(&bed, 1, |it| it["nodes"][0]["drain_persists"].is_null() && holder(it) == 0);
+    }
+}
+
+#[test]
+fn a_drain_that_cannot_be_stored_moves_the_address_and_says_so() {
+    let Some(bed) = cluster("toml-unstored") else { return };
+    fs::create_dir(bed.folder(0).join("moves/drained.standind-new")).unwrap();
+    for options in ["", "--for 1h"] {
+        let said = standin(&bed, 1, &format!("drain 0 {options}"));
+        assert!(said.contains("is served by node 1"), "{said}");
+        assert!(
+            Vec::from_iter(said.split_whitespace()).join(" ").contains("will not outlast a restart"),
+            "{said}"
+        );
+
+        standin(&bed, 1, "undrain 0");
+        status_shows(&bed, 1, |it| holder(it) == 0);
+    }
+    fails(&bed, 1, "drain 0 --persist", (1, "cannot write /var/lib/standin/drained"));
+}
+
+#[test]
+fn a_timed_drain_is_stored_without_a_daemon_and_removed_when_it_ends() {
+    let Some(bed) = cluster("toml-timed") else { return };
+    let mark = bed.folder(0).join("moves/drained");
+    bed.stop(0).unwrap();
+    shell(&bed, 0, crate::instances::PRIVATE_ETC);
+    shell(&bed, 0, &format!("install -D {FILE} /etc/standin/standin.toml"));
+    assert!(standin(&bed, 0, "drain --for 2s").contains("will start drained"));
+    assert!(mark.exists());
+
+    bed.start(0).unwrap();
+    status_shows(&bed, 1, |it| holder(it) == 0 && !mark.exists());
 }

@@ -100,8 +100,8 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         &Verb::Drain { state, seconds, force, on, .. } => {
             about(world, on.unwrap_or(host), &|node| Request::Drain { node, state, seconds, force });
         }
-        &Verb::DrainPersistently { force, on, .. } => {
-            about(world, on.unwrap_or(host), &|node| Request::DrainPersistently { node, force });
+        &Verb::DrainPersistently { seconds, force, on, .. } => {
+            about(world, on.unwrap_or(host), &|node| Request::DrainPersistently { node, seconds, force });
         }
         &Verb::PauseMoves(_, seconds) => ask(world, host, Request::Pause { seconds }),
         Verb::ResumeMoves(_) => ask(world, host, Request::Resume),

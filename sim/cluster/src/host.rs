@@ -7,6 +7,7 @@ mod findings;
 mod history;
 mod loading;
 mod routes;
+mod stored_drain;
 pub(super) mod systemd;
 mod wiring;
 
@@ -37,6 +38,8 @@ use self::findings::find_holders;
 pub(super) use self::findings::{interface_problems, packet_fence_state};
 pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces, rename_interface};
 use self::routes::sync_routes;
+use self::stored_drain::store_drain;
+pub(super) use self::stored_drain::{DRAINED, stored_drain};
 use self::systemd::Systemd;
 pub(super) use self::wiring::world;
 use super::beacons::{self, Dropped};
@@ -51,8 +54,7 @@ use crate::script_faults;
 
 /// The stored node list, on the world's disk.
 pub(super) const NODE_LIST: &str = "nodes";
-/// The mark of a persistent drain, which is empty if there is none, and the version of the last pause.
-pub(super) const DRAINED: &str = "drained";
+/// The version of the last pause.
 const PAUSE_VERSION: &str = "pause-version";
 /// The longest timing for which the daemon may have given grants.
 const GRANT_LIMIT: &str = "grant-limit";
@@ -275,11 +277,6 @@ pub(super) fn stored_grant_limit(disk: &Disk) -> [Duration; 2] {
     [0, 1].map(|at| Duration(numbers.get(at).copied().map_or(0, u64::from_le_bytes)))
 }
 
-/// Whether a disk has the mark of a persistent drain.
-pub(super) fn has_stored_drain(disk: &Disk) -> bool {
-    disk.read(DRAINED).is_ok_and(|mark| !mark.is_empty())
-}
-
 /// The number that the daemon on `at` has for a node.
 pub(super) fn number_at(world: &World<impl Simulated>, at: HostId, node: IpAddr) -> Option<u32> {
     Some(world.host(at).cluster()?.node_list()?.find(node)?.0)
@@ -313,7 +310,10 @@ impl Translator<Cluster> for Layout {
         let mut startup = Startup::new(self.address(files.copied_from.unwrap_or(host)), config);
         (startup.drained, startup.plants) = (files.drained, self.plants);
         startup.keeps_permits = self.keeps_permits;
-        startup.drain_persists = has_stored_drain(disk);
+        if let Some(record) = stored_drain(disk) {
+            startup.drain_persists = true;
+            startup.drain_record = record;
+        }
         let version = disk.read(PAUSE_VERSION).ok().and_then(|bytes| bytes.try_into().ok());
         startup.pause_version = version.map_or(0, u64::from_le_bytes);
         [startup.grant_limit, startup.grant_allowance] = stored_grant_limit(disk);
@@ -344,9 +344,7 @@ impl Translator<Cluster> for Layout {
     fn disk_job(&self, job: &Job) -> Option<DiskJob> {
         match job {
             Job::ReadNodeList => Some(DiskJob::Read(NODE_LIST.to_owned())),
-            Job::StoreDrain(is_set) => {
-                Some(DiskJob::Replace(DRAINED.to_owned(), vec![1; usize::from(*is_set)]))
-            }
+            Job::StoreDrain(record) => Some(store_drain(*record)),
             Job::StorePauseVersion(version) => {
                 Some(DiskJob::Replace(PAUSE_VERSION.to_owned(), version.to_le_bytes().to_vec()))
             }

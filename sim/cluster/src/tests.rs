@@ -66,7 +66,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "log-stall n0 and log-resume all",
         "provider-refuse n0 and provider-throttle n1 and provider-hang all and provider-fine n0",
         "provider-slow n0 2s and provider-late n1 500ms and provider-busy n2 50s and provider-point 10.1.0.10 n2",
-        "pause-moves n0 for 30s and resume-moves n1 and drain-persistently n1 force on n0",
+        "pause-moves n0 for 30s and resume-moves n1 and drain-persistently n1 for 9s force on n0",
         "fence-defeat n0 and fence-restore all and announcements-drop n1 and announcements-pass all",
         "message-cost n0 2ms and message-cost all off",
     ];

@@ -50,7 +50,7 @@ fn job(job: &Job) -> String {
         Job::Hook { environment, .. } if state_of(environment).is_some() => state_of(environment)
             .map(|(address, state)| format!("on-state {state} of {address}"))
             .unwrap_or_default(),
-        Job::StoreDrain(false) => return "clear the stored drain".to_owned(),
+        Job::StoreDrain(None) => return "clear the stored drain".to_owned(),
         Job::SetCleanup { address, command: None, .. } => return format!("cancel cleanup of {address}"),
         Job::AddAddress(place)
         | Job::RemoveAddress(place)

@@ -147,6 +147,7 @@ pub(crate) enum Verb {
     },
     DrainPersistently {
         whom: Whom,
+        seconds: Option<u32>,
         force: bool,
         on: Option<HostId>,
     },
@@ -291,7 +292,9 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
             Verb::Drain { whom, state, seconds, force: words.take_if("force"), on: on(words)? }
         }
         "drain-persistently" => {
-            Verb::DrainPersistently { whom: whom(words)?, force: words.take_if("force"), on: on(words)? }
+            let whom = whom(words)?;
+            let seconds = words.take_if("for").then(|| whole_seconds(words)).transpose()?;
+            Verb::DrainPersistently { whom, seconds, force: words.take_if("force"), on: on(words)? }
         }
         "pause-moves" => {
             Verb::PauseMoves(words.host()?, words.take_if("for").then(|| whole_seconds(words)).transpose()?)

@@ -380,8 +380,8 @@ fn request_step(request: &Request, host: HostId, node: Option<HostId>) -> Option
         Request::Drain { seconds, force, .. } => {
             format!("drain {}{}{} on {host}", node?, limit(seconds), forced(force))
         }
-        Request::DrainPersistently { force, .. } => {
-            format!("drain-persistently {}{} on {host}", node?, forced(force))
+        Request::DrainPersistently { seconds, force, .. } => {
+            format!("drain-persistently {}{}{} on {host}", node?, limit(seconds), forced(force))
         }
         Request::Undrain { .. } => format!("undrain {} on {host}", node?),
         Request::Move { address, .. } => format!("move {address} {} on {host}", node?),

@@ -13,7 +13,7 @@
   ansible.builtin.import_tasks: install.yml
   when: standin_needs_package
 
-# As the package does it: only with a valid file, and a drained node stays drained.
+# As the package does it: only with a valid file, and a node stays drained even if its drain is not stored.
 - name: Restart the daemon, unless the package has done so
   ansible.builtin.shell:
     cmd: |

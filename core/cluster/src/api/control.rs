@@ -24,7 +24,8 @@ pub enum Request {
     /// Reload the configuration file on this node: [`Response::Reloaded`]. New and changed checks run once first. Refused
     /// if a check would take an address from the last node that can serve it.
     Reload,
-    /// Make a node ineligible for addresses. Answered when the node has accepted that, before its addresses have moved.
+    /// Make a node ineligible for addresses, at most until its daemon restarts. Answered when the node has accepted that,
+    /// before its addresses have moved.
     Drain {
         /// The node.
         node: u32,
@@ -42,11 +43,14 @@ pub enum Request {
     DrainPersistently {
         /// The node.
         node: u32,
+        /// End the drain after so many seconds. A node with release 0.8.0 takes that for a [`Request::Drain`].
+        #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+        seconds: Option<u32>,
         /// Drain it even if no other node can serve one of its addresses.
         #[cfg_attr(feature = "serde", serde(default))]
         force: bool,
     },
-    /// End a [`Request::Drain`].
+    /// End a [`Request::Drain`] or a [`Request::DrainPersistently`].
     Undrain {
         /// The node.
         node: u32,

@@ -18,6 +18,7 @@ use super::control::{Request, RequestId, Response};
 use super::probe::ProgramProbe;
 use super::router_types::{RouteFinding, RouteQuery};
 use super::service_types::UnitState;
+use super::startup::DrainRecord;
 use super::status::{KeyStatus, OtherHolder};
 
 pub use standin_leases::addresses::history::MoveStage;
@@ -111,8 +112,8 @@ pub enum Job {
     FindHolders(Vec<Placed>),
     /// Append to the stored history of moves.
     RecordMoves(Vec<MoveRecord>),
-    /// Store durably whether the next daemon starts drained: [`Done::Written`].
-    StoreDrain(bool),
+    /// Store atomically and durably the drain that the next daemon resumes, or that there is none: [`Done::Written`].
+    StoreDrain(Option<DrainRecord>),
     /// Store the version of the last `pause` or `resume` atomically and durably: [`Done::Written`].
     StorePauseVersion(u64),
     /// Store atomically and durably the longest timing for which this node gives grants: [`Done::Written`].

@@ -253,9 +253,11 @@ notices! {
     "resumed" Info Resumed { at: Option<IpAddr> } [] =>
         "the pause is over: checks and failback move addresses again{}",
         at.map(|at| format!("; requested on node {at}")).unwrap_or_default();
-    /// This node has started drained, because of `drain --persist`.
-    "drain-persists" Info DrainPersists [] => "this node stays drained until `standin undrain`";
-    /// A persistent drain, its end, or the number of a pause cannot be stored. The command is in effect, but a restart
+    /// This node has started drained, because nobody has ended its drain.
+    "drain-persists" Info DrainPersists { seconds: Option<u32> } [] =>
+        "this node stays drained {}until `standin undrain`",
+        seconds.map(|seconds| format!("for {} more, or ", rounded_up(seconds))).unwrap_or_default();
+    /// A drain, its end, or the number of a pause cannot be stored. The command is in effect, but a restart
     /// may undo it. Check whether `/var/lib/standin` is full or read-only, then repeat the command.
     "state-not-stored" Warn StateNotStored { file: &'static str, error: FileError } [file, error] =>
         "cannot update /var/lib/standin/{file}: {error}";

@@ -58,6 +58,7 @@ impl Status {
             recent_offers: _,
             shared_failures: _,
             standby_checks: _,
+            stores_timed_drains: _,
         } = self;
         nodes.iter_mut().for_each(|node| of_node(node, visit));
         addresses.iter_mut().for_each(|address| of_address(address, visit));
@@ -90,6 +91,7 @@ fn of_node(node: &mut NodeStatus, visit: Visit<'_>) {
         fence: _,
         paths: _,
         drain_persists: _,
+        drained_since_unix_micros: _,
         shut_down_unix_micros: _,
         local_routes: _,
         version: _,

@@ -25,8 +25,11 @@ pub struct Startup {
     pub drained: bool,
     /// That drain ends by itself after this time.
     pub drained_for: Option<Duration>,
-    /// What [`Job::StoreDrain`](crate::Job::StoreDrain) has stored.
+    /// Whether [`Job::StoreDrain`](crate::Job::StoreDrain) has stored a drain.
     pub drain_persists: bool,
+    /// The times of that drain.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub drain_record: DrainRecord,
     /// What [`Job::StorePauseVersion`](crate::Job::StorePauseVersion) has stored, or 0.
     pub pause_version: u64,
     /// The limit that [`Job::StoreGrantLimit`](crate::Job::StoreGrantLimit) has stored; zero if nothing, and
@@ -72,6 +75,40 @@ pub struct Startup {
     pub keeps_permits: bool,
 }
 
+/// The times of a stored drain. The default is a drain of unknown age that lasts until it is ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct DrainRecord {
+    /// When it began, in microseconds since 1970.
+    pub since: Option<i64>,
+    /// When it ends by itself.
+    pub end: Option<DrainEnd>,
+}
+
+/// When a stored drain ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct DrainEnd {
+    /// In microseconds since 1970.
+    pub unix_micros: i64,
+    /// What was left of the drain when this was stored. It bounds the drain of a host that boots with its clock behind.
+    pub left: Duration,
+}
+
+impl DrainEnd {
+    /// The end of a drain that has this much `left` at the time of day `now`.
+    #[must_use]
+    pub const fn after(now: i64, left: Duration) -> Self {
+        Self { unix_micros: now.saturating_add_unsigned(left.0), left }
+    }
+
+    /// What is left at the time of day `now`.
+    pub(crate) fn left_at(self, now: i64) -> Duration {
+        let by_clock = u64::try_from(self.unix_micros.saturating_sub(now)).unwrap_or(0);
+        Duration(by_clock).min(self.left)
+    }
+}
+
 impl Startup {
     /// An ordinary start of the node with this address.
     #[must_use]
@@ -85,6 +122,7 @@ impl Startup {
             drained: false,
             drained_for: None,
             drain_persists: false,
+            drain_record: DrainRecord::default(),
             pause_version: 0,
             grant_limit: Duration::ZERO,
             grant_allowance: Duration::ZERO,

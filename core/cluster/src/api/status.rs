@@ -82,6 +82,8 @@ pub struct Status {
     /// If the file has `units`: the checks that have passed on a standby, and so do not test those.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
     pub standby_checks: Vec<String>,
+    /// Whether this daemon accepts `seconds` in a [`Request::DrainPersistently`](crate::Request::DrainPersistently).
+    pub stores_timed_drains: bool,
 }
 
 /// The latest node list that a host knows.
@@ -137,6 +139,9 @@ pub struct NodeStatus {
     /// Whether its next daemon starts drained.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
     pub drain_persists: bool,
+    /// When that drain began, in microseconds since 1970 by that node's clock.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub drained_since_unix_micros: Option<i64>,
     /// If it is down after a graceful shutdown: when it was last heard, in microseconds since 1970.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub shut_down_unix_micros: Option<i64>,
@@ -183,6 +188,7 @@ impl NodeStatus {
             fence_fallback: None,
             paths: Vec::new(),
             drain_persists: false,
+            drained_since_unix_micros: None,
             shut_down_unix_micros: None,
             cannot_restart: None,
             cannot_store: None,

@@ -184,7 +184,7 @@ pub(crate) fn check_request(
     transport: &Transport,
 ) -> Result<(), String> {
     match *request {
-        Request::Drain { node, force: false, .. } | Request::DrainPersistently { node, force: false } => {
+        Request::Drain { node, force: false, .. } | Request::DrainPersistently { node, force: false, .. } => {
             overview.status(now, transport).drain_refusal(node).map_or(Ok(()), Err)
         }
         // Without a quorum a node that seems lost may well be running.

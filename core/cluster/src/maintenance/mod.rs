@@ -4,6 +4,8 @@ mod drains;
 pub(crate) mod pause;
 mod pausing;
 mod stored_drain;
+#[cfg(test)]
+mod tests;
 
 use standin_base::time::{Duration, Instant};
 
@@ -15,6 +17,7 @@ use crate::api::node_flags::RequestOrigin;
 use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
+use crate::host_facts::HostFacts;
 use crate::transport::Transport;
 use crate::transport::peers::Peers;
 use crate::transport::replies::Requester;
@@ -33,7 +36,7 @@ impl MaintenanceState {
     pub(crate) fn new(startup: &Startup) -> Self {
         Self {
             drains: Drains::default(),
-            stored_drain: StoredDrain::new(startup.drain_persists),
+            stored_drain: StoredDrain::new(startup),
             pausing: Pausing::new(startup.pause_version),
         }
     }
@@ -45,42 +48,47 @@ impl MaintenanceState {
         requester: Requester,
         command: Command,
         peers: &Peers,
+        host: &HostFacts,
         transport: &mut Transport,
     ) -> Changed {
         let from = if let Requester::Peer(from, _) = requester { Some(from) } else { None };
         let peer = from.and_then(|from| peers.get(from));
         let origin = peer.map_or(RequestOrigin::Client, |peer| RequestOrigin::Node(peer.member.0));
         match command {
-            Command::Drain { state, seconds } => {
-                self.drains.begin(
-                    cx.now,
-                    state,
-                    seconds.map(|seconds| Duration::from_secs(seconds.into())),
-                    (origin, from),
-                );
+            Command::Drain { state, seconds, persists } => {
+                let length = seconds.map(|seconds| Duration::from_secs(seconds.into()));
+                self.drains.begin(cx.now, state, length, (origin, from));
+                if state != Maintenance::Drained || (length.is_none() && !persists) {
+                    transport.reply(cx, requester, Ok(()));
+                    return Changed::STATE;
+                }
+
+                if persists {
+                    self.stored_drain.store(cx, host, length);
+                } else {
+                    // A stored drain must not outlast the end that is ordered now.
+                    self.stored_drain.remove(cx);
+                }
             }
             Command::DrainPersistently => {
                 self.drains.begin(cx.now, Maintenance::Drained, None, (origin, from));
+                self.stored_drain.store(cx, host, None);
             }
-            Command::Undrain { state } => self.drains.end(state, origin),
+            Command::Undrain { state } => {
+                self.drains.end(state, origin);
+                if state != Maintenance::Drained {
+                    transport.reply(cx, requester, Ok(()));
+                    return Changed::STATE;
+                }
+
+                self.stored_drain.remove(cx);
+            }
             Command::MoveHere { .. } | Command::Pin { .. } | Command::Unpin { .. } => {
                 return Changed::NOTHING;
             }
         }
-        match command {
-            Command::DrainPersistently => self.store_drain(cx, requester, true, transport),
-            Command::Undrain { state: Maintenance::Drained }
-            | Command::Drain { state: Maintenance::Drained, seconds: Some(_) } => {
-                self.store_drain(cx, requester, false, transport);
-            }
-            Command::Drain { .. }
-            | Command::Undrain { .. }
-            | Command::MoveHere { .. }
-            | Command::Pin { .. }
-            | Command::Unpin { .. } => {
-                transport.reply(cx, requester, Ok(()));
-            }
-        }
+
+        self.stored_drain.answer_once_written(cx, requester, transport);
         Changed::STATE
     }
 
@@ -92,54 +100,5 @@ impl MaintenanceState {
     #[inline]
     pub(crate) const fn drains(&self) -> &Drains {
         &self.drains
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::api::control::{RequestId, Response};
-    use crate::testing::{Harness, second, startup};
-
-    fn after(harness: &mut Harness, command: Command) -> MaintenanceState {
-        let (mut state, client) = (MaintenanceState::new(&startup()), Requester::Client(RequestId(1)));
-        let (peers, mut transport) = (Peers::for_test(), Transport::for_test());
-        assert_eq!(
-            state.change_drain(&mut harness.at(0), client, command, &peers, &mut transport),
-            Changed::STATE
-        );
-        state
-    }
-
-    #[test]
-    fn a_timed_drain_ends_by_itself() {
-        let command = Command::Drain { state: Maintenance::Drained, seconds: Some(5) };
-        let mut state = after(&mut Harness::default(), command);
-        assert_eq!(state.poll_drains(second(4)), Changed::NOTHING);
-        assert_eq!(state.poll_drains(second(5)), Changed::STATE);
-        assert!(state.drains().flags().is_empty());
-    }
-
-    #[test]
-    fn a_persistent_drain_is_answered_once_it_is_stored() {
-        let mut harness = Harness::default();
-        let mut state = after(&mut harness, Command::DrainPersistently);
-        assert!(harness.responses().is_empty() && !state.drain_persists());
-        _ = state.drain_stored(
-            &mut harness.at(1),
-            Ok(()),
-            &mut Transport::for_test(),
-            &mut crate::quorum::Quorum::for_test(),
-        );
-        assert!(matches!(harness.responses()[..], [(_, Response::Done)]) && state.drain_persists());
-    }
-
-    #[test]
-    fn a_silent_disk_fails_the_request_but_the_node_stays_drained() {
-        let mut harness = Harness::default();
-        let mut state = after(&mut harness, Command::DrainPersistently);
-        state.poll_stored_drain(&mut harness.at(3), &mut Transport::for_test());
-        assert!(matches!(harness.responses()[..], [(_, Response::Refused { .. })]));
-        assert!(state.drains().flags().is_in(Maintenance::Drained));
     }
 }

@@ -108,7 +108,7 @@ impl Node {
 
     fn join(&mut self, cx: &mut Context<'_>, startup: &Startup) {
         cx.notice(Notice::Listening { node: self.quorum.me().0, address: startup.address });
-        self.maintenance.start_drained(cx, startup);
+        self.maintenance.start_drained(cx, startup, &self.host);
         self.changes.record(self.pace.follow_packet_fence(
             cx,
             &self.settings,

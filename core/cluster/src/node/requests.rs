@@ -13,7 +13,7 @@ use standin_leases::{Member, Plant};
 
 use super::Node;
 use crate::api::config::Config;
-use crate::api::control::{Request, RequestId, Response};
+use crate::api::control::{Maintenance, Request, RequestId, Response};
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::api::status::OtherHolder;
@@ -68,8 +68,13 @@ impl Node {
             }
             Request::Pause { seconds } => return self.pause(cx, id, Phase::Paused, seconds),
             Request::Resume => return self.pause(cx, id, Phase::Ended, None),
-            Request::Drain { node, state, seconds, .. } => (node, Command::Drain { state, seconds }),
-            Request::DrainPersistently { node, .. } => (node, Command::DrainPersistently),
+            Request::Drain { node, state, seconds, .. } => {
+                (node, Command::Drain { state, seconds, persists: false })
+            }
+            Request::DrainPersistently { node, seconds: None, .. } => (node, Command::DrainPersistently),
+            Request::DrainPersistently { node, seconds, .. } => {
+                (node, Command::Drain { state: Maintenance::Drained, seconds, persists: true })
+            }
             Request::Undrain { node, state } => {
                 self.commands.cancel_drains(cx, node, &mut self.transport);
                 (node, Command::Undrain { state })
@@ -129,6 +134,7 @@ impl Node {
                     requester,
                     command,
                     &self.peers,
+                    &self.host,
                     &mut self.transport,
                 ));
             }
@@ -258,7 +264,7 @@ impl Node {
             self.request(cx, id, request);
         }
         self.commands.poll_forwarded(cx, &self.peers, &mut self.transport);
-        self.maintenance.poll_stored_drain(cx, &mut self.transport);
+        self.maintenance.poll_stored_drain(cx, &self.host, &mut self.transport);
         self.poll_reload(cx);
         if self.assignment.poll_rollout(cx.now, &self.settings.config, &self.peers, &self.quorum) {
             self.moves.reloaded(cx.now, &self.settings.config);

@@ -128,6 +128,7 @@ impl Node {
         if matches!(message, Message::Heartbeat { .. }) {
             let start = bytes.len();
             bytes.extend_from_slice(&self.own.state().trailer(now, self.quorum.advertisement(now)));
+            self.own.state().put_field(&mut bytes);
             self.maintenance.advertise_pause(now, &mut bytes);
             self.pace.advertised_limit().put(&mut bytes);
             self.quorum.put_field(&mut bytes);

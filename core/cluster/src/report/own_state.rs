@@ -24,6 +24,7 @@ impl Overview<'_> {
             stopping,
             storage_failed: self.quorum.membership().advertisement().storage_failed,
             drain_persists: self.maintenance.drain_persists(),
+            drained_since: self.maintenance.drained_since(),
             has_failed_run: self.health.checks().statuses().any(|check| check.failures > 0),
         }
     }

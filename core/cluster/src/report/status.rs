@@ -81,6 +81,7 @@ impl Overview<'_> {
             recent_offers: Vec::new(),
             shared_failures: Vec::new(),
             standby_checks: Vec::new(),
+            stores_timed_drains: true,
             node_lists: self.differing_lists(now),
             waits_to_join: self.quorum.advertisement(now).abstains
                 && self.quorum.leases().lease_end().is_none(),

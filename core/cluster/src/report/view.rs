@@ -115,6 +115,7 @@ impl<'a> View<'a> {
             fence: self.details().and_then(|details| details.fence),
             fence_fallback: self.details().and_then(|details| details.fence_fallback.clone()),
             drain_persists: self.state.drain_persists,
+            drained_since_unix_micros: self.state.drained_since,
             cannot_restart: self.details().and_then(|details| details.cannot_restart.clone()),
             cannot_store: self.details().and_then(|details| details.cannot_store.clone()),
             recorder_stopped: self.details().and_then(|details| details.recorder_stopped.clone()),

@@ -1,9 +1,15 @@
 //! What the cluster machine adds to a lease heartbeat: the report's free 64-bit field, and a trailer.
 
+use alloc::vec::Vec;
+
 use standin_base::time::{Duration, Instant};
 use standin_leases::membership::Advertisement;
 
+use super::datagram;
 use crate::api::node_flags::NodeFlags;
+
+/// The tag of [`NodeState::drained_since`].
+const DRAINED_SINCE: u8 = 24;
 
 /// What a node reports of itself in every heartbeat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,6 +30,9 @@ pub(crate) struct NodeState {
     pub(crate) storage_failed: bool,
     /// Its next daemon starts drained. Travels in the trailer.
     pub(crate) drain_persists: bool,
+    /// When that drain began, in microseconds since 1970. Travels in a tagged field.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) drained_since: Option<i64>,
     /// The last run of one of its checks has failed. Travels in the trailer.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) has_failed_run: bool,
@@ -49,7 +58,21 @@ impl NodeState {
             stopping: bit(1),
             storage_failed: bit(2),
             drain_persists: bit(3),
+            drained_since: None,
             has_failed_run: bit(6),
+        }
+    }
+
+    /// Adds what a heartbeat's tagged fields have of the state.
+    pub(crate) fn with_tagged(self, tagged: &[u8]) -> Self {
+        let since = datagram::field(tagged, DRAINED_SINCE).and_then(<[u8]>::first_chunk);
+        Self { drained_since: since.copied().map(i64::from_le_bytes), ..self }
+    }
+
+    /// Appends the tagged field of a node whose drain is stored.
+    pub(crate) fn put_field(&self, fields: &mut Vec<u8>) {
+        if let Some(since) = self.drained_since {
+            datagram::put_field(fields, DRAINED_SINCE, &since.to_le_bytes());
         }
     }
 
@@ -129,14 +152,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 7], file in 0_u32..1 << 30, clock: u64) {
+        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 7], file in 0_u32..1 << 30, clock: u64, drained_since: Option<i64>) {
             let [cluster_started, witness, starting, stopping, storage_failed, drain_persists, has_failed_run] = bits;
             let flags = NodeFlags::from_bits_truncate(flags);
-            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists, has_failed_run };
+            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists, drained_since, has_failed_run };
             let says = Advertisement { founded: !clock, ..Advertisement::default() };
             let trailer = Trailer::of(&state.trailer(Instant(clock), says));
             prop_assert_eq!(trailer.map(|trailer| (trailer.clock, trailer.founded)), Some((clock, !clock)));
-            prop_assert_eq!(NodeState::decode(state.word(), trailer), state);
+            let mut tagged = Vec::new();
+            state.put_field(&mut tagged);
+            prop_assert_eq!(NodeState::decode(state.word(), trailer).with_tagged(&tagged), state);
         }
     }
 }

@@ -211,12 +211,13 @@ impl Peer {
         };
         let may_have_served = !before.coming.is_empty() && !are_releases_shown();
         (self.heard, self.newest) = (Some(now), (report.life, number));
+        let state = NodeState::decode(report.word, Some(trailer)).with_tagged(Trailer::tagged(fields));
         Some(Update {
             returned,
             restarted,
             is_first: !self.up && !is_same_process,
             was_up: core::mem::replace(&mut self.up, true),
-            state_before: core::mem::replace(&mut self.state, NodeState::decode(report.word, Some(trailer))),
+            state_before: core::mem::replace(&mut self.state, state),
             lists_before,
             may_have_served,
             lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,

@@ -203,12 +203,26 @@ pub(crate) struct AddressSerial {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Command {
-    Drain { state: Maintenance, seconds: Option<u32> },
-    Undrain { state: Maintenance },
-    MoveHere { address: IpAddr },
+    Drain {
+        state: Maintenance,
+        seconds: Option<u32>,
+        /// The drain outlasts restarts.
+        #[cfg_attr(feature = "serde", serde(default))]
+        persists: bool,
+    },
+    Undrain {
+        state: Maintenance,
+    },
+    MoveHere {
+        address: IpAddr,
+    },
     DrainPersistently,
-    Pin { addresses: Vec<IpAddr> },
-    Unpin { addresses: Vec<IpAddr> },
+    Pin {
+        addresses: Vec<IpAddr>,
+    },
+    Unpin {
+        addresses: Vec<IpAddr>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -300,6 +314,9 @@ impl Message {
         out.bytes(&MAGIC);
         out.u32_le(0);
         OnStream.put(&mut out, self);
+        if let Self::Command { command: Command::Drain { persists: true, .. }, .. } = self {
+            out.u8(1);
+        }
         out.patch_count_le(MAGIC.len(), out.position());
     }
 
@@ -307,15 +324,30 @@ impl Message {
     pub(crate) fn decode(frame: &[u8]) -> Result<Option<Self>, DecodeError> {
         let mut from = Reader::new(frame);
         from.skip(Frames::HEAD)?;
-        match OnStream.take(&mut from) {
-            Err(DecodeError::BadValue { field: "variant", .. }) => Ok(None),
-            decoded => decoded.map(Some),
+        let mut message: Self = match OnStream.take(&mut from) {
+            Err(DecodeError::BadValue { field: "variant", .. }) => return Ok(None),
+            decoded => decoded?,
+        };
+        if let Self::Command { command: Command::Drain { persists, .. }, .. } = &mut message {
+            *persists = from.u8() == Ok(1);
         }
+        Ok(Some(message))
     }
 }
 
 /// The form of all values on the stream. Each takes at least one byte.
 struct OnStream;
+
+/// The form of a flag that follows the whole message instead, where release 0.8.0 ignores it.
+struct AfterMessage;
+
+impl Form<bool> for AfterMessage {
+    fn put(&self, _: &mut Writer<'_>, _: &bool) {}
+
+    fn take(&self, _: &mut Reader<'_>) -> Result<bool, DecodeError> {
+        Ok(false)
+    }
+}
 
 layouts! {
     counted in OnStream;
@@ -366,7 +398,7 @@ variants! {
 
 variants! {
     impl OnStream for Command by "variant" as u8, fields OnStream;
-    1 => Drain { state, seconds };
+    1 => Drain { state, seconds, persists: AfterMessage };
     2 => Undrain { state };
     3 => MoveHere { address };
     10 => DrainPersistently {};

@@ -16,6 +16,7 @@ use crate::cluster::last_reload::{self, LastReload, pending_renumbering};
 use crate::cluster::report::json::{self, address_json};
 use crate::cluster::report::nodes::{address_checks, check_state};
 use crate::cluster::report::notes::{WITHOUT_QUORUM, dropped_lines, fences, majority, timing_advice};
+use crate::cluster::report::times;
 use crate::cluster::report::verdict::{Verdict, lacking, summary};
 use crate::cluster::report::{
     self, OnDisk, beacons, key, next_steps, node_lists, routers, troubles, versions,
@@ -151,11 +152,15 @@ fn print_nodes(status: &Status) {
         let served = if is_known { status.served_by(node.number).count().to_string() } else { "?".into() };
         let down = joined(node.interfaces.iter().filter(|one| !one.up).map(|one| &one.name), ", ");
         let no_link = format!("no link on {down}");
+        let drained = match node.drained_since_unix_micros {
+            Some(since) => format!("drained since {} UTC", times::moment(&times::timestamp_of(since))),
+            None => "stays drained after a restart".to_owned(),
+        };
         let notes = [
             (node.problems.is_empty() && !down.is_empty(), no_link.as_str()),
             (status.leader == Some(node.number), "leads"),
             (node.witness, "witness"),
-            (node.drain_persists, "stays drained after a restart"),
+            (node.drain_persists, drained.as_str()),
             (node.number == status.this_node, "this host"),
         ];
         let notes = joined(notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)), ", ");

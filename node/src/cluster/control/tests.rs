@@ -55,6 +55,11 @@ fn commands() -> impl Strategy<Value = Command> {
         any::<(bool, bool)>().prop_map(|(dry_run, no_probe)| Request::ForceQuorum { dry_run, no_probe }),
         (any::<(u32, Option<u32>, bool)>(), state())
             .prop_map(|((node, seconds, force), state)| Request::Drain { node, state, seconds, force }),
+        any::<(u32, Option<u32>, bool)>().prop_map(|(node, seconds, force)| Request::DrainPersistently {
+            node,
+            seconds,
+            force
+        }),
         (any::<u32>(), state()).prop_map(|(node, state)| Request::Undrain { node, state }),
         any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Move { address, node }),
         any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Pin { addresses: vec![address], node }),

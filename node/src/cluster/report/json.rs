@@ -120,6 +120,9 @@ fn node_json(status: &Status, node: &NodeStatus) -> Value {
     if node.drain_persists {
         object["drain_persists"] = true.into();
     }
+    if let Some(since) = node.drained_since_unix_micros {
+        object["drained_since"] = times::timestamp_of(since).into();
+    }
     if !node.paths.is_empty() {
         object["paths"] = json!(node.paths);
     }

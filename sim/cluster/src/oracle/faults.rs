@@ -190,7 +190,7 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
             .any(|fault| matches!(fault, UnitEvent::Broken | UnitEvent::Missing | UnitEvent::DiesAfter(_))),
     );
     trouble.set(Trouble::REFUSAL, there.kernel.refuses_addresses);
-    trouble.set(Trouble::DRAINED, is_drained(world, host) || host::has_stored_drain(&there.disk));
+    trouble.set(Trouble::DRAINED, is_drained(world, host) || host::stored_drain(&there.disk).is_some());
     trouble.set(Trouble::TOLERABLE, is_tolerable);
     trouble.set(Trouble::LOSS, weather.iter().any(|it| it.loss_ppm > 0));
     trouble.set(Trouble::NO_UDP, blocks(IpProtocol::Udp));

@@ -1,7 +1,12 @@
 //! Planned work: a pause during which services, daemons and hosts come and go, and a drain that outlasts restarts.
 
+use standin_base::rng::Rng;
+use standin_sim_engine::world::ids::HostId;
+
 use super::operations::rolling_restart;
 use super::script::{Script, without};
+
+const TIMED_DRAIN_STREAM: u64 = 1_866;
 
 /// Moves are paused, for a time or until they are resumed, perhaps while a node is away.
 pub(super) fn pause(it: &mut Script<'_>) {
@@ -57,6 +62,10 @@ fn work(it: &mut Script<'_>) {
 /// A node is drained persistently, perhaps with a failing disk, and restarts. The others may be drained meanwhile.
 pub(super) fn persistent_drain(it: &mut Script<'_>) {
     let (host, on) = (it.node(), it.node());
+    if Rng::new(it.rng.clone().bits(), TIMED_DRAIN_STREAM).chance(400_000) {
+        return timed_drain(it, host, on);
+    }
+
     let drain = |it: &mut Script<'_>| {
         it.say(&format!("drain-persistently {host} force on {on}"));
         it.wait(1, 4_000);
@@ -66,14 +75,59 @@ pub(super) fn persistent_drain(it: &mut Script<'_>) {
         1 => it.during(&format!("disk-stall {host}"), drain),
         _ => drain(it),
     }
+    restart(it, host);
+    it.wait(2_000, 5_000);
+    drain_others(it, host);
+    it.wait(500, 2_000);
+    it.say(&format!("undrain {host}"));
+}
+
+/// A node is drained for a time, and restarts once or twice. Its clock may jump or be set meanwhile. Nobody undrains it.
+fn timed_drain(it: &mut Script<'_>, host: HostId, on: HostId) {
+    let seconds = it.rng.between(2, 20);
+    it.say(&format!("drain-persistently {host} for {seconds}s force on {on}"));
+    it.wait(1, 2_000);
+
+    let restarts = |it: &mut Script<'_>| {
+        for _ in 0..it.rng.between(1, 2) {
+            it.wait(1, 1_500);
+            restart(it, host);
+            it.wait(1_500, 4_000);
+        }
+        drain_others(it, host);
+    };
+    let behind = it.pick(&["2s", "30s", "3600s"]);
+    match it.rng.below(5) {
+        0 => it.during(&format!("clock-back {host} {behind}"), restarts),
+        1 => {
+            // The daemon does not see its clock go back.
+            it.say(&format!("power-off {host}"));
+            it.during(&format!("clock-back {host} {behind}"), |it| {
+                it.wait(100, 2_000);
+                it.boot(host);
+                restarts(it);
+            });
+        }
+        2 => {
+            let jump = it.rng.between(1, 5);
+            it.say(&format!("clock-jump {host} {jump}s"));
+            restarts(it);
+        }
+        _ => restarts(it),
+    }
+    it.wait(2_000, 10_000);
+}
+
+fn restart(it: &mut Script<'_>, host: HostId) {
     match it.pick(&[Some("restart"), Some("restart-gracefully"), None]) {
         Some(verb) => it.say(&format!("{verb} {host}")),
         None => it.during(&format!("power-off {host}"), |it| it.wait(100, 2_000)),
     }
-    it.wait(2_000, 5_000);
+}
+
+/// Drains some other servers for a moment, so that the drained `host` would get their addresses if it offered to.
+fn drain_others(it: &mut Script<'_>, host: HostId) {
     for other in it.some(&without(&it.servers(), &[host]), 0, usize::MAX) {
         it.say(&format!("drain {other} for 1s force"));
     }
-    it.wait(500, 2_000);
-    it.say(&format!("undrain {host}"));
 }

@@ -58,8 +58,9 @@ impl fmt::Display for Verb {
                     on(at)
                 )
             }
-            Self::DrainPersistently { whom, force, on: at } => {
-                write!(f, "drain-persistently {whom}{}{}", if *force { " force" } else { "" }, on(at))
+            Self::DrainPersistently { whom, seconds, force, on: at } => {
+                let time = seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
+                write!(f, "drain-persistently {whom}{time}{}{}", if *force { " force" } else { "" }, on(at))
             }
             Self::PauseMoves(host, None) => write!(f, "pause-moves {host}"),
             Self::PauseMoves(host, Some(seconds)) => write!(f, "pause-moves {host} for {seconds}s"),

@@ -159,7 +159,7 @@ impl Injection<'_> {
                 _ => config.keys.truncate(1),
             })?,
             Kind::Drain => {
-                cluster.standin(other, &format!("drain {own} {}", if coin { "--persist" } else { "" }));
+                cluster.standin(other, &format!("drain {own} {}", if coin { "--for 1h" } else { "" }));
                 sleep(span);
                 cluster.standin(other, &format!("undrain {own}"));
             }

@@ -44,7 +44,7 @@ fn samples() -> Vec<Message> {
         Message::Lease { misses_udp: true, datagram: [1, 2].into() },
         Message::Command {
             id: 1,
-            command: Command::Drain { state: Maintenance::Banned, seconds: Some(9) },
+            command: Command::Drain { state: Maintenance::Banned, seconds: Some(9), persists: false },
             expires: 5,
         },
         Message::Command { id: 2, command: Command::MoveHere { address }, expires: 5 },
@@ -115,6 +115,16 @@ fn messages_round_trip_and_may_grow() {
         assert_eq!(Message::decode(&[&bytes[..], &[9, 9]].concat()), Ok(Some(message)));
     }
     assert_eq!(Message::decode(b"STDN\x09\0\0\0\xf0"), Ok(None));
+}
+
+#[test]
+fn a_stored_timed_drain_only_appends_a_flag_to_the_released_command() {
+    let [released, stored] = [false, true].map(|persists| {
+        let command = Command::Drain { state: Maintenance::Drained, seconds: Some(9), persists };
+        Message::Command { id: 1, command, expires: 5 }
+    });
+    assert_eq!(frame(&stored)[Frames::HEAD..], [&frame(&released)[Frames::HEAD..], &[1]].concat());
+    assert_eq!(Message::decode(&frame(&stored)), Ok(Some(stored)));
 }
 
 #[test]

@@ -65,7 +65,7 @@ enums! {
         HolderUnknown { addresses, why, text }, HolderKnown { addresses, at, text }, Claiming { address },
         Claimed { address, took }, ClaimLost { address }, ClaimFailed { address, problem },
         ClaimRefused { address, problem }, ClaimCancelled { address }, Paused { at, seconds }, Resumed { at },
-        DrainPersists, StateNotStored { file, error }, QuorumForced { voters, probed }, ForcedQuorumJoined { voters },
+        DrainPersists { seconds }, StateNotStored { file, error }, QuorumForced { voters, probed }, ForcedQuorumJoined { voters },
         UnitStarted { unit }, UnitStopped { unit }, UnitFailed { unit, problem }, UnitNotStopped { unit, problem },
         StrayUnit { unit },
         ForcedQuorumEnded, SerialIssued { addresses, serial }, SerialNotRead { problem }, SerialNotStored { error },

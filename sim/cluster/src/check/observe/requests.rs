@@ -38,9 +38,12 @@ struct State {
     /// For drains and undrains: how many may still take effect, and when the last one has.
     open: [u32; 2],
     closed: [Moment; 2],
-    /// It surely outlasts a restart.
-    persists: bool,
+    /// Until when it surely outlasts a restart.
+    stored_until: Moment,
 }
+
+/// How long a daemon may wait for its own address before it begins to time a drain.
+const START_MAX: Duration = Duration::from_secs(6);
 
 const DRAINS: usize = 0;
 const UNDRAINS: usize = 1;
@@ -71,6 +74,35 @@ struct Host {
     /// How many requests to its daemon have been seen.
     seen: usize,
     states: [State; 3],
+    /// By how much its time of day was last seen to be ahead of the simulator's time, and how often its clock had jumped.
+    clock_lead: i64,
+    clock_jumps: u32,
+    /// When its clocks have last gained time, which may end a timed drain early.
+    clocks_gained: Moment,
+}
+
+impl Host {
+    /// Gives up what is known of a stored drain's end if the host's clocks have gained time.
+    fn follow_clocks(&mut self, world: &World<impl Simulated>, host: HostId) {
+        let now = world.now();
+        let there = world.host(host);
+        let lead = there.time_of_day(now).saturating_sub_unsigned(now.0);
+        let has_gained = lead > self.clock_lead
+            || there.clock.jumps() != self.clock_jumps
+            || there.clock.drift_ppm() > 100_000;
+        self.clock_lead = lead;
+        self.clock_jumps = there.clock.jumps();
+        if !has_gained {
+            return;
+        }
+
+        self.clocks_gained = now;
+        let drain = &mut self.states[Maintenance::Drained as usize];
+        if now < drain.stored_until && drain.stored_until != Moment::NEVER {
+            drain.stored_until = now;
+            drain.certain = None;
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -96,22 +128,33 @@ impl Requests {
 
     /// A new daemon is in no maintenance state, unless it starts drained.
     pub(crate) fn started(&mut self, world: &World<impl Simulated>, host: HostId) {
-        let (now, files, it) = (world.now(), host::files(world, host), &mut self.hosts[host.index()]);
-        let is_promised = it.states[Maintenance::Drained as usize].persists && !files.drain_removed;
-        let drained = files.drained || is_promised || host::has_stored_drain(&world.host(host).disk);
+        let now = world.now();
+        let files = host::files(world, host);
+        let it = &mut self.hosts[host.index()];
+        it.follow_clocks(world, host);
         (it.started, it.seen) = (now, 0);
         for state in &mut it.states {
             (state.certain, state.possible_until) = (None, state.possible_until.min(now));
         }
-        if drained {
-            let state = &mut it.states[Maintenance::Drained as usize];
-            state.possible_until = Moment::NEVER;
-            state.certain = (state.open[UNDRAINS] == 0).then_some((now, Moment::NEVER));
+
+        let state = &mut it.states[Maintenance::Drained as usize];
+        let mut certain_until = if files.drain_removed { now } else { state.stored_until };
+        match host::stored_drain(&world.host(host).disk).map(|record| record.end) {
+            _ if files.drained => certain_until = Moment::NEVER,
+            Some(None) => certain_until = Moment::NEVER,
+            // Whatever its clock says, the drain lasts no longer than what was left of it. The start takes time too.
+            Some(Some(end)) => state.possible_until = now + end.left + Duration(end.left.0 / 9) + START_MAX,
+            None => {}
+        }
+        if now < certain_until {
+            state.possible_until = state.possible_until.max(certain_until);
+            state.certain = (state.open[UNDRAINS] == 0).then_some((now, certain_until));
         }
     }
 
     pub(crate) fn refresh(&mut self, layout: &Layout, world: &World<impl Simulated>) {
         for on in world.members() {
+            self.hosts[on.index()].follow_clocks(world, on);
             let Some(activity) = host::activity(world, on) else { continue };
             let seen = std::mem::replace(&mut self.hosts[on.index()].seen, activity.requests.len());
             for (index, (request, _)) in activity.requests.iter().enumerate().skip(seen) {
@@ -168,7 +211,9 @@ impl Requests {
                 return Some(Subject::Pin(self.pins.asked(Kind::Unpin, host, all, world.now())));
             }
             Request::Drain { node, state, seconds, .. } => (DRAINS, node, state as usize, seconds),
-            Request::DrainPersistently { node, .. } => (DRAINS, node, Maintenance::Drained as usize, None),
+            Request::DrainPersistently { node, seconds, .. } => {
+                (DRAINS, node, Maintenance::Drained as usize, seconds)
+            }
             Request::Undrain { node, state } => (UNDRAINS, node, state as usize, None),
             _ => return None,
         };
@@ -176,7 +221,8 @@ impl Requests {
         let known = &mut self.hosts[of.index()].states[state];
         known.open[kind] += 1;
         if kind == UNDRAINS || seconds.is_some() {
-            (known.certain, known.persists) = (None, false);
+            known.certain = None;
+            known.stored_until = world.now();
         }
         Some(Subject::State {
             kind,
@@ -220,7 +266,13 @@ impl Requests {
             };
             known.possible_until = end(now, 1_100).max(if is_last { now } else { known.possible_until });
             known.certain = (is_last && it.started <= open.asked).then(|| (now, end(open.asked, 900)));
-            known.persists |= persists && known.certain.is_some();
+            let is_timed_well = seconds.is_none() || it.clocks_gained < open.asked;
+            if persists
+                && is_timed_well
+                && let Some((_, until)) = known.certain
+            {
+                known.stored_until = until;
+            }
         } else if known.closed[DRAINS] <= open.asked && it.started <= open.asked {
             known.possible_until = known.possible_until.min(now);
         }
