@@ -185,16 +185,21 @@ impl Boot {
 
     /// A list that cannot be read is no reason to fall back on the file: a minority could be a majority of that.
     fn list_read(&mut self, cx: &mut Context<'_>, read: Result<Vec<u8>, FileError>) {
-        let (status, problem) = match read.map(|text| node_list_file::parse(&String::from_utf8_lossy(&text)))
-        {
-            Ok(Ok(list)) => return (self.list_read, self.stored) = (true, Some(list)),
-            Err(FileError::Missing) => return self.list_read = true,
-            Ok(Err(problem)) => (EXIT_CONFIG, format!("is damaged in line {}", problem.line)),
-            Err(error) => (EXIT_SYSTEM, format!("cannot be read: {error}")),
-        };
-        let remedy =
-            "copy it from another node, or remove it if the `nodes` of standin.toml are the cluster's";
-        self.refuse(cx, status, format!("the stored node list (/var/lib/standin/nodes) {problem}: {remedy}"));
+        match read.map(|file| node_list_file::open(&file, &self.startup.config.nodes)) {
+            Ok(Ok(list)) => {
+                self.stored = Some(list);
+                self.list_read = true;
+            }
+            Err(FileError::Missing) => self.list_read = true,
+            Ok(Err(damage)) => self.refuse(cx, EXIT_CONFIG, damage),
+            Err(error) => {
+                let reason = format!(
+                    "the stored node list (/var/lib/standin/nodes) cannot be read: {error}. Repair its disk or its \
+                     permissions"
+                );
+                self.refuse(cx, EXIT_SYSTEM, reason);
+            }
+        }
     }
 
     fn join(&mut self, cx: &mut Context<'_>, is_listening: bool) -> Option<Node> {

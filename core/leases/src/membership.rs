@@ -20,6 +20,7 @@ mod adoption;
 mod changes;
 mod force;
 mod heartbeats;
+mod older_lists;
 mod other_lists;
 mod rivals;
 mod storage;
@@ -72,6 +73,9 @@ pub struct Membership {
     /// See [`Membership::require_contact`].
     #[cfg_attr(feature = "serde", serde(default))]
     awaits_contact: bool,
+    /// The stored list may have been cut: see [`older_lists`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_in_doubt: bool,
     /// The nodes that this node's configuration names.
     configured: Vec<IpAddr>,
     /// Their [`nodes_digest`].
@@ -150,12 +154,14 @@ impl Membership {
     pub fn new(me: IpAddr, configured: &[IpAddr], stored: Option<NodeList>) -> Self {
         let stored = stored.filter(|list| list.find(me).is_some());
         let mut list = stored.unwrap_or_else(|| NodeList::from_config(configured));
-        Self {
+        let lacks_checksum = core::mem::take(&mut list.lacks_checksum);
+        let mut membership = Self {
             me,
             name: list.name(),
             promised: core::mem::take(&mut list.promised),
             is_pair: is_in_pair(&list, me, configured),
             awaits_contact: false,
+            is_in_doubt: false,
             list,
             accepted: None,
             proposal: None,
@@ -176,7 +182,11 @@ impl Membership {
             outvoted_since: None,
             polled_at: Instant::START,
             changed: true,
+        };
+        if lacks_checksum {
+            membership.resume_older_list();
         }
+        membership
     }
 
     /// The leases of this node as it starts; `None` if its list does not name it. `incarnation` is [`Config::life`].
@@ -199,7 +209,7 @@ impl Membership {
     fn constrain(&self, now: Instant, leases: &mut Leases) {
         // A reload takes no address from a cluster that is just being founded.
         let waits_to_join = self.is_blank() && !self.trusts_file(leases) && !leases.is_active(now);
-        leases.voters.set_abstaining(waits_to_join || self.awaits_contact);
+        leases.voters.set_abstaining(waits_to_join || self.awaits_contact());
         leases.quarantine.set_blank(self.is_blank());
         leases.voters.set_pair(self.is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair));
         leases.skip_to_term(self.list.made.max(self.promised).term);
@@ -502,6 +512,7 @@ impl Membership {
         self.peers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
         self.strangers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
         self.poll_contact(now);
+        self.poll_doubt(now);
         self.constrain(now, leases);
         self.store(now, leases, out);
         self.ask_for_lists(now, leases, out);

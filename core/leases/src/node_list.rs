@@ -96,6 +96,9 @@ pub struct NodeList {
     /// that was stored in format 1 or 2.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) two_node_rule: Option<bool>,
+    /// Only in a stored list: its file is of format 1, 2 or 3.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) lacks_checksum: bool,
 }
 
 impl NodeList {

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use standin_testbed::{Testbed, has_ctdb, test_has};
 
 use crate::common::bed::{log, shows, standind, wait};
+use crate::node_list::without_checksum;
 use crate::{FILE, LIMIT, NODES, STANDIN, hosts, prefer, shell, standin, transcript, write};
 
 #[test]
@@ -31,7 +32,7 @@ fn a_cluster_starts_from_the_state_directory_of_231268b9() {
     crate::wait_until_healthy(&bed, &crate::ALL);
     let (before, after) = (sample("nodes"), shell(&bed, 0, "cat /var/lib/standin/nodes"));
     let (_, identity_and_nodes) = before.split_once(" cluster ").unwrap();
-    assert!(after.ends_with(identity_and_nodes), "{after}");
+    assert!(without_checksum(&after).ends_with(identity_and_nodes), "{after}");
     let why = shell(&bed, 0, &format!("{STANDIN} why 10.89.1.12"));
     assert!(why.contains("1.0 s") && why.contains("was lost: last heard at 04:00:25.783"), "{why}");
 }
@@ -194,7 +195,8 @@ fn a_cluster_of_aa9f721d_starts_with_its_identity_moves_and_drain() {
     for node in 0..NODES {
         let sample = |name: &str| sample_of_0_8_0(&format!("{}/state/{name}", node + 1));
         let stored = |name: &str| shell(&bed, node, &format!("cat /var/lib/standin/{name}"));
-        assert_eq!(stored("nodes"), sample("nodes"));
+        shows(|| stored("nodes"), " sum ");
+        assert_eq!(without_checksum(&stored("nodes")), sample("nodes"));
         for name in ["moves.json", "moves-private.json"] {
             assert!(stored(name).starts_with(&sample(name)), "{}", stored(name));
         }

@@ -34,6 +34,7 @@ mod manual;
 mod membership;
 mod names;
 mod network_managers;
+mod node_list;
 mod operator;
 mod options;
 mod ordinary_life;

@@ -64,6 +64,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::SaveNodeList(who)
         | Verb::RestoreNodeList(who)
         | Verb::DowngradeNodeList(who)
+        | Verb::CutNodeList(who, _)
         | Verb::Status(who)
         | Verb::ForceQuorum(who, _)
         | Verb::Check(who, ..)
@@ -146,6 +147,17 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
             replace_node_list(world, host, host::files(world, host).saved_list.clone());
         }
         Verb::DowngradeNodeList(_) => replace_node_list(world, host, first_format(world, host)),
+        &Verb::CutNodeList(_, nodes) => {
+            let lines = |list: Vec<u8>| {
+                list.split_inclusive(|byte| *byte == b'\n')
+                    .take(nodes as usize + 1)
+                    .flatten()
+                    .copied()
+                    .collect()
+            };
+            host::files_mut(world, host).list_was_cut = true;
+            replace_node_list(world, host, node_list(world, host).map(lines));
+        }
         &Verb::Clone(original, _) => {
             if world.make_clone(original, host) {
                 host::files_mut(world, host).copied_from = Some(original);
@@ -322,6 +334,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         edit(layout, world, host, &Edit::Original);
         host::files_mut(world, host).drained = false;
         host::files_mut(world, host).drain_removed |= world.disk(host).remove(host::DRAINED);
+        remove_cut_list(layout, world, host);
         act_on(layout, world, host, &Verb::Uplink(Target::One(host), true));
         host::rename_interface(layout, world, host, false);
         *host::faults_mut(world, host) = Faults::default();
@@ -373,6 +386,15 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
                 &Verb::Undrain { whom: Whom::Hosts(Target::One(host)), state, on: None },
             );
         }
+    }
+}
+
+/// Does what a daemon advises that refuses a list which was cut short.
+fn remove_cut_list(layout: &Layout, world: &mut World<impl Simulated>, host: HostId) {
+    let nodes = &layout.files[host.index()].nodes;
+    let is_refused = |list: Vec<u8>| standin_leases::node_list_file::open(&list, nodes).is_err();
+    if host::files(world, host).list_was_cut && node_list(world, host).is_some_and(is_refused) {
+        replace_node_list(world, host, None);
     }
 }
 

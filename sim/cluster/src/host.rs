@@ -89,6 +89,8 @@ pub(super) struct Files {
     pub(super) saved_list: Option<Vec<u8>>,
     /// How often the stored node list was deleted or replaced by hand.
     pub(super) list_replacements: u32,
+    /// The stored node list was cut short.
+    pub(super) list_was_cut: bool,
 
     /// The last serial that a daemon has begun to store.
     pub(super) serial_written: Option<String>,

@@ -37,6 +37,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "reload n0 and sighup n1 and delete-node-list n2 and status n0",
         "clone n0 n1 and unclone n1",
         "copy-node-list n0 n1 and save-node-list all and restore-node-list n2 and downgrade-node-list n0",
+        "cut-node-list n1 2",
         "drain leader as banned for 30s force on n1",
         "undrain all",
         "force-quorum n0 and force-quorum all no-probe",

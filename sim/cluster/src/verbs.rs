@@ -34,6 +34,7 @@ pub(super) const VERBS: &[&str] = &[
     "save-node-list",
     "restore-node-list",
     "downgrade-node-list",
+    "cut-node-list",
     "clone",
     "unclone",
     "status",
@@ -131,6 +132,8 @@ pub(crate) enum Verb {
     SaveNodeList(Target),
     RestoreNodeList(Target),
     DowngradeNodeList(Target),
+    /// Only so many nodes are left in the stored list.
+    CutNodeList(Target, u32),
     /// The second host reboots with the disk and the addresses of the first.
     Clone(HostId, HostId),
     /// A clone reboots as itself.
@@ -274,6 +277,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "copy-node-list" => Verb::CopyNodeList(words.host()?, words.host()?),
         "save-node-list" => Verb::SaveNodeList(words.who()?),
         "downgrade-node-list" => Verb::DowngradeNodeList(words.who()?),
+        "cut-node-list" => Verb::CutNodeList(words.who()?, words.number(0, 255)? as u32),
         "restore-node-list" => Verb::RestoreNodeList(words.who()?),
         "clone" => match (words.host()?, words.host()?) {
             (original, host) if original == host => {

@@ -402,8 +402,8 @@ problems! {
         } => "clients get no service at {}: on node {node}, {why}",
             summarise(addresses.iter().copied()).unwrap_or_default();
         /// This node has started without beacons, and its file adds nodes to the pair that it has stored. It has heard none of them.
-        "awaits_contact" AwaitsContact => "this node serves nothing until it hears another, because its file adds nodes to its \
-            stored pair, and without beacons it cannot see whether they serve: let their heartbeats pass";
+        "awaits_contact" AwaitsContact => "this node serves nothing until it hears the others, because its file adds nodes to its \
+            stored list, and it cannot see whether they serve: let their heartbeats pass";
         /// `standin apply` has begun on this host, and has ended before its last step. The driver adds this to a status.
         "apply_unfinished" ApplyUnfinished => "`standin apply` has not finished on this host, so the hosts may have different \
             files or an old key: run the same command here again";

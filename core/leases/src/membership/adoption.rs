@@ -34,6 +34,9 @@ impl Membership {
         // A blank node that keeps its voters merely sees its first list committed.
         let is_own_first = self.is_blank() && list.has_same_voters(&self.list);
         if self.is_own_cluster(list, leases) {
+            if self.is_known(from) && self.is_cut_from(list) {
+                return Some(Adoption::Restart);
+            }
             // Update: a later version of its own cluster's list.
             let adoption = if is_own_first || !self.is_blank() { Adoption::Later } else { Adoption::Restart };
             return (self.is_known(from) && list.made > self.latest().made).then_some(adoption);

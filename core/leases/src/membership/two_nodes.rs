@@ -48,10 +48,10 @@ impl Membership {
         self.awaits_contact = false;
     }
 
-    /// Whether that wait lasts.
+    /// Whether that wait lasts, or the like one of a node whose stored list may have been cut.
     #[must_use]
-    pub const fn awaits_contact(&self) -> bool {
-        self.awaits_contact
+    pub fn awaits_contact(&self) -> bool {
+        self.awaits_contact || self.doubts_own_quorum()
     }
 
     const fn is_growing_pair(&self) -> bool {

@@ -230,17 +230,12 @@ fn open(recipient: &Recipient) -> Result<(Disk, HostState), String> {
 
 fn committed_list() -> Result<Option<String>, String> {
     let path = node_list();
-    let text = match fs::read_to_string(&path) {
+    let file = match fs::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        text => text.map_err(at(&path))?,
+        file => file.map_err(at(&path))?,
     };
-    let damaged = |_| {
-        format!(
-            "{} is damaged (expected a node list; remove it if this host is to join anew)",
-            path.display()
-        )
-    };
-    Ok(node_list_file::parse(&text).map_err(damaged)?.is_committed().then_some(text))
+    let list = node_list_file::open(&file, &[]).map_err(instance::in_message)?;
+    Ok(list.is_committed().then(|| String::from_utf8_lossy_owned(file)))
 }
 
 /// Returns why the daemon has refused, if it has. An error leaves that open.

@@ -54,6 +54,12 @@ impl HostState {
         node_list_file::parse(self.node_list.as_ref()?).ok()
     }
 
+    /// Why its daemon would refuse the stored list. A host with 0.8.0 sends even one that is cut short.
+    fn list_damage(&self) -> Option<String> {
+        let configured = self.on_disk.parse(&self.config_file).map(|file| file.nodes).unwrap_or_default();
+        node_list_file::open(self.node_list.as_ref()?.as_bytes(), &configured).err()
+    }
+
     /// When its cluster was founded, which identifies that.
     pub(super) fn founded(&self) -> Option<u64> {
         self.list()?.founded()
@@ -134,6 +140,10 @@ impl Survey {
 
     /// Fails unless the host that has answered for a node is that node, or may become it.
     pub(super) fn check_identity(&self, node: IpAddr, name: &str, stays: bool) -> Result<(), String> {
+        if let Some(damage) = self.hosts[&node].list_damage() {
+            return Err(format!("{name}: {damage}"));
+        }
+
         let is_heard = self.own().sees(node).is_some_and(|it| it.up);
         let other_login = format!("If ssh has led to the wrong host, add `--ssh {node}=DESTINATION`");
         Err(match self.is_foreign(node) {

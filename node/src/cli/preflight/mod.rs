@@ -34,6 +34,7 @@ use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
 use serde::Serialize;
 use standin_cluster::{CheckConfig, HostName, Status, summarise};
+use standin_leases::node_list_file;
 
 use self::health::CheckResult;
 use super::client::Client;
@@ -163,6 +164,7 @@ fn on_this_host(
             if expected.contains(&Kind::UnusableKey) { &mut findings.expected } else { &mut findings.wrong };
         list.extend(file.keys().err());
     }
+    findings.wrong.extend(node_list_damage(file));
     findings.warnings.extend(file.status_group_problem());
     if let Some(status) = running {
         add_daemon_findings(file, status, &mut findings);
@@ -319,6 +321,12 @@ fn floating(running: Option<&Status>) -> impl Iterator<Item = IpAddr> {
 
 fn subnet_warnings(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Vec<String> {
     file.subnet_warnings(host, floating(running))
+}
+
+/// Why a daemon would refuse the stored node list.
+fn node_list_damage(file: &ClusterFile) -> Option<String> {
+    let stored = fs::read(instance::state_directory().join("nodes")).ok()?;
+    node_list_file::open(&stored, &file.nodes).err().map(instance::in_message)
 }
 
 /// Whether this host is known to have stored no node list that names it.

@@ -6,7 +6,8 @@ use standin_testbed::{Cluster, Network, Options, Program, has_ctdb, test_has, us
 
 use super::{assert_no_obsolete_peer, release, standin, standin_of};
 use crate::LIMIT;
-use crate::common::bed::{log, out_less_than, served_by_any, served_by_each, standind, unique, wait};
+use crate::common::bed::{log, out_less_than, served_by_any, served_by_each, shows, standind, unique, wait};
+use crate::node_list::without_checksum;
 
 /// By how much two handovers may differ on a busy machine. A failover, which waits for a lease to end, takes longer.
 const NOISE: Duration = Duration::from_millis(300);
@@ -73,7 +74,7 @@ fn roll(cluster: &mut Cluster, daemon: &Program, udp: Udp) {
         cluster.bed.set_program(node, daemon.clone()).unwrap();
         cluster.bed.start(node).unwrap();
         settle(cluster, udp);
-        assert_eq!(stored(cluster, node, "nodes"), list);
+        assert_eq!(without_checksum(&stored(cluster, node, "nodes")), without_checksum(&list));
         assert_history_continues(cluster, node, &moves);
     }
 }
@@ -160,6 +161,44 @@ fn slow_a_node_that_still_accepts_others_without_a_key_works_and_is_named() {
     wait(LIMIT, || status().contains("(accept-without-key)"), status);
     bed.stop(2).unwrap();
     served_by_each(&cluster.client, &[0, 1], LIMIT);
+    cluster.assert_no_split_brain();
+}
+
+/// Node 0 runs 0.8.0, then this build, and then 0.8.0 again.
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_a_drain_and_the_node_list_go_forwards_and_back() {
+    let Some(mut cluster) = start("up-drain", vec![release(), standind(), standind()]) else { return };
+    let command = |cluster: &Cluster, node, arguments: &str| {
+        let said = standin_of(&standind(), &cluster.bed, node, arguments);
+        assert!(said.ok(), "standin {arguments} on node {node}: {said:?}");
+        Vec::from_iter(said.out.split_whitespace()).join(" ")
+    };
+    let restart_drained = |cluster: &mut Cluster, daemon: Program| {
+        cluster.bed.stop(0).unwrap();
+        let logged = log(&cluster.bed, 0).len();
+        cluster.bed.set_program(0, daemon).unwrap();
+        cluster.bed.start(0).unwrap();
+        shows(|| log(&cluster.bed, 0).split_off(logged), "this node stays drained until `standin undrain`");
+        shows(|| standin(&cluster.bed, 0, "status").out, "run `standin undrain 0`");
+    };
+
+    for node in [0, 1] {
+        let said = command(&cluster, node, "drain 0 --for 10m");
+        assert!(said.contains("will not outlast a restart"), "{said}");
+    }
+
+    // The package hands the drain over, and then postpones the restart.
+    assert!(standin(&cluster.bed, 0, "drain").ok());
+    command(&cluster, 0, "keep-drain");
+    assert!(cluster.bed.shell(0, "rm /run/standin/drained").unwrap().ok());
+    restart_drained(&mut cluster, standind());
+    shows(|| stored(&cluster, 0, "nodes"), " sum ");
+
+    assert!(command(&cluster, 1, "drain 0 --for 10m").contains("also across restarts"));
+    restart_drained(&mut cluster, release());
+    assert!(standin(&cluster.bed, 0, "undrain").ok());
+    settle(&cluster, Udp::Passes);
     cluster.assert_no_split_brain();
 }
 

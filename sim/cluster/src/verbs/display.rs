@@ -41,6 +41,7 @@ impl fmt::Display for Verb {
             Self::CopyNodeList(from, to) => write!(f, "copy-node-list {from} {to}"),
             Self::SaveNodeList(who) => write!(f, "save-node-list {who}"),
             Self::DowngradeNodeList(who) => write!(f, "downgrade-node-list {who}"),
+            Self::CutNodeList(who, nodes) => write!(f, "cut-node-list {who} {nodes}"),
             Self::RestoreNodeList(who) => write!(f, "restore-node-list {who}"),
             Self::Clone(original, host) => write!(f, "clone {original} {host}"),
             Self::Unclone(host) => write!(f, "unclone {host}"),

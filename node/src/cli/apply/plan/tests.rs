@@ -313,6 +313,13 @@ fn a_node_of_another_cluster_is_not_taken_over() {
 }
 
 #[test]
+fn a_host_whose_node_list_is_cut_is_refused_with_the_remedy() {
+    let (wanted, mut model) = (goal(&[1, 2, 3]), Model::new(&[1, 2, 3]));
+    model.hosts.get_mut(&node(3)).unwrap().node_list.as_mut().unwrap().pop();
+    assert_refused(&wanted, &model.survey(&wanted, &[]), "run `rm /var/lib/standin/nodes`");
+}
+
+#[test]
 fn a_host_that_is_out_of_the_cluster_neither_gets_the_new_key_nor_brings_an_old_one_back() {
     let gets = |plan: &Plan, key: Label, hosts: &[u8]| {
         plan.steps.iter().any(|step| {
