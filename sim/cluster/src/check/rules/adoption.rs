@@ -1,8 +1,10 @@
 //! A node goes over to another cluster only if that has a quorum, or has the same voters as the node and its file. With
-//! `new-cluster = false` only the former applies, and a node without a stored list founds nothing.
+//! `new-cluster = false` only the former applies, and a node without a stored list founds nothing. A node whose
+//! stored list was cut short may always take the whole of that list.
 
 use standin_base::time::Duration;
 use standin_cluster::Notice;
+use standin_leases::node_list::NodeList;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -23,6 +25,15 @@ pub(super) struct Adoptions {
     has_backlog: Lingering,
 }
 
+/// Whether `part` is a committed list of the same version as `whole`, without the last nodes of that.
+fn is_cut_from(part: &NodeList, whole: &NodeList) -> bool {
+    let count = part.iter().count();
+    part.is_committed()
+        && part.made == whole.made
+        && count < whole.iter().count()
+        && whole.iter().take(count).eq(part.iter())
+}
+
 impl Rule for Adoptions {
     const NAME: &'static str = "adoption";
     const PROMISE: &'static str = "A node joins only a cluster that has a quorum, or the voters of its file.";
@@ -38,7 +49,7 @@ impl Rule for Adoptions {
                 new.leased_at.is_some_and(|at| now.since(at) < HEARSAY || self.has_backlog.applies(now));
             let is_twin = is_reloaded
                 || old.voters == new.voters && it.nodes.value == new.voters && it.file.new_cluster;
-            if !follows && !is_twin {
+            if !follows && !is_twin && !is_cut_from(&old.list, &new.list) {
                 let voters: Vec<_> = new.list.voter_addresses().collect();
                 let what =
                     format!("{host} has joined a cluster without a quorum, whose voters are {voters:?}");
