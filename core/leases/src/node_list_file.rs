@@ -61,6 +61,13 @@ pub fn write(list: &NodeList) -> String {
     format!("{text}{SUM}{}\n{rows}", checksum(&text, &rows))
 }
 
+/// A file as format 3 has it.
+#[must_use]
+pub fn without_checksum(text: &str) -> String {
+    let Some((fields, rest)) = text.split_once(SUM) else { return text.into() };
+    format!("{fields}{}", rest.trim_start_matches(|digit: char| digit.is_ascii_hexdigit()))
+}
+
 /// Reads the list that a host has stored, given the `nodes` of its configuration.
 ///
 /// # Errors

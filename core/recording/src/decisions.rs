@@ -7,6 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use standin_base::machine::{Datagram, Effect, Endpoint, Noticed as _};
 use standin_cluster::{Job, Notice, Redactor, Response};
+use standin_leases::node_list_file;
 
 use crate::player::Recordable;
 use crate::record::checksum;
@@ -196,6 +197,14 @@ impl Digest {
                 .bytes(beacon.interface.as_bytes())
                 .bytes(&beacon.mac.unwrap_or_default())
                 .bytes(&beacon.payload),
+            // These two keep the digests of release 0.8.0, whose files lack what is left out here.
+            Job::WriteNodeList(text) => {
+                let job = Job::WriteNodeList(node_list_file::without_checksum(text));
+                self.bytes(&serde_json::to_vec(&job).unwrap_or_default())
+            }
+            Job::StoreDrain(record) => {
+                self.bytes(format!(r#"{{"StoreDrain":{}}}"#, record.is_some()).as_bytes())
+            }
             other => self.bytes(&serde_json::to_vec(other).unwrap_or_default()),
         }
     }

@@ -4,10 +4,10 @@ use std::fs;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
+use standin_leases::node_list_file::without_checksum;
 use standin_testbed::{Testbed, has_ctdb, test_has};
 
 use crate::common::bed::{log, shows, standind, wait};
-use crate::node_list::without_checksum;
 use crate::{FILE, LIMIT, NODES, STANDIN, hosts, prefer, shell, standin, transcript, write};
 
 #[test]

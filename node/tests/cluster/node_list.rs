@@ -1,17 +1,12 @@
 //! A stored node list that is damaged.
 
+use standin_leases::node_list_file::without_checksum;
 use standin_testbed::Testbed;
 
 use super::common::bed::shows;
 use super::{ALL, FILE, NODES, STANDIN, hosts, shell, wait_until_healthy, write};
 
 const LIST: &str = "/var/lib/standin/nodes";
-
-/// A list as release 0.8.0 would have stored it.
-pub(crate) fn without_checksum(list: &str) -> String {
-    let Some((fields, rest)) = list.split_once(" sum ") else { return list.to_owned() };
-    format!("{fields}{}", rest.trim_start_matches(|digit: char| digit.is_ascii_hexdigit()))
-}
 
 /// Runs a command on node 0 that must refuse the list, and returns what it has printed, on one line.
 fn refusal(bed: &Testbed, command: &str) -> String {

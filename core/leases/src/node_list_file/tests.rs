@@ -33,11 +33,6 @@ fn with_checksums() -> impl Iterator<Item = String> {
     RELEASED.into_iter().chain([FORMAT_1, FORCED]).map(|text| write(&parse(text).expect("a valid list")))
 }
 
-fn without_checksum(text: &str) -> String {
-    let (fields, rest) = text.split_once(SUM).expect("a checksum");
-    format!("{fields}{}", &rest[16..])
-}
-
 #[test]
 fn a_list_that_is_cut_at_any_byte_is_refused() {
     for text in with_checksums() {

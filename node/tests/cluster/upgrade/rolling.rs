@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use standin_leases::node_list_file::without_checksum;
 use standin_testbed::{Cluster, Network, Options, Program, has_ctdb, test_has, usable};
 
 use super::{assert_no_obsolete_peer, release, standin, standin_of};
 use crate::LIMIT;
 use crate::common::bed::{log, out_less_than, served_by_any, served_by_each, shows, standind, unique, wait};
-use crate::node_list::without_checksum;
 
 /// By how much two handovers may differ on a busy machine. A failover, which waits for a lease to end, takes longer.
 const NOISE: Duration = Duration::from_millis(300);
