@@ -14,6 +14,7 @@ mod demo;
 mod drill;
 mod exit_statuses;
 mod fence;
+mod fence_fallback;
 mod force_quorum;
 #[path = "../../../tests/frozen/surface/mod.rs"]
 mod frozen;

@@ -357,3 +357,23 @@ fn the_settings_for_hetzner_are_neither_copied_nor_shown() {
     reader.on(1, "grep secret1 /etc/standin/hetzner");
     reader.on(2, &format!("test -e {FILE} && test ! -e /etc/standin/hetzner"));
 }
+
+/// Three hosts that have their files from `standin apply --no-start`.
+fn prepared(name: &str) -> Option<Reader> {
+    let reader = Reader::new(name, 3)?;
+    reader.start_sshd([1, 2]);
+    reader.on(0, "standin init --nodes 10.0.0.1,10.0.0.2,10.0.0.3 --address 192.0.2.10/24");
+    reader.on(0, "standin apply --yes --no-start");
+    Some(reader)
+}
+
+#[test]
+fn a_majority_founds_the_cluster_after_a_repeated_apply_without_a_start() {
+    let Some(reader) = prepared("apply-twice") else { return };
+    assert!(reader.on(0, "standin apply --yes --no-start").starts_with("Nothing to do"));
+
+    for host in [1, 2] {
+        reader.on(host, "systemctl start standin");
+    }
+    reader.on(1, "until standin status | grep '2 of 3 nodes are up: a majority'; do sleep 0.1; done");
+}
