@@ -19,6 +19,7 @@ mod activation;
 mod adoption;
 mod changes;
 mod force;
+mod founding;
 mod heartbeats;
 mod older_lists;
 mod other_lists;
@@ -37,6 +38,7 @@ use standin_base::time::{Duration, Instant};
 use self::adoption::Adoption;
 use self::changes::Proposal;
 pub use self::force::Refusal;
+use self::founding::Founding;
 use self::storage::Storage;
 use self::two_nodes::is_in_pair;
 use super::lists::digest;
@@ -96,8 +98,10 @@ pub struct Membership {
     removed_by: Option<NodeList>,
     /// When this node last considered asking for the others' lists.
     asked_at: Instant,
-    /// The option `new-cluster`.
-    new_cluster: bool,
+    /// The option `new-cluster`, if it is set.
+    new_cluster: Option<bool>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    founding: Founding,
     /// When the configured nodes last changed.
     configured_at: Instant,
     mismatch_reported: bool,
@@ -121,7 +125,7 @@ pub struct Advertisement {
     pub founded: u64,
     /// Whether it has a lease but [is not active](Leases::is_active) yet. [`Membership::advertisement`] leaves this to the caller.
     pub silent: bool,
-    /// Whether it gives no vote, because it has no committed list and [may not found a cluster](Membership::set_new_cluster).
+    /// Whether it gives no vote, because it has no committed list and [may not found a cluster](Membership::set_new_cluster), or not yet.
     pub abstains: bool,
 }
 
@@ -176,7 +180,8 @@ impl Membership {
             removed_nodes: SortedSet::new(),
             removed_by: None,
             asked_at: Instant::START,
-            new_cluster: true,
+            new_cluster: Some(true),
+            founding: Founding::default(),
             configured_at: Instant::START,
             mismatch_reported: false,
             outvoted_since: None,
@@ -208,8 +213,8 @@ impl Membership {
     /// Passes on to the leases whether this node votes, whether two voters are a pair, and the earliest term in which a list can be proposed.
     fn constrain(&self, now: Instant, leases: &mut Leases) {
         // A reload takes no address from a cluster that is just being founded.
-        let waits_to_join = self.is_blank() && !self.trusts_file(leases) && !leases.is_active(now);
-        leases.voters.set_abstaining(waits_to_join || self.awaits_contact());
+        let waits = self.is_blank() && !self.votes_while_blank(leases) && !leases.is_active(now);
+        leases.voters.set_abstaining(waits || self.awaits_contact());
         leases.quarantine.set_blank(self.is_blank());
         leases.voters.set_pair(self.is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair));
         leases.skip_to_term(self.list.made.max(self.promised).term);
@@ -281,7 +286,7 @@ impl Membership {
             storage_failed: self.storage.has_failed(),
             founded: self.list.identity.map_or(0, |identity| identity.founded),
             silent: false,
-            abstains: self.is_blank() && !self.new_cluster,
+            abstains: self.is_blank() && !self.may_found(),
         }
     }
 
@@ -292,12 +297,6 @@ impl Membership {
             (self.configured_at, self.mismatch_reported) = (now, false);
             self.is_pair |= !self.is_removed() && is_in_pair(&self.list, self.me, nodes);
         }
-    }
-
-    /// Sets whether this node may take its configuration's nodes for the voters, as it does by default. If not, and it has no
-    /// committed list, it only joins a cluster that is active.
-    pub const fn set_new_cluster(&mut self, is_allowed: bool) {
-        self.new_cluster = is_allowed;
     }
 
     /// A running node whose different configuration has been blocking the change to this node's. It is returned once
@@ -513,6 +512,7 @@ impl Membership {
         self.strangers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
         self.poll_contact(now);
         self.poll_doubt(now);
+        self.poll_founding(now);
         self.constrain(now, leases);
         self.store(now, leases, out);
         self.ask_for_lists(now, leases, out);

@@ -216,4 +216,6 @@ plants! {
     LifetimesFollowTheLease "lifetimes-follow-the-lease",
     /// A leader assigns addresses at random, and a permit that expires before its address is released does not end the lease.
     LeaseOutlastsPermit "lease-outlasts-permit",
+    /// Hosts without a node list found a cluster with any majority, although `new-cluster` is unset.
+    MajorityFounds "majority-founds",
 }

@@ -220,6 +220,12 @@ fn node_list() -> PathBuf {
     instance::state_directory().join("nodes")
 }
 
+async fn store_node_list(text: &str) -> Result<(), host::FileError> {
+    files::write(&node_list(), text.as_bytes()).await?;
+    super::founders::remove().await;
+    Ok(())
+}
+
 impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
     fn start(&mut self, job: JobId, what: Job) {
         let kernel = self.kernel.clone();
@@ -229,10 +235,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         match what {
             Job::ReadNodeList => self.spawn(job, async { Done::Read(files::read(&node_list()).await) }),
             Job::WriteNodeList(text) => {
-                self.spawn(
-                    job,
-                    async move { Done::Written(files::write(&node_list(), text.as_bytes()).await) },
-                );
+                self.spawn(job, async move { Done::Written(store_node_list(&text).await) });
             }
             Job::WriteSerial(text) => {
                 self.spawn(

@@ -12,6 +12,7 @@
 //! | `unsafe_files` | refusing and reporting what root would run although another user can change it |
 //! | `edits`, `next_start` | noticing files that were changed and not reloaded, and what would fail the next start |
 //! | `fencing` | the guard, the packet fence and address lifetimes follow the lease |
+//! | `founders` | the mark that lets a majority found a new cluster |
 //! | `upkeep` | restoring files and address options that other programs have changed |
 //! | `protection` | warning of a pair whose beacons do not pass |
 //! | `recorder` | the flight recorder |
@@ -34,6 +35,7 @@ mod facts;
 mod failed_starts;
 mod fencing;
 mod file;
+pub(crate) mod founders;
 mod holder_endpoint;
 mod host_ops;
 mod interface_choice;

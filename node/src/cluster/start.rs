@@ -28,8 +28,8 @@ use super::recorder::relay::Relay;
 use super::unsafe_files::{self, Executables};
 use super::views::Views;
 use super::{
-    ClusterFile, DRAINED, effective_port, failed_starts, kept_connections, late_network, maintenance_files,
-    served_until, shared_checks, started_mark, upkeep,
+    ClusterFile, DRAINED, effective_port, failed_starts, founders, kept_connections, late_network,
+    maintenance_files, served_until, shared_checks, started_mark, upkeep,
 };
 use crate::clock::Clock;
 use crate::net::fence::Fence;
@@ -117,6 +117,7 @@ fn start(
     startup.served_until = served_until::take();
     startup.failed_starts = failed_starts::read();
     startup.cluster_started = started_mark::read();
+    startup.founders = founders::read(!unsafe_files::is_first_start());
     startup.version = crate::VERSION.into();
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);

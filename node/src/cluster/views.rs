@@ -11,6 +11,7 @@ use super::checks::ChecksFile;
 use super::holder_endpoint::HolderEndpoint;
 use super::status_page::StatusPage;
 use crate::clock::Clock;
+use crate::config::words::joined;
 use crate::os::systemd::{Service, serving, waiting};
 use crate::runtime::metrics::node::{AddressChecks, NodeMetrics, Snapshot};
 use crate::runtime::moves_file::Record;
@@ -140,6 +141,9 @@ impl Views {
 }
 
 fn status_line(status: &Status) -> String {
+    if !status.missing_founders.is_empty() {
+        return format!("has no node list, and is waiting for {}", joined(&status.missing_founders, ", "));
+    }
     match status.majority {
         Some(true) => serving(status.served_by(status.this_node).count(), status.addresses.len()),
         _ => waiting(status.nodes.iter().filter(|node| node.up).count(), status.nodes.len()),

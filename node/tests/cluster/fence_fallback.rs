@@ -11,7 +11,8 @@ const STANDIND: &str = env!("CARGO_BIN_EXE_standind");
 /// As in a container with the default capabilities.
 const WITHOUT_SYS_ADMIN: &str = "setpriv --bounding-set -sys_admin --inh-caps -sys_admin";
 /// Leaves no place for the packet fence on a kernel without tcx.
-const OBSTACLE: &str = "tc qdisc replace dev eth1 clsact && tc filter add dev eth1 egress prio 1 u32 match ip dport 9 0xffff";
+const OBSTACLE: &str =
+    "tc qdisc replace dev eth1 clsact && tc filter add dev eth1 egress prio 1 u32 match ip dport 9 0xffff";
 
 fn configure(cluster: &Cluster, nodes: &[usize], options: &str) {
     write(&cluster.bed, &(nodes_line(nodes) + options + &section(&cluster.bed.addresses()[0])));

@@ -24,7 +24,7 @@ fn datagrams_for_dead_hosts_leave_room_for_the_living() {
     let Some(bed) = hosts("beats-dead", 3) else { return };
     // In many networks, so that the lists which every heartbeat to a silent node carries are long.
     let addresses: String = (0..200).map(|network| section(&Ipv4Addr::new(11, network, 0, 5))).collect();
-    write(&bed, &(nodes_line(&[0, 1, 2, 3, 4]) + &addresses));
+    write(&bed, &(nodes_line(&[0, 1, 2, 3, 4]) + "new-cluster = true\n" + &addresses));
     for node in 0..3 {
         // TCP would make up for the datagrams. Those for the dead wait for as long as the test runs.
         shell(&bed, node, "ip rule add ipproto tcp dport 4379 prohibit");

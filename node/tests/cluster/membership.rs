@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use standin_testbed::{Client, Network, Observer, Testbed};
 
-use super::common::bed::{out_less_than, served_by_any, shows, status, wait};
+use super::common::bed::{log, out_less_than, served_by_any, shows, status, wait};
 use super::{
     ALL, FILE, LIMIT, NODES, STANDIN, frozen, hosts, nodes_line, section, shell, wait_until_healthy, write,
 };
@@ -111,6 +111,24 @@ fn new_hosts_that_may_not_found_a_cluster_wait_until_they_reach_it() {
     wait_until_healthy(&bed, &ALL);
     served_by_any(&client, &ALL, LIMIT);
     assert_eq!(observer.ever_twice(), []);
+}
+
+#[test]
+fn a_new_cluster_names_the_host_that_it_waits_for() {
+    let Some(bed) = hosts("toml-found", NODES) else { return };
+    write(&bed, &file(&bed, &ALL, ""));
+    for node in [0, 1] {
+        bed.start(node).unwrap();
+    }
+    shows(|| log(&bed, 1), "founding-waits");
+    shows(|| standin(&bed, 1, "status"), "no majority, because a new cluster waits for all its nodes");
+
+    let waiting = status(&bed, 1);
+    assert_eq!(waiting["missing_founders"], json!([node_address(2)]));
+    assert!(waiting["advice"][0].as_str().unwrap().contains(&node_address(2)), "{waiting}");
+
+    bed.start(2).unwrap();
+    wait_until_healthy(&bed, &ALL);
 }
 
 #[test]

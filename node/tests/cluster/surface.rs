@@ -249,6 +249,12 @@ fn json_and_metrics_of_a_pair_and_of_a_new_host_stay() {
     bed.start(2).unwrap();
     wait(LIMIT, || status(&bed, 2)["advice"].is_array(), || status(&bed, 2).to_string());
     note(2, "waits_to_join", true);
+
+    write(&bed, &file(&[2, 3, 4], ""));
+    shell(&bed, 2, &format!("{STANDIN} reload"));
+    let missing = || status(&bed, 2)["missing_founders"].take();
+    wait(LIMIT, || missing().is_array(), || status(&bed, 2).to_string());
+    json::add_fields(&mut fields, "status", &serde_json::json!({ "missing_founders": missing() }), &[]);
     verify([List::open("standin.pair.json").compare(&fields)]);
 }
 

@@ -61,6 +61,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::ForceReload(who)
         | Verb::Sighup(who)
         | Verb::DeleteNodeList(who)
+        | Verb::MarkFounder(who)
         | Verb::SaveNodeList(who)
         | Verb::RestoreNodeList(who)
         | Verb::DowngradeNodeList(who)
@@ -141,6 +142,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::ForceReload(_) => ask(world, host, Request::ForceReload),
         Verb::Sighup(_) => world.order(host, Order::Reload),
         Verb::DeleteNodeList(_) => replace_node_list(world, host, None),
+        Verb::MarkFounder(_) => crate::founders::mark(world, host),
         Verb::CopyNodeList(from, _) => replace_node_list(world, host, node_list(world, *from)),
         Verb::SaveNodeList(_) => host::files_mut(world, host).saved_list = node_list(world, host),
         Verb::RestoreNodeList(_) => {
@@ -237,6 +239,7 @@ fn replace_node_list(world: &mut World<impl Simulated>, host: HostId, list: Opti
         None => drop(world.disk(host).remove(NODE_LIST)),
     }
     host::files_mut(world, host).list_replacements += 1;
+    crate::founders::forget(world, host);
     world.news.push(News::Changed);
 }
 

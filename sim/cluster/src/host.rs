@@ -331,6 +331,7 @@ impl Translator<Cluster> for Layout {
             startup.keeps_permits = true;
         }
         startup.cluster_started = Some(files.started_in == Some((host, disk.reboots)));
+        startup.founders = crate::founders::read(disk);
         startup.stored_serial = disk.read(SERIAL).map(<[u8]>::to_vec);
         Cluster::new(startup)
     }

@@ -20,6 +20,7 @@ mod downtime;
 pub(crate) mod facts;
 mod firewall;
 mod first_leader;
+mod founders;
 mod hooks;
 mod host;
 mod names;
@@ -169,6 +170,7 @@ impl Kit for ClusterKit {
         (Plant::EarlyQueryWaits.name(), 2_000),
         (Plant::ConsentBindsNobody.name(), 2_000),
         (Plant::JoiningNodeFounds.name(), 2_000),
+        (Plant::MajorityFounds.name(), 500),
         (Plant::UnrelatedClusterSilences.name(), 2_000),
         (Plant::HolderYieldsToDeafPartner.name(), 2_000),
         (Plant::PairDoesNotListen.name(), 2_000),

@@ -29,7 +29,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
         "second-path",
         "`all`, `none`, or the hosts that have an address on the clients' network in `nodes`: `n0,n1`",
     ),
-    ("new-cluster", "`true` or `false`"),
+    ("new-cluster", "`true`, `false` or `auto`"),
     ("beacons", "`true` or `false`"),
     ("port", "a number from 1 to 65535"),
     ("timing", "`normal`, `fast`, or a time from 30ms to 5s"),
@@ -137,7 +137,8 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
                 |host: HostId| (scope.hosts[host.index()], vec![usual_address(Net::Public, false, host.0)]);
             config.additional_addresses = hosts.into_iter().map(entry).collect();
         }
-        "new-cluster" => config.new_cluster = switch(value)?,
+        "new-cluster" if value == "auto" => config.new_cluster = None,
+        "new-cluster" => config.new_cluster = Some(switch(value)?),
         "beacons" => config.beacons = switch(value)?,
         "port" => config.port = Some(number(value, 1..=65_535)? as u16),
         "timing" if value == "normal" => config.timing = TimingProfile::Normal,

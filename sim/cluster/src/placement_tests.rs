@@ -15,6 +15,7 @@ const FAMILIES: &str = "nodes 3; set vips 1+1; set dual-stack true; set groups 1
 const FAILBACK: &str = "set return-home true; set return-home-after 1s";
 const SLOW_FAILBACK: &str = "set return-home true; set return-home-after 1m";
 const RETURNS: &str = "at 4s drain n0\nat 5s undrain n0";
+const STARTS_LATE: &str = "set new-cluster true\nat 0s power-off n0\nat 4s power-on n0";
 const IMPAIRED_BESIDE_DEGRADED: &str = "at 4s check-fail n1 web\nat 5s routes-refuse n0 and routes-flush n0";
 
 /// A rule, the lines of its scenario, and the holders of the addresses after ten seconds.
@@ -23,7 +24,7 @@ const RULES: &[(&str, &[&str], &str)] = &[
     ("the next one takes over", &[ONE, "at 4s power-off n0"], "10.1.0.10 n1"),
     ("without `return-home` the holder comes first", &[ONE, RETURNS], "10.1.0.10 n1"),
     ("with it the preferred node does", &[ONE, FAILBACK, RETURNS], "10.1.0.10 n0"),
-    ("during the start-up it does anyway", &[ONE, "at 0s power-off n0\nat 4s power-on n0"], "10.1.0.10 n0"),
+    ("during the start-up it does anyway", &[ONE, STARTS_LATE], "10.1.0.10 n0"),
     ("a higher score comes before `prefer`", &[ONE, "set priority 10.1.0.10 n2=150"], "10.1.0.10 n2"),
     (
         "a higher score needs no `return-home`",
@@ -37,11 +38,7 @@ const RULES: &[(&str, &[&str], &str)] = &[
     ),
     (
         "also during the start-up",
-        &[
-            ONE,
-            "set priority 10.1.0.10 n0=150; set no-preempt 10.1.0.10",
-            "at 0s power-off n0\nat 4s power-on n0",
-        ],
+        &[ONE, "set priority 10.1.0.10 n0=150; set no-preempt 10.1.0.10", STARTS_LATE],
         "10.1.0.10 n1",
     ),
     ("a failback waits for the delay", &[ONE, SLOW_FAILBACK, RETURNS], "10.1.0.10 n1"),

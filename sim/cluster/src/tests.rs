@@ -34,7 +34,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "edit all nodes n0 n1 10.0.0.9",
         "edit n0 broken and restart n0",
         "reconfigure n0 checks web process every=2s, db",
-        "reload n0 and sighup n1 and delete-node-list n2 and status n0",
+        "reload n0 and sighup n1 and delete-node-list n2 and mark-founder n2 and status n0",
         "clone n0 n1 and unclone n1",
         "copy-node-list n0 n1 and save-node-list all and restore-node-list n2 and downgrade-node-list n0",
         "cut-node-list n1 2",

@@ -30,6 +30,7 @@ pub(super) const VERBS: &[&str] = &[
     "reload",
     "sighup",
     "delete-node-list",
+    "mark-founder",
     "copy-node-list",
     "save-node-list",
     "restore-node-list",
@@ -126,6 +127,8 @@ pub(crate) enum Verb {
     ForceReload(Target),
     Sighup(Target),
     DeleteNodeList(Target),
+    /// The mark of `standin apply --no-start`, for the nodes of the host's file.
+    MarkFounder(Target),
     /// The second host gets the stored node list of the first, as from a cloned disk.
     CopyNodeList(HostId, HostId),
     /// A backup, and its return.
@@ -274,6 +277,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         },
         "sighup" => Verb::Sighup(words.who()?),
         "delete-node-list" => Verb::DeleteNodeList(words.who()?),
+        "mark-founder" => Verb::MarkFounder(words.who()?),
         "copy-node-list" => Verb::CopyNodeList(words.host()?, words.host()?),
         "save-node-list" => Verb::SaveNodeList(words.who()?),
         "downgrade-node-list" => Verb::DowngradeNodeList(words.who()?),

@@ -44,9 +44,10 @@ pub struct Config {
     pub names: BTreeMap<IpAddr, HostName>,
     /// Nodes that vote, but serve no address and run no check.
     pub witnesses: Vec<IpAddr>,
-    /// Whether hosts without a stored node list may found a cluster. If not, they only join one that is active.
-    #[cfg_attr(feature = "serde", serde(default = "enabled"))]
-    pub new_cluster: bool,
+    /// Whether a majority of hosts without a stored node list may found a cluster. If not, they only join one that is
+    /// active. With none, three or more nodes found one after all have been heard.
+    #[cfg_attr(feature = "serde", serde(default = "founds_by_majority"))]
+    pub new_cluster: Option<bool>,
     /// Whether nodes send beacons on the links of the addresses, and heed those of others.
     #[cfg_attr(feature = "serde", serde(default = "enabled"))]
     pub beacons: bool,
@@ -109,6 +110,13 @@ const fn enabled() -> bool {
     true
 }
 
+/// For the snapshots in recordings from before `new-cluster`.
+#[cfg(feature = "serde")]
+#[expect(clippy::unnecessary_wraps, reason = "serde needs the type of the field")]
+const fn founds_by_majority() -> Option<bool> {
+    Some(true)
+}
+
 impl Default for Config {
     fn default() -> Self {
         Self {
@@ -116,7 +124,7 @@ impl Default for Config {
             additional_addresses: BTreeMap::new(),
             names: BTreeMap::new(),
             witnesses: Vec::new(),
-            new_cluster: true,
+            new_cluster: None,
             beacons: true,
             port: None,
             timing: TimingProfile::Normal,

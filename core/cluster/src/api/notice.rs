@@ -353,6 +353,10 @@ notices! {
     /// What `no-route` or `router-silent` has reported no longer applies.
     "router-risk-ended" Info RouterRiskEnded { addresses: Vec<IpAddr> } [addresses] =>
         "{}", summarise(addresses.iter().copied()).unwrap_or_default();
+    /// This host has no stored node list, and does not found a cluster while one of its nodes is not heard, or has a list.
+    "founding-waits" Info FoundingWaits { nodes: Vec<IpAddr> } [nodes] =>
+        "this host has no node list, and waits for {}: a new cluster is founded only when all its nodes are heard",
+        listed(nodes);
 }
 
 words! {

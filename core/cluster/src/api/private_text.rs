@@ -53,6 +53,7 @@ impl Status {
             reload_expected: _,
             node_lists: _,
             waits_to_join: _,
+            missing_founders: _,
             protected: _,
             held_back: _,
             recent_offers: _,

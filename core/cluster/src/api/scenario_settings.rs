@@ -66,7 +66,7 @@ impl Config {
         out.add("second-path", joined(numbers(hosts, additional_addresses.keys()), ","));
         out.omit_if(additional_addresses.values().any(|all| all.len() > 1), "more than two heartbeat paths");
         // Simulated hosts begin with empty disks, so they have to found a cluster.
-        out.omit_if(!new_cluster, "`new-cluster`");
+        out.omit_if(*new_cluster == Some(false), "`new-cluster`");
         out.add_unless_default("beacons", beacons, &true);
         if let Some(port) = port {
             out.add("port", port);

@@ -63,6 +63,10 @@ pub struct Startup {
     /// if the kernel does not identify its boots; then each start of the daemon counts as a boot.
     #[cfg_attr(feature = "serde", serde(default))]
     pub cluster_started: Option<bool>,
+    /// The nodes of a new cluster on which `standin apply --no-start` has found no node list. A majority of exactly these may
+    /// found it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub founders: Vec<IpAddr>,
     /// The daemon's version, which all nodes show in their status.
     #[cfg_attr(feature = "serde", serde(default))]
     pub version: String,
@@ -133,6 +137,7 @@ impl Startup {
             served_until: None,
             failed_starts: Vec::new(),
             cluster_started: None,
+            founders: Vec::new(),
             // Not the crate's version: a release would then change every simulated trace.
             version: "unknown".into(),
             stored_serial: Err(FileError::Missing),

@@ -64,6 +64,9 @@ pub struct Status {
     /// This node has no stored node list, and `new-cluster = false` makes it wait for an active cluster.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
     pub waits_to_join: bool,
+    /// This node has no stored node list, and founds no cluster until it hears these nodes, and none of them has a list.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Vec::is_empty"))]
+    pub missing_founders: Vec<IpAddr>,
     /// In a pair: whether beacons pass in both directions on the link of every address, which rules out split brain.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
     pub protected: Option<bool>,

@@ -65,6 +65,7 @@ impl Node {
             own,
             file: config,
             stored,
+            founders: &startup.founders,
             timing,
             incarnation,
             plants: startup.plants,

@@ -39,6 +39,7 @@ pub(crate) struct Joining<'a> {
     pub(crate) own: IpAddr,
     pub(crate) file: &'a Config,
     pub(crate) stored: Option<NodeList>,
+    pub(crate) founders: &'a [IpAddr],
     pub(crate) timing: Timing,
     /// Higher than at any earlier start.
     pub(crate) incarnation: u64,
@@ -95,9 +96,10 @@ pub(crate) struct Changes {
 impl Quorum {
     /// Joins with the stored list if that names this node, else with the file's nodes. None if neither names it.
     pub(crate) fn new(now: Instant, joining: Joining<'_>) -> Option<Self> {
-        let Joining { own, file, stored, timing, incarnation, plants, keeps_permits } = joining;
+        let Joining { own, file, stored, founders, timing, incarnation, plants, keeps_permits } = joining;
         let mut membership = Membership::new(own, &file.nodes, stored);
         membership.set_new_cluster(file.new_cluster);
+        membership.set_founders(founders);
         if !file.beacons {
             membership.require_contact();
         }
@@ -142,6 +144,9 @@ impl Quorum {
                 self.membership.waive_contact();
             }
             self.membership.poll(cx.now, &mut self.leases, &mut self.effects);
+            if let Some(nodes) = self.membership.take_missing_founders(cx.now, &self.leases) {
+                cx.notice(Notice::FoundingWaits { nodes });
+            }
             if let Some(at) = self.membership.take_mismatch(cx.now) {
                 cx.notice(Notice::NodesWait { at });
                 return true;
@@ -416,6 +421,7 @@ mod tests {
                 own,
                 file: &config,
                 stored: None,
+                founders: &[],
                 timing,
                 incarnation: 1,
                 plants,

@@ -83,8 +83,9 @@ impl Overview<'_> {
             standby_checks: Vec::new(),
             stores_timed_drains: true,
             node_lists: self.differing_lists(now),
-            waits_to_join: self.quorum.advertisement(now).abstains
+            waits_to_join: self.quorum.membership().only_joins()
                 && self.quorum.leases().lease_end().is_none(),
+            missing_founders: self.quorum.membership().missing_founders(now, self.quorum.leases()),
         };
         status.warnings = self.warnings(&status, &views);
         status.warnings.extend(self.timing_warnings(&views));

@@ -56,6 +56,8 @@ impl Host {
         startup.address = node(1);
         startup.config.nodes = (1..=nodes).map(node).collect();
         startup.config.fence = Some(Fence::Guard);
+        // Otherwise a node of three would be silent for the lack of its peers alone.
+        startup.config.new_cluster = Some(true);
         let mut host = Self {
             machine: Cluster::new(startup),
             now: Instant::START,

@@ -24,6 +24,7 @@ impl Membership {
         (self.accepted, self.proposal) = (None, None);
         self.awaits_contact = false;
         self.is_in_doubt = false;
+        self.founding.restart();
         let Some(me) = list.find(self.me) else { return self.leave(now, &list, leases, out) };
         // The partner has removed this node and added it again, while it may have been serving alone. Or a node of a
         // pair has missed this node's promotion, and made a later list by itself.

@@ -98,9 +98,9 @@ impl Membership {
         switches.then(|| NodeList::from_config(&self.configured))
     }
 
-    /// Whether the rules that rely on the file apply: *twin* and *found*.
+    /// Whether the rules that rely on the file apply: *twin*, and *found* with [its own conditions](super::founding).
     pub(super) fn trusts_file(&self, leases: &Leases) -> bool {
-        self.new_cluster || leases.plants.has(Plant::JoiningNodeFounds)
+        self.new_cluster != Some(false) || leases.plants.has(Plant::JoiningNodeFounds)
     }
 
     /// Whether this node is active, or hears an active node with its list. Without the latter, a node that two clusters

@@ -43,10 +43,11 @@ pub(super) fn record_scripts(copies: &Copies, hosts: &mut Hosts) -> Result<(), S
     copies.unrecorded.iter().try_for_each(|(node, request)| hosts.ask(*node, request))
 }
 
-/// All hosts have all files: removes what was needed only until now.
-pub(super) fn finish(hosts: &mut Hosts, has_changed_key: bool) -> Result<(), String> {
+/// All hosts have all files: removes what was needed only until now, and marks the founders of a new cluster.
+pub(super) fn finish(hosts: &mut Hosts, plan: &Plan, has_changed_key: bool) -> Result<(), String> {
+    let request = Request::Finish { has_changed_key, founders: plan.founders.clone() };
     for node in Vec::from_iter(hosts.survey.hosts.keys().copied()) {
-        hosts.ask::<()>(node, &Request::Finish { has_changed_key })?;
+        hosts.ask::<()>(node, &request)?;
     }
     hosts.ask(hosts.survey.local, &Request::Store(None))
 }
@@ -87,7 +88,7 @@ impl Execution<'_> {
         let has_changed_key = self.plan.changes_key
             || self.plan.unfinished.new_key.is_some()
             || !self.plan.losing_key.is_empty();
-        finish(self.hosts, has_changed_key).map_err(|why| {
+        finish(self.hosts, self.plan, has_changed_key).map_err(|why| {
             Failure::refused(format!("{why}\nAll steps are done. Run the same command again to finish."))
         })
     }

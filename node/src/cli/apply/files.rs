@@ -115,7 +115,11 @@ mod tests {
         ] {
             let files = Files { main, fragments: [("a.toml".into(), fragment.into())].into() };
             let changed = files.with_temporary("new-cluster", false);
-            assert!(changed.parse(Path::new("standin.toml")).unwrap().join_only, "{changed:?}");
+            assert_eq!(
+                changed.parse(Path::new("standin.toml")).unwrap().new_cluster,
+                Some(false),
+                "{changed:?}"
+            );
             assert_eq!(changed.without_temporary(), files);
         }
     }

@@ -17,7 +17,7 @@ use standin_cluster::{self as machine, Response, Status};
 use standin_leases::node_list_file;
 
 use super::disk::{self, Disk};
-use super::extras::Extras;
+use super::extras::{Access, Extras};
 use super::files::Files;
 use super::protocol::{GREETING, HostState, Reload, Request, SILENCE_MAX, Unfinished, label};
 use super::sealing::Recipient;
@@ -30,7 +30,7 @@ use crate::cluster::control::SOCKET;
 use crate::cluster::host::Host;
 use crate::cluster::last_reload::IN_FORCE;
 use crate::cluster::unsafe_files::{self, Executables};
-use crate::cluster::{self, effective_port, unfinished_apply};
+use crate::cluster::{self, effective_port, founders, unfinished_apply};
 use crate::os::instance::{self, Instance};
 use crate::os::{lockfile, privileges};
 use crate::runtime::jobs::files::read_json;
@@ -114,7 +114,10 @@ fn carry_out(request: Request, disk: &mut Option<Disk>, recipient: &Recipient) -
         }
         (Request::ReadNodeList, Some(_)) => Ok(json!(committed_list()?)),
         (Request::RestoreScripts, Some(disk)) => disk.scripts.restore().map(|()| Value::Null),
-        (Request::Finish { has_changed_key }, Some(_)) => finish(has_changed_key).map(|()| Value::Null),
+        (Request::Finish { has_changed_key, founders }, Some(_)) => {
+            mark_founders(&founders)?;
+            finish(has_changed_key).map(|()| Value::Null)
+        }
     }
 }
 
@@ -126,6 +129,16 @@ fn store(unfinished: Option<&Unfinished>) -> Result<(), String> {
         None if path.exists() => staging.remove(path),
         None => {}
     }
+    staging.commit()
+}
+
+fn mark_founders(nodes: &[IpAddr]) -> Result<(), String> {
+    if nodes.is_empty() {
+        return Ok(());
+    }
+
+    let mut staging = Staging::default();
+    staging.file(&founders::path(), founders::text(nodes).as_bytes(), &Access::with_mode(0o644))?;
     staging.commit()
 }
 

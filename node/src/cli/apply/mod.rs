@@ -106,7 +106,7 @@ pub(crate) struct Apply {
     /// Replace this script on the hosts where it differs, even if they have a later version
     #[arg(long, value_name = "PATH")]
     replace_script: Vec<String>,
-    /// Copy the files, key and scripts of a new cluster, but start no daemon. Another program may still serve the addresses
+    /// Copy the files, key and scripts of a new cluster, but start no daemon. Another program may still serve the addresses. A majority of the hosts can then found the cluster
     #[arg(long)]
     no_start: bool,
     /// Apply even if that leaves an address unserved
@@ -141,7 +141,7 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
         preview::print_copies(&copies, &hosts);
         if !arguments.dry_run {
             execute::record_scripts(&copies, &mut hosts)
-                .and_then(|()| execute::finish(&mut hosts, false))
+                .and_then(|()| execute::finish(&mut hosts, &plan, false))
                 .map_err(Failure::refused)
                 .map_err(printable)?;
         }

@@ -58,6 +58,8 @@ pub(super) enum Step {
 pub(super) struct Plan {
     pub(super) steps: Vec<Step>,
     pub(super) founds: bool,
+    /// The nodes of a new cluster that the operator will start, so that a majority of them has to suffice. Otherwise empty.
+    pub(super) founders: Vec<IpAddr>,
     pub(super) added: Vec<IpAddr>,
     pub(super) leaving: BTreeSet<IpAddr>,
     pub(super) changes_key: bool,
@@ -131,9 +133,11 @@ pub(super) fn plan(goal: &Goal, survey: &Survey) -> Result<Plan, String> {
         },
         is_reversible: !keys.changes && !changes_nodes && !is_unfinished,
     };
+    let founds = current.is_none();
     Ok(Plan {
         steps: steps.all,
-        founds: current.is_none(),
+        founds,
+        founders: if founds && !goal.starts_daemons { wanted.clone() } else { Vec::new() },
         added,
         leaving,
         changes_key: keys.changes,
@@ -180,10 +184,10 @@ fn check_founding(goal: &Goal, survey: &Survey) -> Result<(), String> {
             Some(_) => {}
         }
     }
-    match goal.file.join_only {
-        true => Err("no host is in a cluster yet, and `new-cluster = false` forbids founding one".into()),
-        false => Ok(()),
+    if goal.file.new_cluster == Some(false) {
+        return Err("no host is in a cluster yet, and `new-cluster = false` forbids founding one".into());
     }
+    Ok(())
 }
 
 fn require_quorum(survey: &Survey) -> Result<(), String> {
@@ -255,7 +259,7 @@ impl Steps<'_> {
         let last = Content { files: goal.files.clone(), keys: keys.after.clone() };
         let first = Content { files: goal.files.clone(), keys: keys.during.clone() };
         let mut joining = first.clone();
-        if current.is_some() && !goal.file.join_only {
+        if current.is_some() && goal.file.new_cluster != Some(false) {
             joining.files = joining.files.with_temporary("new-cluster", false);
         }
         let what = if keys.changes { "the configuration and the new key" } else { "the configuration" };

@@ -84,7 +84,12 @@ pub(super) enum Request {
     /// Puts back the scripts that were read, and removes those that were installed since.
     RestoreScripts,
     /// All hosts have all files.
-    Finish { has_changed_key: bool },
+    Finish {
+        has_changed_key: bool,
+        /// Unless this is empty, the host stores that a majority of these nodes may found a cluster.
+        #[serde(default)]
+        founders: Vec<IpAddr>,
+    },
     /// Records that these scripts, as they were read, are shared with other hosts, and replaces their histories.
     RecordHistories(BTreeMap<String, History>),
     /// Answers with the text of the committed node list, or with none.

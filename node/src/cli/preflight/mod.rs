@@ -200,7 +200,9 @@ fn on_this_host(
     let located = |what: &String| file.located(path, what);
     findings.wrong.extend(role.complaints(&host).iter().map(located));
     findings.warnings.extend(file.path_warnings(own, &host));
-    if file.join_only && (lacks_node_list(own) || running.is_some_and(|status| status.waits_to_join)) {
+    if file.new_cluster == Some(false)
+        && (lacks_node_list(own) || running.is_some_and(|status| status.waits_to_join))
+    {
         let why = "`new-cluster = false`, and this host has no stored node list: it will only join a running cluster \
                    (remove the option to found one)";
         findings.warnings.push(why.to_owned());

@@ -367,7 +367,7 @@ fn omit_host_options(file: &ClusterFile, translated: &mut ScenarioSettings) {
         additional_addresses: _,
         names: _,
         witnesses: _,
-        join_only: _,
+        new_cluster: _,
         no_beacons: _,
         port: _,
         timing: _,

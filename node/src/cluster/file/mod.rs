@@ -70,8 +70,8 @@ pub struct ClusterFile {
     pub names: BTreeMap<IpAddr, HostName>,
     /// The nodes that only vote: they serve no address.
     pub witnesses: Vec<IpAddr>,
-    /// Whether the file has `new-cluster = false`.
-    pub join_only: bool,
+    /// The option `new-cluster`, if the file has it.
+    pub new_cluster: Option<bool>,
     /// Whether the file has `beacons = false`.
     pub no_beacons: bool,
     /// The files that were read from `standin.d`, by the number that their first line has in [`Address::line`].
@@ -397,7 +397,7 @@ impl ClusterFile {
         config.additional_addresses.clone_from(&self.additional_addresses);
         config.names.clone_from(&self.names);
         config.witnesses.clone_from(&self.witnesses);
-        config.new_cluster = !self.join_only;
+        config.new_cluster = self.new_cluster;
         config.beacons = !self.no_beacons;
         config.timing = self.timing.to_config();
         config.fence = self.fence.map(timing::fence_to_config);

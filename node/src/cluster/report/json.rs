@@ -67,6 +67,9 @@ pub(crate) fn status(status: &Status, on_disk: &OnDisk, advice: &[String]) -> Va
     if status.waits_to_join {
         object["waits_to_join"] = true.into();
     }
+    if !status.missing_founders.is_empty() {
+        object["missing_founders"] = json!(status.missing_founders);
+    }
     if !status.node_lists.is_empty() {
         object["node_lists"] = json!(status.node_lists);
     }

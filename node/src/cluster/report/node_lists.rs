@@ -1,5 +1,7 @@
 //! What `standin status` says when hosts use different node lists or the quorum is lost, and the remedy.
 
+use std::net::IpAddr;
+
 use standin_cluster::{HostList, NodeName, NodeStatus, Problem, Status, Warning};
 
 use crate::config::words::joined;
@@ -16,12 +18,15 @@ const REMEDY: &str = "make the files agree and reload them, stop Standin on host
 pub(crate) fn advice(status: &Status) -> Vec<String> {
     let mut all = Vec::new();
     all.extend(status.waits_to_join.then(|| WAITS_TO_JOIN.to_owned()));
+    all.extend(missing_founders(status));
     all.extend(other_clusters(status));
     // The other hosts are known to run then, and forcing a quorum would risk split brain.
     let is_shut_out = status.warnings.iter().any(|warning| matches!(warning, Warning::NothingArrives { .. }))
         || status.nodes.iter().any(|node| status.has_wrong_key(node));
-    if status.quorum_lost && !is_shut_out {
-        all.push(if status.waits_to_join {
+    // A host that has never been in a cluster, and knows of none, has lost no quorum.
+    let is_new = !status.missing_founders.is_empty() && status.node_lists.iter().all(|host| !host.committed);
+    if status.quorum_lost && !is_shut_out && !is_new {
+        all.push(if status.waits_to_join || !status.missing_founders.is_empty() {
             format!("Only if the cluster has lost its quorum on every host: {REMEDY}")
         } else if status.node_lists.is_empty() {
             HOSTS_LOST.into()
@@ -30,6 +35,36 @@ pub(crate) fn advice(status: &Status) -> Vec<String> {
         });
     }
     all
+}
+
+/// Which nodes keep this host from founding a cluster.
+fn missing_founders(status: &Status) -> Option<String> {
+    let has_list =
+        |node: &IpAddr| status.node_lists.iter().any(|host| host.address == *node && host.committed);
+    let (listed, unheard): (Vec<IpAddr>, Vec<IpAddr>) =
+        status.missing_founders.iter().partition(|node| has_list(node));
+
+    if !listed.is_empty() {
+        return Some(format!(
+            "This host has no stored node list, and founds no cluster, because one is known to {}. To join that, \
+             give all hosts the same `nodes`, and run `standin reload` on each.",
+            describe_nodes(status, &listed)
+        ));
+    }
+    if unheard.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "This host has no stored node list, and a new cluster is founded only when all its nodes are heard. It waits for \
+         {}: start Standin there, and check its `nodes`, the network and the key. Only if no cluster can be running \
+         there, set `new-cluster = true` on the other hosts and reload them.",
+        describe_nodes(status, &unheard)
+    ))
+}
+
+fn describe_nodes(status: &Status, addresses: &[IpAddr]) -> String {
+    let nodes = status.nodes.iter().filter(|node| addresses.contains(&node.address));
+    joined(nodes.map(|node| format!("node {}", node.name())), ", ")
 }
 
 /// The text of a warning whose cause is a new node that does not run. Another reload would not help then.
@@ -71,6 +106,8 @@ pub(crate) fn why_no_majority(status: &Status) -> &'static str {
     let has = |problem| status.nodes.iter().any(|node| node.problems.contains(&problem));
     if status.waits_to_join {
         "no majority, because this host does not vote before it has joined"
+    } else if !status.missing_founders.is_empty() {
+        "no majority, because a new cluster waits for all its nodes"
     } else if status.node_lists.first().is_some_and(|own| own.removed) {
         "no majority, because this host was removed from the cluster"
     } else if !status.node_lists.is_empty() || has(Problem::OtherNodeList) {
@@ -167,6 +204,42 @@ mod tests {
         assert_eq!(are_usual(&status), [false, true, true]);
         status.nodes[3].up = true;
         assert_eq!(are_usual(&status), [true; 3]);
+    }
+
+    /// Nodes 0 and 1 have no list, and wait for node 2.
+    fn new_cluster() -> Status {
+        let mut status = Status { quorum_lost: true, ..Status::default() };
+        status
+            .nodes
+            .extend((0..3).map(|number| NodeStatus::new(number.into(), [10, 0, 0, number + 1].into())));
+        status.missing_founders.push(status.nodes[2].address);
+        status
+    }
+
+    #[test]
+    fn a_new_cluster_names_its_missing_node_and_advises_no_forced_quorum() {
+        let advice = advice(&new_cluster()).join("\n");
+        assert!(advice.contains("It waits for node 2 (10.0.0.3):"), "{advice}");
+        assert!(!advice.contains("force-quorum"), "{advice}");
+    }
+
+    #[test]
+    fn founding_by_a_majority_is_not_advised_beside_a_node_with_a_list() {
+        let mut status = new_cluster();
+        let address = status.nodes[2].address;
+        let voters = vec![address];
+        status.node_lists.push(HostList {
+            address,
+            voters,
+            committed: true,
+            founded: None,
+            removed: false,
+            active: false,
+        });
+
+        let advice = advice(&status).join("\n");
+        assert!(advice.contains("one is known to node 2 (10.0.0.3)"), "{advice}");
+        assert!(!advice.contains("new-cluster = true"), "{advice}");
     }
 
     #[test]

@@ -202,6 +202,13 @@ impl Both {
         }
         let nodes: Vec<IpAddr> = (1..=hosts as u8).map(|host| [10, 77, 0, host].into()).collect();
         beds[1].import(&files, &nodes).unwrap();
+
+        // `standin apply --no-start` leaves this mark in the switch-over.
+        let lines: Vec<String> = nodes.iter().map(IpAddr::to_string).collect();
+        let mark = format!("echo 'standin founders 1\n{}' >/var/lib/standin/founders", lines.join("\n"));
+        for host in 0..hosts {
+            crate::shell(&beds[1], host, &mark);
+        }
         Self { shape, beds, seen: [vec![0; hosts], vec![0; hosts]] }
     }
 

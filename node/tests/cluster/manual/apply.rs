@@ -377,3 +377,24 @@ fn a_majority_founds_the_cluster_after_a_repeated_apply_without_a_start() {
     }
     reader.on(1, "until standin status | grep '2 of 3 nodes are up: a majority'; do sleep 0.1; done");
 }
+
+#[test]
+fn the_mark_of_a_founder_lasts_until_its_first_node_list() {
+    const MARK: &str = "/var/lib/standin/founders";
+    let Some(reader) = prepared("apply-mark") else { return };
+    // As if the first run had been interrupted just before its end.
+    reader.on(2, &format!("rm {MARK}"));
+    reader.on(0, "standin apply --dry-run --no-start");
+    reader.on(2, &format!("test ! -e {MARK}"));
+    reader.on(0, "standin apply --yes --no-start");
+    reader.on(2, &format!("cp {MARK} /run/mark"));
+
+    for host in [1, 2] {
+        reader.on(host, "systemctl start standin");
+    }
+    reader.on(2, &format!("while test -e {MARK}; do sleep 0.1; done; test -e /var/lib/standin/nodes"));
+
+    // A release without the mark has left it beside the list.
+    reader.on(2, &format!("systemctl stop standin; cp /run/mark {MARK}; systemctl start standin"));
+    reader.on(2, &format!("while test -e {MARK}; do sleep 0.1; done"));
+}

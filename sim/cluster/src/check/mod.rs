@@ -40,6 +40,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("retries-back-off", "backoff", "docs/development/lease-protocol.md, Times"),
     ("adoption-follows-rules", "adoption", "docs/development/lease-protocol.md, Adopting a committed list"),
     ("joining-node-waits", "adoption", "docs/guides/maintenance.md, Avoid a second cluster"),
+    ("no-second-cluster", "founding", "docs/guides/maintenance.md, Avoid a second cluster"),
     ("remedy-is-needed", "recovery", "docs/development/lease-protocol.md, Adopting a committed list"),
     ("served-after-heal", "recovery", "docs/reference/leases.md, Guarantees"),
     ("nodes-follow-files", "recovery", "docs/guides/maintenance.md, What happens during a change"),

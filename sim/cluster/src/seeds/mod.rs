@@ -14,6 +14,7 @@ mod drill;
 mod families;
 mod first;
 mod force;
+mod founding;
 mod green_light;
 mod growing_pair;
 mod harmless_addresses;
@@ -79,7 +80,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 82] = [
+const SEQUENCES: [Sequence; 83] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -189,6 +190,7 @@ const SEQUENCES: [Sequence; 82] = [
     sequence(lost_lists::NEED_UNNAMED, |_| 0, lost_lists::need_unnamed_host),
     sequence(neighbours::UNRELATED, |_| 0, neighbours::unrelated_cluster),
     sequence(neighbours::JOIN_ONLY, |_| 0, neighbours::join_only),
+    sequence(founding::NAME, |_| 0, founding::found_cluster),
     sequence(reloads::MISTYPE, |_| 0, reloads::mistype_check),
     sequence(reloads::ADD, |_| 0, reloads::add_addresses),
     sequence(beacons::APART, |it| when(it.nodes.len() == 2, 30), beacons::pair_apart),
@@ -264,6 +266,7 @@ pub(super) fn draw_sequences(
     requests::draw(&mut script, rng.clone().bits(), &allowed);
     unit_faults::draw(&mut script, rng.clone().bits(), &allowed);
     lost_router::draw(&mut script, rng.clone().bits(), &allowed);
+    founding::draw(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

@@ -37,6 +37,7 @@ impl fmt::Display for Verb {
             Self::Reload(who) => write!(f, "reload {who}"),
             Self::ForceReload(who) => write!(f, "reload {who} force"),
             Self::Sighup(who) => write!(f, "sighup {who}"),
+            Self::MarkFounder(who) => write!(f, "mark-founder {who}"),
             Self::DeleteNodeList(who) => write!(f, "delete-node-list {who}"),
             Self::CopyNodeList(from, to) => write!(f, "copy-node-list {from} {to}"),
             Self::SaveNodeList(who) => write!(f, "save-node-list {who}"),

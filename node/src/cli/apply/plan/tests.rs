@@ -179,7 +179,7 @@ impl Model {
                 let host = self.hosts.get_mut(node).unwrap();
                 assert!(!has_old_nodes, "new hosts start last");
                 assert_eq!(
-                    parse(&host.on_disk).join_only,
+                    parse(&host.on_disk).new_cluster == Some(false),
                     !self.members.is_empty(),
                     "it must not found a second cluster"
                 );

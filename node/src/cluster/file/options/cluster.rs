@@ -36,12 +36,13 @@ pub(super) const CLUSTER: &[Spec] = &[
         }),
     Spec::new("new-cluster")
         .takes("true or false")
-        .default("true")
+        .unset("three or more nodes found a cluster once all have been heard", "false")
         .says(&[
-            "Whether hosts without a stored node list may found a cluster. With `false` they only join one that is running.",
-            "Set that while `nodes` changes, so that new hosts cannot form a second cluster. Hosts may differ in this option.",
+            "Whether hosts without a stored node list may found a cluster. With `false` they only join one that is running: set",
+            "that while `nodes` changes. With `true` any majority founds one, even beside a cluster that it cannot reach. Hosts",
+            "that lose their state at a reboot need that. Hosts may differ in this option.",
         ])
-        .read(|value, parsed| value.yes_no().map(|yes| parsed.file.join_only = !yes)),
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.file.new_cluster = Some(yes))),
     Spec::new("beacons")
         .takes("true or false")
         .default("true")

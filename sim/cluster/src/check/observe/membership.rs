@@ -148,7 +148,7 @@ impl Membership {
             }
             let (branch, founded) = self.cluster;
             let is_foreign = match known.list.founded() {
-                None => !hosts.get(host).file.new_cluster,
+                None => hosts.get(host).file.new_cluster == Some(false),
                 Some(its) => known.branch != branch || founded.is_some_and(|founded| founded != its),
             };
             it.is_foreign |= is_foreign;

@@ -5,6 +5,7 @@ pub(super) mod calm;
 pub(super) mod client_link;
 pub(super) mod eligibility;
 pub(super) mod faults;
+pub(super) mod founding;
 pub(super) mod host_set;
 pub(super) mod lists;
 pub(super) mod membership;

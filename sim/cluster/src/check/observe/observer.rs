@@ -74,6 +74,8 @@ pub(crate) struct Host {
     pub(crate) longest_grant: Duration,
     /// The nodes of that file.
     pub(crate) nodes: Since<HostSet>,
+    /// The nodes of the mark with which its last daemon has started.
+    pub(crate) founders: HostSet,
     pub(crate) disk_fails: Since<bool>,
     /// The best that each of its paths can be.
     ports: [Link; 2],
@@ -421,6 +423,7 @@ impl Observer {
             (it.started, it.stopping, it.longest_grant) = (now, None, Duration::ZERO);
             it.had_kernel_fence = host::stored_grant_limit(&there.disk)[1] >= KERNEL_FENCE;
             it.has_kernel_fence = host::active_config(world, host).fence == Some(Fence::Kernel);
+            it.founders = self.numbering.set_of(crate::founders::read(&there.disk));
             self.requests.started(world, host);
             let stored =
                 host::stored_list(world, host).map(|list| self.numbering.set_of(list.voter_addresses()));
@@ -529,6 +532,7 @@ impl Observer {
                 && !is_reloaded
                 && it.stopping.is_none()
                 && self.membership.counts(host)
+                && !super::founding::may_wait_for_founders(self, host, from)
         };
         let is_quorum = nodes.is_majority_of(voters) || voters.len() == 2;
         (is_quorum && first.nodes.value == voters && nodes.iter().all(agrees)).then_some((nodes, &first.file))

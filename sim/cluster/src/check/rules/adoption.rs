@@ -48,7 +48,9 @@ impl Rule for Adoptions {
             let follows =
                 new.leased_at.is_some_and(|at| now.since(at) < HEARSAY || self.has_backlog.applies(now));
             let is_twin = is_reloaded
-                || old.voters == new.voters && it.nodes.value == new.voters && it.file.new_cluster;
+                || old.voters == new.voters
+                    && it.nodes.value == new.voters
+                    && it.file.new_cluster != Some(false);
             if !follows && !is_twin && !is_cut_from(&old.list, &new.list) {
                 let voters: Vec<_> = new.list.voter_addresses().collect();
                 let what =
@@ -68,7 +70,7 @@ impl Rule for Adoptions {
     ) -> Verdict {
         let it = seen.hosts.get(host);
         if matches!(notice, Notice::LeaseAcquired)
-            && !it.file.new_cluster
+            && it.file.new_cluster == Some(false)
             && it.loaded == it.started
             && seen.lists.of(host).is_some_and(|known| !known.list.is_committed())
         {

@@ -9,6 +9,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use crate::check::observe::founding::may_wait_for_founders;
 use crate::check::observe::observer::{Holders, Observer};
 use crate::check::observe::timeline::before;
 use crate::check::{Rule, Verdict};
@@ -58,7 +59,10 @@ fn overdue_step(seen: &Observer, host: HostId, from: Moment) -> Option<&'static 
     match () {
         () if !can_change => None,
         () if !own.list.is_committed() => {
-            running.iter().all(|any| seen.hosts.get(any).file.new_cluster).then_some("been committed")
+            let votes = |any: HostId| {
+                seen.hosts.get(any).file.new_cluster != Some(false) && !may_wait_for_founders(seen, any, from)
+            };
+            running.iter().all(votes).then_some("been committed")
         }
         () if !own.list.matches(&it.file.nodes) => Some("begun to follow the files"),
         () if awaits_pair => Some("begun the pair"),

@@ -7,6 +7,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use crate::check::observe::founding::may_wait_for_founders;
 use crate::check::observe::observer::{Daemon, Link, Observer};
 use crate::check::observe::timeline::{Since, before};
 use crate::check::{Rule, Verdict};
@@ -87,8 +88,13 @@ fn wrong_status(
             "says that the quorum is lost"
         }
         () if !status.quorum_lost && is_lost => "omits that the quorum is lost",
-        () if status.waits_to_join != (!own.list.is_committed() && !it.file.new_cluster && !has_lease) => {
+        () if status.waits_to_join
+            != (!own.list.is_committed() && it.file.new_cluster == Some(false) && !has_lease) =>
+        {
             "misstates whether it waits to join"
+        }
+        () if !status.missing_founders.is_empty() && !may_wait_for_founders(seen, at, from) => {
+            "says that it waits for the nodes of a new cluster"
         }
         () if has_left => return None,
         () if if status.pair == Some(true) { own.voters.len() != 2 } else { is_pair } => {

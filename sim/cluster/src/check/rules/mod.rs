@@ -11,6 +11,7 @@ mod clocks;
 mod deaths;
 mod downtime;
 mod forced;
+mod founding;
 mod green_light;
 mod history;
 mod hooks;
@@ -95,6 +96,7 @@ fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
         RuleChecker::<lapses::Lapses>::boxed(&observer, false),
         RuleChecker::<deaths::Deaths>::boxed(&observer, false),
         RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
+        RuleChecker::<founding::Founding>::boxed(&observer, false),
         RuleChecker::<beacons::Beacons>::boxed(&observer, false),
         RuleChecker::<reloads::Reloads>::boxed(&observer, false),
         RuleChecker::<green_light::GreenLight>::boxed(&observer, false),

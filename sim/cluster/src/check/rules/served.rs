@@ -13,6 +13,7 @@ use standin_sim_engine::world::time::Moment;
 
 use super::address_checks::Demands;
 use crate::check::observe::client_link::NOTICE;
+use crate::check::observe::founding::may_wait_for_founders;
 use crate::check::observe::host_set::HostSet;
 use crate::check::observe::lists::share_addresses;
 use crate::check::observe::observer::{Daemon, Holders, Link, Observer};
@@ -84,7 +85,8 @@ fn quorum_by_list(seen: &Observer, server: HostId, steady: HostSet, from: Moment
     own.list.get(own.list.find(seen.layout.address(server))?).filter(|entry| entry.votes && entry.stays)?;
     let takes_part = |host: HostId| {
         let (it, state) = (seen.hosts.get(host), seen.lists.get(host));
-        let founds = || it.file.new_cluster && it.loaded <= from && it.nodes.value.contains(host);
+        let founds =
+            || it.file.new_cluster != Some(false) && it.loaded <= from && it.nodes.value.contains(host);
         state.voters_since <= from
             && !state.has_left
             && seen.lists.of(host).is_some_and(|its| {
@@ -155,6 +157,7 @@ impl Rule for Served {
             voters(by) == voters(host) && !seen.hosts.link(host, by).was(Link::Severed, from)
         };
         let steady = connected.filter(|host| !waiting.iter().any(|by| is_warned(host, by)));
+        let steady = steady.filter(|host| !may_wait_for_founders(seen, host, from));
         let quorum = |server: HostId| {
             seen.hosts.get(server).nodes.value.contains(server).then_some(())?;
             quorum_by_files(seen, server, steady, from).or_else(|| quorum_by_list(seen, server, steady, from))

@@ -3,8 +3,9 @@
 use super::*;
 
 #[test]
-fn hosts_without_a_list_that_are_cut_off_may_found_a_second_cluster() {
-    let text = "nodes 6\nset nodes n0 n1 n2; set vips 1; set beacons false\nat 4s partition private n0 n1 n2 | n3 n4 n5\n\
+fn cut_off_hosts_with_new_cluster_true_may_found_a_second_cluster() {
+    let text = "nodes 6\nset nodes n0 n1 n2; set vips 1; set beacons false; set new-cluster true\n\
+                at 4s partition private n0 n1 n2 | n3 n4 n5\n\
                 at 5s edit n3 nodes n2 n3 n4 and edit n4 nodes n2 n3 n4\nat 5s start all\n\
                 expect within 3s address 10.1.0.10 twice\nend 9s";
     let played = run_text::<ClusterKit>(text, Show::Verdict)
@@ -29,7 +30,7 @@ fn a_fault_that_has_not_caused_a_split_brain_does_not_excuse_it() {
         let (early, late) = if fault.contains("18.9s") { ("", fault) } else { (fault, "") };
         let text = format!(
             "nodes 5; set nodes n0 n1 n2; set vips 1; set prefer 10.1.0.10@2+1; plant lease-revives\n\
-             set keep-connections 0s\n{early}\nat 18s pause n2\n{late}\nat 19s resume n2\nend 21s"
+             set keep-connections 0s; set new-cluster true\n{early}\nat 18s pause n2\n{late}\nat 19s resume n2\nend 21s"
         );
         assert_eq!(broken_by(&text), Some("no-split-brain"), "{fault}");
     }

@@ -179,7 +179,7 @@ impl Hosts {
         }
         let file: Vec<IpAddr> = members(host.file).map(address).collect();
         let mut membership = Membership::new(address(at), &file, host.disk.clone().map(|stored| stored.list));
-        membership.set_new_cluster(!host.joins_only);
+        membership.set_new_cluster(Some(!host.joins_only));
         // Incarnations are times of day, which differ between hosts.
         let incarnation = self.now.0 + 1_000 + 10 * at as u64;
         let mut leases = membership
@@ -217,7 +217,7 @@ impl Hosts {
         let nodes: Vec<IpAddr> = members(file).map(address).collect();
         self.run(at, |now, daemon, _| {
             daemon.membership.set_configured(now, &nodes);
-            daemon.membership.set_new_cluster(new_cluster);
+            daemon.membership.set_new_cluster(Some(new_cluster));
         });
     }
 
