@@ -108,6 +108,9 @@ impl Boot {
                     (Purpose::PacketFence, Done::PacketFence(Ok(()))) => {
                         self.use_fence(cx, Fence::Packets, None);
                     }
+                    (Purpose::PacketFence, Done::PacketFence(Err(why))) if self.needs_packet_fence() => {
+                        self.refuse(cx, EXIT_CONFIG, Fence::describe_refusal(&why));
+                    }
                     (Purpose::PacketFence, Done::PacketFence(Err(why))) => {
                         // Before any later report about the fence.
                         self.facts.insert(0, Fact::PacketFence(Err(why.clone())));
@@ -172,6 +175,11 @@ impl Boot {
     fn listen(&mut self, cx: &mut Context<'_>) {
         self.listen_at = None;
         cx.out.push(Effect::Listen { port: PEER_PORT, on: Endpoint::Tcp(self.endpoint()) });
+    }
+
+    fn needs_packet_fence(&self) -> bool {
+        let Startup { refuses_fence_fallback, config, address, .. } = &self.startup;
+        *refuses_fence_fallback && config.addresses_for(*address).next().is_some()
     }
 
     fn use_fence(&mut self, cx: &mut Context<'_>, fence: Fence, packets_failed: Option<String>) {

@@ -12,12 +12,19 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 
+use super::unsafe_files;
 use crate::clock::Clock;
 use crate::net::Net;
 use crate::net::fence::{self, Deadline, Lifetimes};
 use crate::net::guard_supervisor::GuardSupervisor;
 use crate::net::link_scope::{LinkScopes, exemption};
-use crate::net::packet_fence::{Owner, Started, Verdict};
+use crate::net::packet_fence::{self, Owner, Started, Verdict};
+
+/// Whether a daemon that starts now may fall back on the guard. A member has to survive a reboot into a kernel without the
+/// packet fence. But a first start, or a missing capability, is a mistake of the set-up. Blocks.
+pub(crate) fn may_fall_back() -> bool {
+    !unsafe_files::is_first_start() && packet_fence::is_permitted()
+}
 
 /// What keeps addresses off the network after the lease has ended.
 #[derive(Debug)]

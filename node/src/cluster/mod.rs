@@ -33,7 +33,7 @@ pub(crate) mod drain_file;
 mod edits;
 mod facts;
 mod failed_starts;
-mod fencing;
+pub(crate) mod fencing;
 mod file;
 pub(crate) mod founders;
 mod holder_endpoint;

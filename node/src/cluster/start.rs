@@ -18,7 +18,7 @@ use super::beacons::Beacons;
 use super::connections::Connections;
 use super::control::Control;
 use super::facts::{DuplicateWatch, Kernel};
-use super::fencing::Fencing;
+use super::fencing::{self, Fencing};
 use super::file::reader::read_with_sources;
 use super::file::sources::Sources;
 use super::host_ops::{ClusterHostOps, Work, read_serial};
@@ -118,6 +118,7 @@ fn start(
     startup.failed_starts = failed_starts::read();
     startup.cluster_started = started_mark::read();
     startup.founders = founders::read(!unsafe_files::is_first_start());
+    startup.refuses_fence_fallback = !fencing::may_fall_back();
     startup.version = crate::VERSION.into();
     if let Some(left) = take_drained(&instance::run_directory().join(DRAINED)) {
         (startup.drained, startup.drained_for) = (true, left);

@@ -194,7 +194,7 @@ pub(crate) fn has_capabilities(wanted: u64) -> bool {
 }
 
 /// Whether this process is in the host's own user namespace.
-fn is_namespace_of_the_host() -> bool {
+pub(crate) fn is_namespace_of_the_host() -> bool {
     let map = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();
     map.split_whitespace().eq(["0", "0", "4294967295"])
 }

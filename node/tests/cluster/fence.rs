@@ -131,12 +131,17 @@ fn a_fallback_on_the_guard_is_shown_everywhere_until_its_cause_is_gone() {
         wait(LIMIT, || shown() == *fence, || shown().to_string());
     };
     assert_eq!(check(), packets);
+    // Only a member starts without the packet fence.
+    cluster.bed.start_all().unwrap();
+    on_first(&cluster, "until grep -s ' cluster ' /var/lib/standin/nodes; do sleep 0.1; done");
+    cluster.bed.stop(0).unwrap();
     on_first(&cluster, block);
     assert_eq!(check(), guard);
     without_tcx(|| start(&cluster, 0, ""));
-    [1, 2].into_iter().for_each(|node| start(&cluster, node, ""));
-    cluster.served_by(&[0]);
     peer_sees(&guard);
+    let move_back = format!("{STANDIN} move {} 0", cluster.bed.addresses()[0]);
+    wait(LIMIT, || cluster.bed.shell(0, &move_back).unwrap().ok(), || "the address does not move".into());
+    cluster.served_by(&[0]);
     let status = cluster.bed.shell(1, &format!("{STANDIN} status")).unwrap().out;
     assert!(status.contains(&format!("guard; packets cannot be dropped: {why}.")), "{status}");
     has_metric(&cluster, &format!("standin_fence_fallback{{reason=\"{why}\"}} 1"));

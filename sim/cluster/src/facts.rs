@@ -91,7 +91,7 @@ const PROBLEMS: [Named<NodeProblem>; 11] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const RISKS: [Named<Risk>; 9] = [
+const RISKS: [Named<Risk>; 10] = [
     (|it| matches!(it, Risk::NoSpareVote { .. }), "no-spare-vote"),
     (|it| matches!(it, Risk::QuorumDependsOn { .. }), "quorum-depends-on-node"),
     (|it| matches!(it, Risk::NoStandby { .. }), "no-standby"),
@@ -101,6 +101,7 @@ const RISKS: [Named<Risk>; 9] = [
     (|it| matches!(it, Risk::CannotRestart { .. }), "cannot-restart"),
     (|it| matches!(it, Risk::NoRoute { .. }), "no-route"),
     (|it| matches!(it, Risk::RouterSilent { .. }), "router-silent"),
+    (|it| matches!(it, Risk::FenceFallback { .. }), "fence-fallback"),
 ];
 
 const WARNINGS: [Named<Warning>; 36] = [

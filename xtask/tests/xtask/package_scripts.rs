@@ -190,6 +190,27 @@ fn settings_that_others_can_write_are_refused_only_if_claims_need_them() {
 }
 
 #[test]
+fn a_fallback_on_the_guard_is_refused_until_the_file_names_a_fence() {
+    let check = |fence: &str| WITH_KEY.replacen('{', &format!(r#"{{"fence":{fence},"#), 1);
+    let fallback = check(r#"{"uses":"guard","why":"CAP_SYS_ADMIN is missing"}"#);
+    let host = Host::new("fence");
+    host.put("services/standin/check", &fallback).assert_accepted();
+    host.put("etc/standin/standin.toml", "[[address]]\n").assert_refused(r#"fence = "kernel""#);
+
+    for fence in ["packets", "guard", "kernel"] {
+        let chosen = check(&format!(r#"{{"uses":"{fence}","why":null}}"#));
+        host.put("services/standin/check", &chosen).assert_accepted();
+    }
+
+    // Only the package manager lacks the capability.
+    let fenced = STATUS.replacen('{', r#"{"fence":{"uses":"packets","why":null},"#, 1);
+    host.put("services/standin/check", &fallback).put("services/standin/status", &fenced).assert_accepted();
+
+    host.remove("services/standin/running");
+    host.put("services/standin/enabled", "").assert_refused("cannot use the packet fence");
+}
+
+#[test]
 fn only_an_upgrade_of_a_real_host_is_refused() {
     let host = Host::new("guards");
     host.put("services/standin/check", WITHOUT_KEY);

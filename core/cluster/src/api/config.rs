@@ -4,6 +4,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -55,7 +56,7 @@ pub struct Config {
     pub port: Option<u16>,
     /// How soon a silent node counts as lost.
     pub timing: TimingProfile,
-    /// What keeps addresses off the network after a lease has ended; none for the best that the host has.
+    /// What keeps addresses off the network after a lease has ended; none for the packet fence.
     pub fence: Option<Fence>,
     /// The floating addresses, in the order of the file.
     pub addresses: Vec<AddressConfig>,
@@ -277,6 +278,15 @@ impl Fence {
             Self::Guard => "guard",
             Self::Kernel => "kernel",
         }
+    }
+
+    /// The error for a host that cannot use the packet fence for this reason, and whose file names no other.
+    #[must_use]
+    pub fn describe_refusal(why: &str) -> String {
+        format!(
+            "this host cannot use the packet fence: {why}. Repair that, or set `fence = \"kernel\"` on all nodes. \
+             `fence = \"guard\"` works too, but risks split brain if a daemon and its guard are killed together"
+        )
     }
 
     /// The longest stall that costs a node with this fence and timing neither its lease nor its addresses.

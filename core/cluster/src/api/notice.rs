@@ -31,8 +31,8 @@ notices! {
     "listening" Info Listening { node: u32, address: IpAddr } [node, address] => "on {address}";
     /// The daemon cannot start, and exits. The line gives the reason.
     "start-refused" Warn StartRefused(reason: String) [reason] => "{reason}";
-    /// Which fence this node uses from now on, and why that is not the packet fence. It is a warning if the file
-    /// asks for a fence, or the node has started with another.
+    /// Which fence this node uses from now on, and why that is not the packet fence. It is a warning if the node has
+    /// fallen back on the guard.
     "fence" Info FenceChosen { fence: Fence, packets_failed: Option<String>, required: bool } [fence] =>
         "{}{}", describe(*fence), packets_failed.as_ref().map(|why| format!("; packets cannot be dropped: {why}")).unwrap_or_default();
     /// This node's checks have all run once, or it is exiting.
@@ -375,10 +375,8 @@ impl Notice {
     /// The level for the log, where it depends on the fields.
     #[must_use]
     pub fn severity(&self) -> Level {
-        let is_worse = matches!(
-            self,
-            Self::Moved { to: None, .. } | Self::FenceChosen { packets_failed: Some(_), required: true, .. }
-        );
+        let is_worse =
+            matches!(self, Self::Moved { to: None, .. } | Self::FenceChosen { packets_failed: Some(_), .. });
         let is_error = matches!(self, Self::StartRefused(_) | Self::ReloadFailed { .. });
         match (is_error, is_worse) {
             (true, _) => Level::Error,

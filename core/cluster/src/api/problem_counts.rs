@@ -15,7 +15,6 @@ const DERIVED: &[Derived] = &[
     ("at_risk", |status| status.typed_risks().len()),
     ("wrong_key", |status| status.nodes.iter().filter(|node| status.has_wrong_key(node)).count()),
     ("key_missing", |status| status.nodes_lacking_key().count()),
-    ("fence_fallback", |status| status.nodes.iter().filter(|node| node.fence_fallback.is_some()).count()),
     ("log_lines_dropped", |status| usize::from(status.log_lines_dropped > 0)),
 ];
 

@@ -152,6 +152,12 @@ problems! {
             /// The file, the cause and the remedy.
             why: String,
         } => "another user could become root on node {node}, so reloads fail there: {why}";
+        /// A node cannot use the packet fence, and its file does not choose the guard on which it relies.
+        "fence_fallback" FenceFallback {
+            /// That node.
+            node: NodeName,
+        } => "node {node} has fallen back on the fence `guard`, and would keep answering if its daemon and guard were killed \
+            together: restore its packet fence, or set `fence = \"kernel\"` on all nodes";
     }
 }
 
@@ -209,6 +215,9 @@ impl Status {
         risks.extend(self.nodes.iter().filter_map(recorder_stopped));
         for node in &self.nodes {
             risks.extend(node.unsafe_files.clone().map(|why| Risk::UnsafeFiles { node: node.name(), why }));
+            if node.fence_fallback.is_some() && !node.witness && !self.addresses.is_empty() {
+                risks.push(Risk::FenceFallback { node: node.name() });
+            }
         }
         risks.extend(self.nodes.iter().flat_map(|node| self.service_risks(node)));
         risks

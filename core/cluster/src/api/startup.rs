@@ -67,6 +67,9 @@ pub struct Startup {
     /// found it.
     #[cfg_attr(feature = "serde", serde(default))]
     pub founders: Vec<IpAddr>,
+    /// A node that serves addresses and cannot attach the packet fence exits, instead of falling back on the guard.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub refuses_fence_fallback: bool,
     /// The daemon's version, which all nodes show in their status.
     #[cfg_attr(feature = "serde", serde(default))]
     pub version: String,
@@ -138,6 +141,7 @@ impl Startup {
             failed_starts: Vec::new(),
             cluster_started: None,
             founders: Vec::new(),
+            refuses_fence_fallback: false,
             // Not the crate's version: a release would then change every simulated trace.
             version: "unknown".into(),
             stored_serial: Err(FileError::Missing),

@@ -100,7 +100,8 @@ pub(super) fn check(
     if !findings.errors.is_empty() {
         // A daemon tolerates what is wrong already, such as a masked unit. The place in the file may differ.
         let cause = |error: &str| error.split_once(": ").map_or(error, |(_, cause)| cause).to_owned();
-        let active = examine(&instance::run_directory().join(IN_FORCE), &[], &[]);
+        // A fallback on the guard stays an error, until the file consents to it.
+        let active = examine(&instance::run_directory().join(IN_FORCE), &[], &[Kind::FenceFallback]);
         let known: Vec<_> = active.wrong.iter().map(|error| cause(error)).collect();
         findings.warnings.extend(findings.errors.extract_if(.., |error| known.contains(&cause(error))));
     }

@@ -10,9 +10,9 @@ use serde_json::json;
 use standin_cluster::summarise;
 
 use super::failure::{CONFIG, Outcome, WELL};
-use super::preflight::{self, FenceHere, Findings, Scope};
+use super::preflight::{self, FenceHere, Findings, Kind, Scope};
 use super::table;
-use crate::cluster::unsafe_files;
+use crate::cluster::{fencing, unsafe_files};
 use crate::os::instance;
 
 /// The command's arguments.
@@ -48,10 +48,11 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
         return router::check(address, socket, as_json);
     }
     let path = file.as_deref().unwrap_or(instance::config_file());
+    let expected: &[Kind] = if restart && fencing::may_fall_back() { &[Kind::FenceFallback] } else { &[] };
     let scope = if no_host {
         Scope::File
     } else {
-        Scope::Host { socket, run_commands: run_checks, also_run: &[], expected: &[], installed: &[] }
+        Scope::Host { socket, run_commands: run_checks, also_run: &[], expected, installed: &[] }
     };
     let mut findings = preflight::run(path, scope);
     if restart && !unsafe_files::is_first_start() {

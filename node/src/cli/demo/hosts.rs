@@ -1,5 +1,6 @@
 //! The demo's cluster: its configuration, the commands of `hosts.sh`, and what its daemons report.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::{self, Permissions};
 use std::net::Ipv4Addr;
@@ -14,6 +15,7 @@ use super::sandbox::DIRECTORY;
 use crate::cli::client::Client;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cluster::control::SOCKET;
+use crate::net::packet_fence;
 use crate::os::instance;
 use crate::runtime::cluster_key::key_file::{self, Existing};
 
@@ -62,8 +64,11 @@ impl Hosts {
         } else {
             String::new()
         };
+        // The packet fence needs real root, and a kernel that supports it.
+        let has_packet_fence = packet_fence::inspect(&BTreeSet::new()).is_ok();
+        let fence = if has_packet_fence { "" } else { "fence = \"guard\"\n" };
         let text = format!(
-            "nodes = {{ {nodes} }}\nkey-file = \"{key}\"\n{page}\n\
+            "nodes = {{ {nodes} }}\nkey-file = \"{key}\"\n{fence}{page}\n\
              [[address]]\naddress = \"{VIRTUAL_IP}/24\"\ninterface = \"eth0\"\nprefer = [\"a\"]\nwatch-router = false\n"
         );
         fs::write(instance::CONFIG, text)

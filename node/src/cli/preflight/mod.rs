@@ -29,6 +29,7 @@ use crate::cluster::units::WatchedUnit;
 use crate::cluster::{self, ClusterFile, Tolerance, next_start, protection};
 use crate::config::words::joined;
 use crate::net::fence::Fence;
+use crate::net::packet_fence;
 use crate::os::instance;
 use crate::os::realtime::may_change_addresses;
 use nix::unistd::geteuid;
@@ -124,6 +125,8 @@ pub(crate) enum Kind {
     OtherHolder,
     /// Another program on this host manages the addresses.
     OtherProgram,
+    /// This host cannot use the packet fence, and the file names no other.
+    FenceFallback,
 }
 
 /// Examines the configuration at `path`. Blocks for some seconds.
@@ -210,6 +213,15 @@ fn on_this_host(
     let mut expected_holders = Vec::new();
     if !role.is_witness {
         let file = &file.own_part(role.node);
+        let fallback = findings.fence.as_ref().and_then(|fence| fence.why.as_deref());
+        if let Some(why) = fallback
+            && !file.addresses.is_empty()
+        {
+            let is_expected = expected.contains(&Kind::FenceFallback);
+            let list = if is_expected { &mut findings.expected } else { &mut findings.wrong };
+            list.push(standin_cluster::Fence::describe_refusal(why));
+        }
+
         let unmet = sources.check_requirements(file).err().unwrap_or_default();
         // Another user may not be permitted to read what the daemon can.
         let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
@@ -349,9 +361,13 @@ fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Fenc
     }
     let own = file.own_part(file.role_of(host).node);
     let interfaces = own.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
-    let fallback = running.and_then(|status| status.node(status.this_node)?.fence_fallback.clone());
+    let daemon = running.and_then(|status| status.node(status.this_node)).filter(|node| !node.witness);
+    let fallback = daemon.and_then(|node| node.fence_fallback.clone());
+    let has_packet_fence = daemon.is_some_and(|node| node.fence == Some(standin_cluster::Fence::Packets));
     let (fence, why) = match Fence::here(file.fence, &interfaces.collect()) {
         (Fence::Packets, _) if fallback.is_some() => (Fence::Guard, fallback),
+        // This command may have fewer capabilities than the daemon.
+        (_, Some(_)) if has_packet_fence && !packet_fence::is_permitted() => (Fence::Packets, None),
         found => found,
     };
     FenceHere { fence, uses: fence.name(), why }

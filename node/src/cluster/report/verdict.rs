@@ -159,6 +159,9 @@ fn weakness(status: &Status) -> String {
         [] if status.nodes.iter().any(|node| !node.local_routes.is_empty()) => {
             "hosts can answer without a lease".to_owned()
         }
+        [] if status.typed_risks().iter().any(|risk| matches!(risk, Risk::FenceFallback { .. })) => {
+            "a host has no packet fence".to_owned()
+        }
         [] => "the next fault may end that".to_owned(),
         _ => format!("{} of {} nodes have problems", failed.len(), status.nodes.len()),
     }

@@ -34,7 +34,7 @@ use super::duplicate_address::arp_socket;
 use super::kernel_state::Kernel;
 use super::netlink::Netlink;
 use crate::clock;
-use crate::os::realtime::has_capabilities;
+use crate::os::realtime::{has_capabilities, is_namespace_of_the_host};
 
 mod attach;
 mod bpf;
@@ -289,6 +289,11 @@ impl Drop for PacketFence {
     }
 }
 
+/// Whether this process has the capability that the fence needs. In a container's user namespace that counts for nothing.
+pub(crate) fn is_permitted() -> bool {
+    has_capabilities(CAPABILITIES) && is_namespace_of_the_host()
+}
+
 /// The maps, the programs, and the offset of their clock.
 fn load(hook: Hook) -> io::Result<(Maps, Programs, i64)> {
     // Before Linux 5.11 maps and programs count as locked memory. If the limit stays too low, creating them fails.
@@ -365,7 +370,10 @@ fn inspect_with(hook: Hook, configured: &BTreeSet<String>) -> Verdict {
     }
     // Only an attachment shows whether the kernel has the hook: in a namespace that ends with this thread.
     let tried = thread::spawn(move || {
-        unshare(CloneFlags::CLONE_NEWNET).map_err(Errno::desc)?;
+        if unshare(CloneFlags::CLONE_NEWNET).is_err() {
+            // The daemon needs no namespace, so this says nothing against the fence.
+            return Ok(());
+        }
         let mut netlink = Netlink::open(NETLINK_ROUTE).map_err(|error| error.to_string())?;
         programs.put_first(&mut netlink, LOOPBACK, &mut false).map_err(|failure| failure.to_string())
     });

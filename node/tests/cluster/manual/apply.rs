@@ -2,7 +2,7 @@
 
 use super::{FILE, Reader};
 use crate::LIMIT;
-use crate::common::bed::wait;
+use crate::common::bed::{has_words, wait};
 
 /// Runs each connection's command on this host, with the connection as its input and output.
 const SERVER: &str = r#"import socket, subprocess, sys
@@ -397,4 +397,17 @@ fn the_mark_of_a_founder_lasts_until_its_first_node_list() {
     // A release without the mark has left it beside the list.
     reader.on(2, &format!("systemctl stop standin; cp /run/mark {MARK}; systemctl start standin"));
     reader.on(2, &format!("while test -e {MARK}; do sleep 0.1; done"));
+}
+
+#[test]
+fn a_host_without_the_packet_fence_is_refused_until_the_file_names_another() {
+    let Some(reader) = Reader::new("apply-fence", 2) else { return };
+    reader.start_sshd([]);
+    reader.spawn(1, "sshd", "setpriv --bounding-set -sys_admin --inh-caps -sys_admin sshd 10.0.0.2");
+    reader.on(1, "until ss -ltn | grep -q :22; do sleep 0.1; done");
+    reader.on(0, "standin init --nodes 10.0.0.1,10.0.0.2 --address 192.0.2.10/24");
+
+    let refusal = reader.execute(0, "standin apply --yes");
+    assert!(refusal.status == 78 && has_words(&refusal.err, "cannot use the packet fence"), "{refusal:?}");
+    reader.on(0, &format!("sed -i '1a fence = \"kernel\"' {FILE}; standin apply --yes"));
 }

@@ -97,10 +97,10 @@ pub(super) const CLUSTER: &[Spec] = &[
         .read(|value, parsed| Profile::read(value).map(|profile| parsed.file.timing = profile)),
     Spec::new("fence")
         .takes("\"packets\", \"guard\" or \"kernel\"")
-        .unset("packets where the kernel can, else guard", "\"packets\"")
+        .unset("packets", "\"packets\"")
         .says(&[
             "What keeps a node's addresses off the network once it has lost its lease:",
-            "  packets  the kernel drops their packets, even if all processes hang",
+            "  packets  the kernel drops their packets, even if all processes hang; where it cannot, choose kernel",
             "  guard    a separate process removes them; if that hangs too, split brain is possible",
             "  kernel   the kernel also removes them; failover from a failed node takes 2.5 s longer",
         ])
