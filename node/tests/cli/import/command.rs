@@ -47,6 +47,14 @@ fn a_usual_setup_gets_only_a_verdict() {
 }
 
 #[test]
+fn a_pair_that_keepalived_ran_by_unicast_keeps_its_beacons() {
+    let directory = hosts("", "unicast_peer { 10.0.0.1 10.0.0.2 }", &[150, 100]);
+    let [toml, _] = import(&directory, "1.conf 2.conf");
+    assert!(toml.contains("[[address]]"), "{toml}");
+    assert!(!toml.contains("beacons"), "{toml}");
+}
+
+#[test]
 fn no_host_ties_with_priority_255() {
     let directory =
         hosts("vrrp_script s { script /bin/true }", "track_script { s weight 5 }", &[255, 250, 248]);
