@@ -119,6 +119,11 @@ impl Leases {
         }
     }
 
+    /// Stays silent for as long as after a start, which outlasts any lease and its fence.
+    pub const fn restart_silence(&mut self, now: Instant) {
+        self.quarantine.restart(now);
+    }
+
     /// The number of the last heartbeat that did not name all assigned addresses.
     #[must_use]
     pub const fn assigned_after(&self) -> u64 {

@@ -25,7 +25,8 @@
 //!
 //! 1. It blocks while sockets are kept. Otherwise it must pass: a standby can be a real server of IPVS, or route on one
 //!    interface. Without a lease, all floating addresses are blocked.
-//! 2. The block list grows when a lease begins or a permit ends. An address that another program adds later is removed, but not blocked.
+//! 2. The block list grows when a lease begins, a permit ends, or a pair's other node may have what cannot be removed here.
+//!    An address that another program adds later is removed, but not blocked.
 //! 3. Every assigned address is in `holds`, whatever its state.
 //! 4. It is omitted once the closed fence has surely acted. A suspended address reappears with the next lease.
 //! 5. A pair marks it *wanted* while heartbeats name it, and *held* as soon as the pair rule admits it again.

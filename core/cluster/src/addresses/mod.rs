@@ -25,7 +25,7 @@ use core::net::IpAddr;
 
 use standin_base::host::{AddressError, FileError};
 use standin_base::time::{Duration, Instant};
-use standin_leases::{Leases, Member, Plant};
+use standin_leases::{Leases, Member, Mode, Plant};
 
 use self::claims::Claims;
 use self::kept_sockets::{KeptSockets, Return};
@@ -85,6 +85,9 @@ pub(crate) struct Addresses {
     /// When a node of a pair acquired each, and how many of the repeats of a muted node have become due since.
     #[cfg_attr(feature = "serde", serde(default))]
     taken_over: BTreeMap<IpAddr, (Instant, usize)>,
+    /// The addresses that a node of a pair has failed to remove, each with whether it has been silenced since.
+    #[cfg_attr(feature = "serde", serde(default))]
+    stuck: BTreeMap<IpAddr, bool>,
 }
 
 impl Addresses {
@@ -115,6 +118,7 @@ impl Addresses {
             muted: BTreeSet::new(),
             just_acquired: BTreeSet::new(),
             taken_over: BTreeMap::new(),
+            stuck: BTreeMap::new(),
         }
     }
 
@@ -209,6 +213,11 @@ impl Addresses {
             match self.sockets.on_return(cx.now, address, peers) {
                 Return::Proceed => self.local.reconcile(cx, address, true, sockets),
                 Return::Wait => Outcome::Pending,
+                // It cannot leave, so its old sockets are destroyed in place.
+                Return::LeaveFirst if self.stuck.contains_key(&address) => {
+                    self.sockets.destroy_due(cx, address);
+                    Outcome::Pending
+                }
                 Return::LeaveFirst => self.local.reconcile(cx, address, false, sockets),
             }
         } else {
@@ -299,8 +308,8 @@ impl Addresses {
         self.serial_file.written(cx, result);
     }
 
-    /// A job that releases an address has ended. If it has failed while a peer serves that too, as after a pair's split,
-    /// the packet fence ends the conflict.
+    /// A job that releases an address has ended. If it has failed while a peer serves that too, the packet fence ends the
+    /// conflict. A pair also [watches](Self::take_contested) for a conflict that begins later.
     pub(crate) fn removal_finished(
         &mut self,
         cx: &mut Context<'_>,
@@ -312,6 +321,9 @@ impl Addresses {
         let is_shared = || peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
         if result.is_err() && self.is_unwanted(address, quorum) && is_shared() {
             self.blocked_revision += u64::from(self.blocked.insert(address));
+        }
+        if result.is_err() && quorum.mode() == Mode::Pair {
+            self.stuck.entry(address).or_insert(false);
         }
         self.local.job_finished(cx, address, false, result);
     }

@@ -189,6 +189,41 @@ impl Addresses {
         self.partner_serves_until = cx.now + ANSWER_COUNTS_FOR;
     }
 
+    /// The addresses that cannot be removed, and that the partner serves or may take. Each is returned once, and the caller
+    /// has to silence it. Until then it goes on serving the clients.
+    pub(crate) fn take_contested(
+        &mut self,
+        quorum: &Quorum,
+        is_contested: impl Fn(IpAddr) -> bool,
+    ) -> Vec<IpAddr> {
+        let mut contested = Vec::new();
+        let mut stuck = core::mem::take(&mut self.stuck);
+        // One that is assigned here again has yet to get rid of its old sockets.
+        stuck.retain(|address, _| {
+            self.is_unwanted(*address, quorum)
+                || (self.local.may_be_here(*address) && self.sockets.has(*address))
+        });
+        for (address, is_silenced) in &mut stuck {
+            if !self.is_unwanted(*address, quorum) {
+                *is_silenced = false;
+            } else if !*is_silenced && is_contested(*address) {
+                *is_silenced = true;
+                contested.push(*address);
+            }
+        }
+        self.stuck = stuck;
+        contested
+    }
+
+    /// Whether an address has been returned as [contested](Self::take_contested), and is still on the host.
+    pub(crate) fn is_silenced(&self, address: IpAddr) -> bool {
+        self.stuck.get(&address) == Some(&true)
+    }
+
+    pub(crate) fn has_stuck(&self) -> bool {
+        !self.stuck.is_empty()
+    }
+
     /// Whether the partner of a pair may be serving an address too.
     pub(crate) fn may_be_shared(
         &self,

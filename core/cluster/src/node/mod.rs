@@ -220,6 +220,9 @@ impl Node {
     }
 
     pub(crate) fn lease_end(&self) -> Option<Instant> {
+        if let Some(closed_at) = self.quorum.fence_closed_at() {
+            return Some(closed_at);
+        }
         self.quorum.leases().lease_end().map(|end| self.beacons.fence_end(end).min(self.quorum.permits_end()))
     }
 

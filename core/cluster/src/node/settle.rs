@@ -6,7 +6,7 @@
 use alloc::vec::Vec;
 
 use standin_base::time::Duration;
-use standin_leases::Member;
+use standin_leases::{Input, Member};
 
 use super::Node;
 use crate::api::config::Fence;
@@ -100,6 +100,7 @@ impl Node {
     /// The pair rule follows, since it says what a lone leader may assign to itself.
     #[inline]
     fn check_lease(&mut self, cx: &mut Context<'_>) {
+        self.quorum.poll_closed_fence(cx.now);
         self.quorum.poll(cx.now);
         self.pace.follow_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
         if self.quorum.poll_membership(cx, &self.settings.config) {
@@ -242,6 +243,9 @@ impl Node {
         self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
         let Some(steps) = self.beacons.poll_pair(cx, &beacon_parts!(self), &mut self.quorum) else { return };
         self.apply_lease_effects(cx);
+        if self.addresses.has_stuck() && self.quorum.leases().lease_end().is_some() {
+            self.silence_stuck_addresses(cx);
+        }
         if steps.changed && !self.quorum.leases().is_live(cx.now, partner) {
             self.assignment.invalidate();
         }
@@ -251,6 +255,40 @@ impl Node {
             self.addresses.partner_served(address, self.peers.by_member(partner).map(|(at, _)| at));
             self.moves.observe_holder(cx.now, address, &overview!(self), &self.transport);
         }
+    }
+
+    /// Silences the addresses that this node of a pair cannot remove, once its beacons no longer keep the partner from them.
+    #[cold]
+    fn silence_stuck_addresses(&mut self, cx: &mut Context<'_>) {
+        // The guard interrupts all addresses, and may fail like the daemon. So it must prevent more than downtime.
+        let may_wait = self.pace.fence() == Fence::Guard && !self.pace.is_apart(cx, &self.quorum);
+        let contested = self.addresses.take_contested(&self.quorum, |address| {
+            let is_served_there = self.peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
+            is_served_there || (!may_wait && !self.beacons.defends(cx.now, address))
+        });
+        if contested.is_empty() {
+            return;
+        }
+
+        self.addresses.block(&contested);
+        self.beacons.leftovers_changed();
+        self.changes.record(Changed::STATUS);
+        match self.pace.fence() {
+            // The partner need not wait for an address that no longer answers.
+            Fence::Packets => {
+                for address in contested {
+                    let report = Input::TakenOff(address);
+                    if self.quorum.leases().is_relevant(&report) {
+                        self.quorum.input(cx.now, report);
+                    }
+                }
+            }
+            // The guard acts only when the lease ends.
+            Fence::Guard => self.quorum.close_fence(cx.now),
+            // The address expires, since its lifetime is not renewed.
+            Fence::Kernel => {}
+        }
+        self.apply_lease_effects(cx);
     }
 
     /// Changes whenever one part has something new for another.

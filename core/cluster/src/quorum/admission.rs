@@ -54,6 +54,9 @@ pub(super) struct Admission {
     /// Those that have lost them lately, and when the last one did.
     #[cfg_attr(feature = "serde", serde(default))]
     lately_withdrawn: (Addresses, Instant),
+    /// When this node of a pair has closed its fence to have the guard remove an address.
+    #[cfg_attr(feature = "serde", serde(default))]
+    fence_closed_at: Option<Instant>,
     /// A grant has arrived, or the lists have changed.
     has_news: bool,
     sent_at: Instant,
@@ -274,6 +277,25 @@ impl Quorum {
     pub(crate) fn end_lease(&mut self, now: Instant, end: Instant) {
         self.logged.lease_end = self.logged.lease_end.map(|logged| logged.min(end));
         self.leases.end_lease(now, &mut self.effects);
+    }
+
+    /// Ends the lease, and keeps the fence closed for as long as the silence after a start.
+    pub(crate) fn close_fence(&mut self, now: Instant) {
+        self.end_lease(now, now);
+        self.leases.restart_silence(now);
+        self.admission.fence_closed_at = Some(now);
+    }
+
+    /// When [`close_fence`](Self::close_fence) was called, while that lasts. A node of a pair has its next lease at once.
+    pub(crate) const fn fence_closed_at(&self) -> Option<Instant> {
+        self.admission.fence_closed_at
+    }
+
+    /// Lets the fence follow the lease again once the silence is over.
+    pub(crate) fn poll_closed_fence(&mut self, now: Instant) {
+        if self.admission.fence_closed_at.is_some() && now >= self.leases.silence_end() {
+            self.admission.fence_closed_at = None;
+        }
     }
 
     /// Follows which addresses are assigned, and which can no longer answer.

@@ -138,8 +138,9 @@ impl Overview<'_> {
                 (one.node, one.moved_by_hand) = (Some(*number), lists.wants.contains(&one.address));
             };
             if *number == self.quorum.me().0 {
-                let served =
-                    self.addresses.local().held().filter(|place| self.addresses.serves(place.address));
+                let served = self.addresses.local().held().filter(|place| {
+                    self.addresses.serves(place.address) && !self.addresses.is_silenced(place.address)
+                });
                 served.for_each(|place| update(&place.address, &serve));
             } else {
                 let served = lists.holds.iter().filter(|address| !lists.coming.contains(*address));

@@ -381,7 +381,9 @@ impl Rule for Sockets {
         let calm =
             seen.calms.current(Degree::Still).filter(|calm| seen.membership.settled() == Some(calm.nodes));
         for (key, it) in &mut self.tenures {
-            let is_served = it.released.is_none() && self.unclaimed.get(key) != Some(&Moment::NEVER);
+            let is_served = it.releasing.is_none()
+                && it.released.is_none()
+                && self.unclaimed.get(key) != Some(&Moment::NEVER);
             if calm.is_some_and(|calm| is_served && it.acquired <= calm.from) {
                 it.is_known = true;
                 it.may_end = world.is_guard_killed(key.1);
