@@ -147,6 +147,14 @@ groups:
         annotations:
           summary: "TCP is blocked between hosts of {{ $labels.job }}"
           description: "Commands for other nodes fail, and idle clients are not reset after a failover. `standin status` names the hosts, and the port to open or the MTU to check."
+      - alert: StandinPairWithoutBeacons
+        expr: max by (job) (standin_problem{kind="no_beacons"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The beacons of the pair {{ $labels.job }} have never passed"
+          description: "It does not fail over when a host falls silent. Add a witness, or set `beacons = false`, which permits split brain if heartbeats fail."
       - alert: StandinAddressFlapping
         # The counters cover daemons that do not report flapping: those of CTDB clusters.
         expr: max by (job) (standin_problem{kind=~"flapping"}) > 0 or max by (job) (sum by (job, instance) (increase(standin_address_moves_total{cause=~"lost|unhealthy|no_link|no_majority"}[10m])) / count by (job, instance) (standin_address_able)) >= 3

@@ -91,7 +91,8 @@ use standin_leases::{Leases, Plant};
 
 pub use self::addresses::life_cycle::AddressState;
 pub use self::api::beacon_types::{
-    BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconStatus, GatewayProbe, LinkRoutes,
+    BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconRecord, BeaconStatus, GatewayProbe,
+    LinkRoutes, Passage,
 };
 pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::api::config::{

@@ -12,6 +12,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
 use tokio::task::spawn_local;
 
+use super::last_held;
 use super::unsafe_files;
 use crate::clock::Clock;
 use crate::net::Net;
@@ -213,7 +214,10 @@ impl Fencing {
             let path = cluster.datagram_paths().iter().find(|path| path.remote == peer.ip());
             Some((peer, (path.map_or(main, |path| SocketAddr::new(path.local, main.port())), bytes)))
         };
-        guard.instruct(|told| told.notice = datagrams.into_iter().filter_map(with_source).collect());
+        guard.instruct(|told| {
+            told.notice = datagrams.into_iter().filter_map(with_source).collect();
+            told.voided_by_notice = Some(last_held::path());
+        });
     }
 
     /// The daemon exits. The guard removes any address that is left.

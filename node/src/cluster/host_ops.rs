@@ -36,8 +36,8 @@ use super::units;
 use super::upkeep::AddressUpkeep;
 use super::views::{Schedule, Views};
 use super::{
-    claims, commands, failed_starts, kept_connections, maintenance_files, served_until, shared_checks,
-    started_mark,
+    beacon_record, claims, commands, failed_starts, kept_connections, last_held, maintenance_files,
+    served_until, shared_checks, started_mark,
 };
 use crate::clock::Clock;
 use crate::net::Which;
@@ -292,6 +292,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             Job::StoreServedUntil(until) => self.work.served_until = Some(until),
             Job::StoreSharedChecks(names) => self.spawn(job, shared_checks::store(&names, &self.active.file)),
             Job::StoreFailedStarts(lines) => self.spawn(job, failed_starts::store(lines)),
+            Job::StoreBeaconRecord(record) => self.spawn(job, beacon_record::store(&record)),
+            Job::StoreLastHeld(addresses) => last_held::store(addresses),
             Job::StoreClusterStarted => self.spawn(job, started_mark::store()),
             Job::RemoveCopy(placed) => self.spawn(job, async move {
                 let removed = kernel.net.drop(&placed).await;
@@ -547,6 +549,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             kept_connections::store(&self.work.kept_connections);
         }
         self.work.served_until.into_iter().for_each(served_until::store);
+        last_held::flush();
         self.views.service.stops();
         RUN_FILES.flush();
         self.extension.ended();

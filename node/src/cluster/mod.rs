@@ -23,6 +23,7 @@
 
 mod active;
 mod announcer;
+mod beacon_record;
 mod beacons;
 pub mod checks;
 mod claims;
@@ -40,6 +41,7 @@ mod holder_endpoint;
 mod host_ops;
 mod interface_choice;
 mod kept_connections;
+mod last_held;
 pub mod last_reload;
 pub(crate) mod late_network;
 pub(crate) mod launch_policy;

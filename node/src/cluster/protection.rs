@@ -1,6 +1,6 @@
 //! Warns of a pair whose beacons do not pass.
 
-use standin_cluster::{Cluster, Status};
+use standin_cluster::{Cluster, Status, Warning};
 use standin_core::time::{Duration, Instant};
 
 use super::ClusterFile;
@@ -13,12 +13,19 @@ pub(crate) fn lacks_beacons(status: &Status) -> bool {
     status.protected == Some(false) && !status.beacons.is_empty() && status.nodes.iter().all(|node| node.up)
 }
 
+/// The problem of a pair whose beacons have never passed, if it has that.
+pub(crate) fn never_passed(status: &Status) -> Option<&Warning> {
+    status.warnings.iter().find(|warning| matches!(warning, Warning::NoBeacons { .. }))
+}
+
 /// Logs one warning each time that protection has been missing for a while.
 #[derive(Debug, Default)]
 pub(super) struct ProtectionWatch {
     due: Option<Instant>,
     /// How many checks in a row have found the pair unprotected.
     failures: u32,
+    /// The last check has found that beacons have never passed.
+    has_never_passed: bool,
 }
 
 impl ProtectionWatch {
@@ -27,7 +34,18 @@ impl ProtectionWatch {
             return;
         }
         self.due = Some(now + INTERVAL);
-        self.failures = if lacks_beacons(&cluster.status(now)) { self.failures.saturating_add(1) } else { 0 };
+        let status = cluster.status(now);
+
+        let problem = never_passed(&status);
+        if let Some(problem) = problem
+            && !self.has_never_passed
+        {
+            tracing::warn!("{problem}");
+        }
+        self.has_never_passed = problem.is_some();
+
+        let permits_split = lacks_beacons(&status) && problem.is_none();
+        self.failures = if permits_split { self.failures.saturating_add(1) } else { 0 };
         if self.failures == 2 {
             file.pair_warning().iter().for_each(|warning| tracing::warn!("{warning}"));
         }

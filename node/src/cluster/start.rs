@@ -28,8 +28,8 @@ use super::recorder::relay::Relay;
 use super::unsafe_files::{self, Executables};
 use super::views::Views;
 use super::{
-    ClusterFile, DRAINED, effective_port, failed_starts, founders, kept_connections, late_network,
-    maintenance_files, served_until, shared_checks, started_mark, upkeep,
+    ClusterFile, DRAINED, beacon_record, effective_port, failed_starts, founders, kept_connections,
+    last_held, late_network, maintenance_files, served_until, shared_checks, started_mark, upkeep,
 };
 use crate::clock::Clock;
 use crate::net::fence::Fence;
@@ -116,6 +116,8 @@ fn start(
     startup.shared_checks = shared_checks::read(&startup.config.checks);
     startup.served_until = served_until::take();
     startup.failed_starts = failed_starts::read();
+    startup.beacon_record = Some(beacon_record::read());
+    startup.last_held = last_held::read();
     startup.cluster_started = started_mark::read();
     startup.founders = founders::read(!unsafe_files::is_first_start());
     startup.refuses_fence_fallback = !fencing::may_fall_back();

@@ -43,7 +43,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, chdir, getppid, setsid};
 
 use crate::clock::{a_tenth_early, steady_now};
-use crate::net::guard_instructions::Instructions;
+use crate::net::guard_instructions::{Instructions, remove_voided};
 use crate::net::orphaned_guards::NAME;
 use crate::net::packet_fence::{FenceView, owner_pid};
 use crate::net::tcp_kill::kill_connections;
@@ -461,6 +461,7 @@ fn clean_up(
             instructions.send_notice();
             sleep(NOTICE_INTERVAL);
         }
+        remove_voided_file(instructions);
     }
     // A daemon without addresses had no routes either: those in the kernel are another's.
     if held.is_empty() || is_superseded() {
@@ -475,6 +476,19 @@ fn clean_up(
     if !is_superseded() {
         release(kernel, held);
         let _ = closing.map(thread::JoinHandle::join);
+    }
+}
+
+/// Works on a thread, so that a stalled disk delays nothing. That has until the second look.
+fn remove_voided_file(instructions: &Instructions) {
+    if !instructions.notice.is_empty()
+        && let Some(path) = instructions.voided_by_notice.clone()
+    {
+        let _ = thread::Builder::new().spawn(move || {
+            if let Err(error) = remove_voided(&path) {
+                report(format!("cannot remove {}: {error}", path.display()));
+            }
+        });
     }
 }
 

@@ -1,8 +1,10 @@
 //! What a guard knows besides addresses and the lease: the packet fence, and the daemon's death notice.
 
 use std::collections::BTreeMap;
+use std::fs::{self, File};
 use std::io;
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, SockRef, Socket, Type};
@@ -23,12 +25,15 @@ pub(crate) struct Instructions {
     pub(crate) keep: u64,
     /// The datagrams that tell the peers of the daemon's death: by destination, the source and the bytes.
     pub(crate) notice: BTreeMap<SocketAddr, (SocketAddr, Vec<u8>)>,
+    /// A file that must not outlast the notice, because it lets the next daemon serve without asking.
+    pub(crate) voided_by_notice: Option<PathBuf>,
 }
 
 #[derive(Serialize, Deserialize)]
 enum Change {
     Fence(Option<FenceHandle>, u64),
     Notice(SocketAddr, Option<(SocketAddr, Vec<u8>)>),
+    VoidedByNotice(Option<PathBuf>),
 }
 
 impl Instructions {
@@ -37,6 +42,9 @@ impl Instructions {
         let mut changes = Vec::new();
         if (self.fence, self.keep) != (known.fence, known.keep) {
             changes.push(Change::Fence(self.fence, self.keep));
+        }
+        if self.voided_by_notice != known.voided_by_notice {
+            changes.push(Change::VoidedByNotice(self.voided_by_notice.clone()));
         }
         let gone = known.notice.keys().filter(|to| !self.notice.contains_key(to));
         changes.extend(gone.map(|to| Change::Notice(*to, None)));
@@ -53,6 +61,7 @@ impl Instructions {
         for change in serde_json::from_slice::<Vec<Change>>(message)? {
             match change {
                 Change::Fence(fence, keep) => (self.fence, self.keep) = (fence, keep),
+                Change::VoidedByNotice(path) => self.voided_by_notice = path,
                 Change::Notice(to, Some(datagram)) => _ = self.notice.insert(to, datagram),
                 Change::Notice(to, None) => _ = self.notice.remove(&to),
             }
@@ -65,6 +74,14 @@ impl Instructions {
         for (to, (from, bytes)) in &self.notice {
             let _ = send(*from, *to, bytes);
         }
+    }
+}
+
+/// Removes [`Instructions::voided_by_notice`] for good, if it exists.
+pub(super) fn remove_voided(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result.and_then(|()| File::open(path.with_file_name("."))?.sync_all()),
     }
 }
 
@@ -86,7 +103,7 @@ mod tests {
         let with = |peers: std::ops::Range<u8>, keep| {
             let at = |host| SocketAddr::from(([10, 0, 0, host], 4379));
             let notice = peers.map(|peer| (at(peer), (at(0), vec![peer; 100]))).collect();
-            Instructions { fence: None, keep, notice }
+            Instructions { fence: None, keep, notice, voided_by_notice: Some("/file".into()) }
         };
         let mut known = Instructions::default();
         for (wanted, count) in [(with(1..41, 0), 3), (with(2..42, 9), 1), (with(2..42, 9), 0)] {

@@ -103,6 +103,56 @@ fn a_pair_is_protected_although_no_broadcast_beacon_passes() {
 }
 
 #[test]
+fn a_pair_whose_beacons_have_never_passed_takes_over_only_after_a_reload_without_them() {
+    let Some(bed) = hosts("beacon-never", 2) else { return };
+    let address = bed.addresses()[0];
+    let file = |option: &str| nodes_line(&[0, 1]) + LONG_LEASES + option + &section(&address) + &prefer(0);
+    let rules = "table netdev cloud { chain in { type filter hook ingress device eth1 priority 0; \
+                 ether type 0x88b5 drop; }; }";
+    for node in [0, 1] {
+        shell(&bed, node, &format!("nft '{rules}'"));
+    }
+    write(&bed, &file(""));
+    let (client, observer) = (Client::asking(&bed, &[address]).unwrap(), Observer::start(&bed).unwrap());
+    bed.start_all().unwrap();
+    let record = bed.root(1).unwrap().join("var/lib/standin/beacons");
+    shows(|| std::fs::read_to_string(&record).unwrap_or_default(), "none eth1");
+    served_by(&client, &[0]);
+
+    // The standby restarts behind a closed firewall.
+    bed.partition(Network::Private, &[&[0], &[1]]).unwrap();
+    bed.stop(1).unwrap();
+    bed.start(1).unwrap();
+    wait(LIMIT, || status(&bed, 1)["majority"] == true, || status(&bed, 1).to_string());
+    sleep(Duration::from_secs(3));
+    assert!(status(&bed, 1)["trouble_kinds"].as_array().unwrap().contains(&"no_beacons".into()));
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
+
+    // The holder restarts too. Its partner cannot have seen that.
+    bed.stop(0).unwrap();
+    bed.start(0).unwrap();
+    served_by(&client, &[0]);
+
+    // Its partner does see a crash, and takes over.
+    bed.heal(Network::Private).unwrap();
+    for (node, other) in [(0, 1), (1, 0)] {
+        wait(LIMIT, || status(&bed, node)["nodes"][other]["up"] == true, || status(&bed, node).to_string());
+    }
+    bed.kill(0).unwrap();
+    served_by(&client, &[1]);
+    bed.partition(Network::Private, &[&[0], &[1]]).unwrap();
+    bed.start(0).unwrap();
+    wait(LIMIT, || status(&bed, 0)["majority"] == true, || status(&bed, 0).to_string());
+    sleep(Duration::from_secs(3));
+    assert_eq!(observer.ever_twice(), [], "two hosts answered for one address");
+
+    bed.stop(1).unwrap();
+    write(&bed, &file("beacons = false\n"));
+    super::standin(&bed, 0, "reload");
+    served_by(&client, &[0]);
+}
+
+#[test]
 fn the_younger_of_two_single_nodes_yields_when_their_link_is_joined() {
     let Some(bed) = hosts("beacon-yield", 2) else { return };
     let address = bed.addresses()[0];

@@ -451,8 +451,9 @@ fn the_status_says_what_is_watched() {
 
 #[test]
 fn check_warns_of_setups_that_can_hide_an_outage_and_strict_passes() {
-    const FIRST: &[Step] = &[NO_ROUTE, Switch("rule bridge forward 'ether type 0x88b5 drop'")];
-    let row = Row { options: ["", "routes = ['default via 10.78.255.1']"], ..row("check", FIRST, &[]) };
+    const LATER: &[Step] = &[Switch("rule bridge forward 'ether type 0x88b5 drop'")];
+    let row =
+        Row { options: ["", "routes = ['default via 10.78.255.1']"], ..row("check", &[NO_ROUTE], LATER) };
     let Some(site) = Site::run(row, "watch-router = false") else { return };
     let check = |host| site.bed.run_standin(host, &format!("check --strict {FILE}")).unwrap();
     let phrases = [
@@ -460,6 +461,7 @@ fn check_warns_of_setups_that_can_hide_an_outage_and_strict_passes() {
         "advice: all heartbeats use eth0, and none the clients' link (eth1)",
         "warning: this host's route to 10.78.0.0/16 through eth0 beats that of 10.78.1.1",
     ];
+    site.wait(|| check(0).out.contains(phrases[0]));
     assert_eq!(phrases.map(|phrase| check(0).out.contains(phrase)), [true, true, false], "{:?}", check(0));
     site.apply(&[On(1, "ip route add default via $GW")]);
     assert!(!check(1).out.contains(phrases[0]));

@@ -104,7 +104,8 @@ const RISKS: [Named<Risk>; 10] = [
     (|it| matches!(it, Risk::FenceFallback { .. }), "fence-fallback"),
 ];
 
-const WARNINGS: [Named<Warning>; 36] = [
+const WARNINGS: [Named<Warning>; 37] = [
+    (|it| matches!(it, Warning::NoBeacons { .. }), "no-beacons"),
     (|it| matches!(it, Warning::UnitStopping { .. }), "unit-stopping"),
     (|it| matches!(it, Warning::AwaitsContact), "awaits-contact"),
     (|it| matches!(it, Warning::Unavailable { .. }), "unavailable"),

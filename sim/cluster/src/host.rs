@@ -7,21 +7,21 @@ mod findings;
 mod history;
 mod loading;
 mod routes;
+mod stored;
 mod stored_drain;
 pub(super) mod systemd;
 mod wiring;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use standin_base::host;
 use standin_base::machine::{Datagram, JobId};
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 use standin_cluster::{
-    CheckConfig, Cluster, Config, Done, Fact, Fence, HookConfig, Job, MoveRecord, Request, RequestId,
-    Response, RouteSet, Startup, Status,
+    Cluster, Config, Done, Fact, Fence, HookConfig, Job, Request, RequestId, Response, RouteSet, Startup,
+    Status,
 };
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, Plants, node_list_file};
@@ -38,6 +38,7 @@ use self::findings::find_holders;
 pub(super) use self::findings::{interface_problems, packet_fence_state};
 pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces, rename_interface};
 use self::routes::sync_routes;
+pub(super) use self::stored::Files;
 use self::stored_drain::store_drain;
 pub(super) use self::stored_drain::{DRAINED, stored_drain};
 use self::systemd::Systemd;
@@ -71,47 +72,6 @@ const QUICK: (Duration, Duration) = (Duration(100), Duration(900));
 
 /// How long a daemon waits for answers to its ARP and neighbour discovery probes.
 const PROBING: Duration = Duration::from_millis(900);
-
-/// The files of a host, apart from the node list.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Files {
-    /// `standin.toml`.
-    pub(super) config: Arc<Config>,
-    /// The host whose disk this is a copy of, and whose node address it has.
-    pub(super) copied_from: Option<HostId>,
-    /// It has a syntax error.
-    pub(super) broken: bool,
-    /// The marker that makes a daemon start drained.
-    pub(super) drained: bool,
-    /// The mark of a persistent drain was removed by hand.
-    pub(super) drain_removed: bool,
-    /// The node list in the host's backup.
-    pub(super) saved_list: Option<Vec<u8>>,
-    /// How often the stored node list was deleted or replaced by hand.
-    pub(super) list_replacements: u32,
-    /// The stored node list was cut short.
-    pub(super) list_was_cut: bool,
-
-    /// The last serial that a daemon has begun to store.
-    pub(super) serial_written: Option<String>,
-    /// Where each address went last, according to the history of moves.
-    last_holders: BTreeMap<IpAddr, Option<(u32, IpAddr)>>,
-    last_servers: BTreeMap<IpAddr, IpAddr>,
-    /// The sockets that the last daemon has left, until the next one has read that.
-    kept_connections: BTreeMap<IpAddr, i64>,
-    shared_checks: Vec<CheckConfig>,
-    failed_starts: Vec<String>,
-    /// What the last daemon that exited in good order has stored.
-    served_until: Option<i64>,
-    /// The last entries of the history of moves.
-    pub(super) moves: Vec<MoveRecord>,
-    /// The host and the boot in which a daemon has seen the end of the cluster's start-up.
-    started_in: Option<(HostId, u32)>,
-    /// When a daemon that has started without its addresses' network looks for it again.
-    next_search: Option<Moment>,
-    /// The interface that the last daemon chose at its start had been renamed.
-    starts_renamed: bool,
-}
 
 /// What is wrong with a host; it survives a reboot.
 #[derive(Clone, Debug, Default)]
@@ -324,6 +284,8 @@ impl Translator<Cluster> for Layout {
         startup.kept_connections.clone_from(&files.kept_connections);
         startup.shared_checks = commands::unchanged_checks(&files.shared_checks, &startup.config);
         startup.served_until = files.served_until;
+        startup.beacon_record = Some(files.beacon_record.clone());
+        startup.last_held.clone_from(&files.last_held);
         startup.failed_starts.clone_from(&files.failed_starts);
         if self.forget_failed_starts.contains(&host) {
             startup.plants = Plants::with(Plant::FailedStartIsForgotten);
@@ -486,6 +448,14 @@ impl<M: Simulated> HostModel<M> for Layout {
                 files_mut(world, host).failed_starts = lines;
                 None
             }
+            Job::StoreBeaconRecord(record) => {
+                files_mut(world, host).beacon_record = record;
+                None
+            }
+            Job::StoreLastHeld(addresses) => {
+                files_mut(world, host).last_held = addresses;
+                None
+            }
             Job::StoreClusterStarted => {
                 let disk = &world.host(host).disk;
                 if disk.works() {
@@ -594,5 +564,9 @@ impl<M: Simulated> HostModel<M> for Layout {
     fn death_notice(&self, daemon: &M) -> (Vec<Datagram>, bool) {
         let machine = daemon.cluster();
         (machine.death_notice(), self.plants.has(Plant::NoticeBeforeFence))
+    }
+
+    fn death_was_reported(&self, world: &mut World<M>, host: HostId) {
+        files_mut(world, host).last_held.clear();
     }
 }

@@ -111,6 +111,8 @@ impl Host {
             | Job::StoreSharedChecks(_)
             | Job::StoreServedUntil(_)
             | Job::StoreFailedStarts(_)
+            | Job::StoreBeaconRecord(_)
+            | Job::StoreLastHeld(_)
             | Job::StoreClusterStarted => Done::Finished,
         };
         (None, done)

@@ -31,6 +31,11 @@ const IMPORTED_LAYOUTS: &[(&str, &str)] = &[
     ),
 ];
 
+/// Pairs whose beacons are dropped from the start. Their daemons know that before the faults begin.
+const NEVER_PASSED_LAYOUTS: &[(&str, &str)] =
+    &[("pair", "nodes 2; set vips 1"), ("pair-beacons-off", "nodes 2; set vips 1; set beacons false")];
+const NEVER_PASSED: &str = "beacons-never-passed";
+
 /// What starts the service. A plain one always runs on all hosts.
 const SERVICES: &[(&str, &str)] = &[
     ("plain", "set hooks none"),
@@ -117,6 +122,8 @@ pub(super) struct Case {
     /// `LAYOUT/SERVICE/CIRCUMSTANCE/FAULT`
     pub(super) name: String,
     pub(super) header: String,
+    /// What happens before the daemons start.
+    pub(super) first_step: Option<&'static str>,
     circumstance: Steps,
     pub(super) fault: Steps,
 }
@@ -131,11 +138,22 @@ pub(super) fn all() -> Vec<Case> {
                 cases.extend(FAULTS.iter().map(|(fault_name, fault)| Case {
                     name: format!("{layout_name}/{service_name}/{circumstance_name}/{fault_name}"),
                     header: format!("{layout}\n{PREFER}; {QUICK_CHECK}\n{service}"),
+                    first_step: None,
                     circumstance,
                     fault,
                 }));
             }
         }
+    }
+    for (layout_name, layout) in NEVER_PASSED_LAYOUTS {
+        let (service_name, service) = SERVICES[0];
+        cases.extend(FAULTS.iter().map(|(fault_name, fault)| Case {
+            name: format!("{layout_name}/{service_name}/{NEVER_PASSED}/{fault_name}"),
+            header: format!("{layout}\n{PREFER}; {QUICK_CHECK}\n{service}"),
+            first_step: Some("beacons-drop all"),
+            circumstance: &[],
+            fault,
+        }));
     }
     let (circumstance_name, circumstance) = OUT_OF_STEP;
     for (layout_name, layout) in LAYOUTS {
@@ -143,6 +161,7 @@ pub(super) fn all() -> Vec<Case> {
             cases.extend(CHECK_FAULTS.iter().map(|(fault_name, fault)| Case {
                 name: format!("{layout_name}/{check_name}/{circumstance_name}/{fault_name}"),
                 header: format!("{layout}\n{PREFER}\n{check}"),
+                first_step: None,
                 circumstance,
                 fault,
             }));
@@ -154,7 +173,9 @@ pub(super) fn all() -> Vec<Case> {
 impl Case {
     /// Whether both run alike until their faults.
     pub(super) fn begins_like(&self, other: &Self) -> bool {
-        self.header == other.header && self.circumstance == other.circumstance
+        self.header == other.header
+            && self.first_step == other.first_step
+            && self.circumstance == other.circumstance
     }
 
     pub(super) fn scenario(&self, seed: u64) -> String {
@@ -163,6 +184,9 @@ impl Case {
         let mut rng = Rng::new(seed, beginning.bytes().map(u64::from).sum());
         let mut delay = rng.below(SHIFT_MILLIS_MAX);
         let mut text = format!("# {}\nprotocol cluster; seed {seed}\n{}\n", self.name, self.header);
+        if let Some(action) = self.first_step {
+            text += &format!("at 0s {action}\n");
+        }
         for (at, action) in [CONNECT, self.circumstance, self.fault].concat() {
             delay += rng.below(JITTER_MILLIS_MAX);
             text += &format!("at {}ms {action}\n", at + delay);

@@ -50,11 +50,12 @@ impl Meter {
         let (before, fault) = scenario.steps.split_at(scenario.steps.len() - case.fault.len());
         let (initial, player) = self.beginnings.entry(seed).or_insert_with(|| {
             let mut player = Player::start(&scenario.setup).unwrap();
-            player.play(&before[..1]);
+            let (until_connected, circumstance) = before.split_at(1 + usize::from(case.first_step.is_some()));
+            player.play(until_connected);
             assert_eq!(servers(&player).last(), Some(&HostId(0)), "n0 does not serve");
             assert_eq!(player.working_connections(), 1, "the client cannot connect");
             let initial = totals(&player);
-            player.play(&before[1..]);
+            player.play(circumstance);
             player.run_until(fault[0].at);
             (initial, player)
         });

@@ -57,7 +57,7 @@ impl Host {
     /// Runs a copy of a script whose paths lead into this directory. Returns whether it succeeds, and its standard error.
     fn run(&self, script: &str, argument: &str, variables: &[(&str, &str)]) -> (bool, String) {
         let mut text = fs::read_to_string(xtask::root().join("xtask/package").join(script)).unwrap();
-        for path in ["/etc/", "/run/", "/proc/", "/usr/lib/"] {
+        for path in ["/etc/", "/run/", "/proc/", "/usr/lib/", "/var/lib/standin$"] {
             text = text.replace(path, &format!(".{path}"));
         }
         self.put(script, &text.replace("PATH=", "PATH=./bin:"));
@@ -112,6 +112,22 @@ fn the_printed_command_makes_the_key_the_first_line() {
         let after = fs::read_to_string(host.place("etc/standin/linked")).unwrap();
         assert_eq!(after, format!("key-file = \"./etc/standin/key\"\n{rest}"));
     }
+}
+
+#[test]
+fn a_running_pair_without_beacons_is_refused_unless_its_file_turns_them_off() {
+    let host = Host::new("no-beacons");
+    let status = |reaches: &str, protected: bool, up: bool| {
+        format!(
+            r#"{{"beacons":[{{"interface":"eth0","problem":null,"reaches":[{reaches}]}}],"nodes":[{{"up":{up}}}],"protected":{protected}}}"#
+        )
+    };
+    host.put("services/standin/status", &status("1", true, true)).assert_accepted();
+    host.put("services/standin/status", &status("", false, false)).assert_accepted();
+    host.put("services/standin/status", &status("", false, true)).assert_refused("`beacons = false`");
+    host.put("etc/standin/standin.toml", "beacons = false\n").assert_accepted();
+    host.put("etc/standin/standin.toml", "# beacons = false\n").assert_refused("add a witness");
+    host.put("var/lib/standin/beacons", "").assert_accepted();
 }
 
 #[test]

@@ -97,6 +97,28 @@
           delegate_to: "{{ item }}"
           loop: "{{ standin_staying | selectattr('join_only') | map(attribute='name') | select('in', standin_done) | list }}"
 
+        # The daemons decide after five seconds, and each knows only what it receives.
+        - name: Wait until a pair knows whether its beacons pass
+          ansible.builtin.shell:
+            cmd: |
+              for _ in 1 2 3 4 5 6 7 8; do
+                  status=$(standin status --json)
+                  case $status in *'"no_beacons"'*) echo never && break ;; esac
+                  case $status in *'"protected":false'*) ;; *) break ;; esac
+                  case $status in *'"reaches":[]'*) sleep 1 ;; *) break ;; esac
+              done
+          delegate_to: "{{ item }}"
+          loop: "{{ standin_staying | map(attribute='name') | list if standin_nodes | length == 2 else [] }}"
+          register: standin_beacons
+          changed_when: false
+
+        - name: Report a pair whose beacons have never passed
+          ansible.builtin.fail:
+            msg: >-
+              No beacons have ever passed between the two hosts, so they do not fail over when one falls silent.
+              Add a witness, or set `beacons: false` in standin_config, which permits split brain if heartbeats fail.
+          when: "'never' in standin_beacons.results | default([]) | map(attribute='stdout', default='') | list"
+
         - name: Show the cluster's problems
           ansible.builtin.debug:
             msg:

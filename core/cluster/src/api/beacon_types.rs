@@ -32,6 +32,26 @@ impl Beacon {
     }
 }
 
+/// Whether the beacons of a pair's other node have ever arrived on an interface.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub enum Passage {
+    /// At least one has.
+    Passed,
+    /// None has, although both nodes had a link and exchanged heartbeats for five seconds.
+    Never,
+}
+
+/// What a node of a pair remembers of its partner's beacons, also across a reboot.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub struct BeaconRecord {
+    /// The partner's node address; none outside a pair.
+    pub partner: Option<IpAddr>,
+    /// The interfaces that have a verdict.
+    pub interfaces: BTreeMap<String, Passage>,
+}
+
 /// What one probe of a link's gateway has found. A floating address or a node never counts as the default gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -1,7 +1,7 @@
 //! The sans-IO interface of the cluster machine: its jobs, their results, the host's facts and the operator's orders.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -11,7 +11,7 @@ use standin_base::host;
 use standin_base::host::{AddressError, FileError, Placed};
 use standin_base::time::Duration;
 
-use super::beacon_types::{Beacon, GatewayProbe, LinkRoutes};
+use super::beacon_types::{Beacon, BeaconRecord, GatewayProbe, LinkRoutes};
 use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
@@ -191,6 +191,11 @@ pub enum Job {
     StoreServedUntil(i64),
     /// Store these lines for [`Startup::failed_starts`](crate::Startup::failed_starts). No result.
     StoreFailedStarts(Vec<String>),
+    /// Store this for [`Startup::beacon_record`](crate::Startup::beacon_record). No result, and the last one must win.
+    StoreBeaconRecord(BeaconRecord),
+    /// Store these for [`Startup::last_held`](crate::Startup::last_held). No result, and the last one must win, even if the
+    /// daemon exits at once. A guard that sends a death notice must delete them.
+    StoreLastHeld(BTreeSet<IpAddr>),
     /// Remember until the host's next boot that the cluster's start-up is over, for
     /// [`Startup::cluster_started`](crate::Startup::cluster_started). No result.
     StoreClusterStarted,

@@ -201,6 +201,7 @@ fn of_warning(warning: &mut Warning, visit: Visit<'_>) {
         | Warning::NoInterface { .. }
         | Warning::Unavailable { .. }
         | Warning::AwaitsContact
+        | Warning::NoBeacons { .. }
         | Warning::ApplyUnfinished
         | Warning::DrillUnfinished { .. }
         | Warning::TcpStalled { .. }

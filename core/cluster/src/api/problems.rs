@@ -433,6 +433,12 @@ problems! {
             earlier_pins: Vec<IpAddr>,
         } => "`standin drill` has not finished on this host, and its pins prevent failback: run {}",
             describe_undoing(moves, earlier_pins);
+        /// The beacons of a pair's other node have never arrived, so this node takes no address from a silent partner.
+        "no_beacons" NoBeacons {
+            /// This node's interfaces on which that is so.
+            interfaces: Vec<String>,
+        } => "no beacons have ever passed on {}, so this pair does not fail over when a host falls silent: add a witness, \
+            or set `beacons = false` and reload, which permits split brain if heartbeats fail", interfaces.join(", ");
     }
 }
 

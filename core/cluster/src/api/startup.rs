@@ -1,6 +1,6 @@
 //! What a node knows when it starts, beside its configuration.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -9,6 +9,7 @@ use standin_base::host::FileError;
 use standin_base::time::Duration;
 use standin_leases::Plants;
 
+use super::beacon_types::BeaconRecord;
 use super::config::{Config, PORT};
 
 /// What a node knows when it starts.
@@ -70,6 +71,14 @@ pub struct Startup {
     /// A node that serves addresses and cannot attach the packet fence exits, instead of falling back on the guard.
     #[cfg_attr(feature = "serde", serde(default))]
     pub refuses_fence_fallback: bool,
+    /// What [`Job::StoreBeaconRecord`](crate::Job::StoreBeaconRecord) has stored, or an empty record. None if the host keeps
+    /// no record; then a pair always relies on its beacons.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub beacon_record: Option<BeaconRecord>,
+    /// What [`Job::StoreLastHeld`](crate::Job::StoreLastHeld) has stored: the addresses that this node of a pair may take
+    /// without its partner, although their beacons have never passed.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub last_held: BTreeSet<IpAddr>,
     /// The daemon's version, which all nodes show in their status.
     #[cfg_attr(feature = "serde", serde(default))]
     pub version: String,
@@ -142,6 +151,8 @@ impl Startup {
             cluster_started: None,
             founders: Vec::new(),
             refuses_fence_fallback: false,
+            beacon_record: None,
+            last_held: BTreeSet::new(),
             // Not the crate's version: a release would then change every simulated trace.
             version: "unknown".into(),
             stored_serial: Err(FileError::Missing),

@@ -13,10 +13,12 @@ mod conflicts;
 mod dead_ports;
 mod former_partners;
 pub(crate) mod frame;
+mod last_held;
 mod link;
 mod link_reports;
 pub(crate) mod pair_rule;
 mod pair_slot;
+mod pairing;
 mod partner;
 mod probation;
 mod probing;
@@ -24,6 +26,7 @@ mod receiving;
 mod rivals;
 mod senders;
 mod status;
+mod track_record;
 mod witnesses;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -44,15 +47,17 @@ use self::former_partners::FormerPartners;
 use self::frame::{Echoes, Flags, Header, Mark, Sender, Stamp};
 use self::link::{Link, Occasion};
 use self::link_reports::LinkReports;
-use self::pair_rule::{PairRule, Steps, Times};
+use self::pair_rule::{PairRule, Times};
 use self::partner::Partner;
 use self::probing::Reachability;
 use self::rivals::Rivals;
 use self::senders::{Senders, is_same_cluster};
+use self::track_record::TrackRecord;
 use crate::addresses::Addresses;
 use crate::addresses::life_cycle::AddressState;
 use crate::addresses::local::LocalAddresses;
 use crate::api::host::Job;
+use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::health::criteria::Criteria;
@@ -73,6 +78,7 @@ pub(crate) struct Parts<'a> {
     pub(crate) addresses: &'a Addresses,
     pub(crate) criteria: &'a Criteria,
     pub(crate) is_paused: bool,
+    pub(crate) is_stopping: bool,
     pub(crate) runs_hooks: bool,
 }
 
@@ -128,12 +134,18 @@ pub(crate) struct Beacons {
     /// The addresses whose other holder has given up, and that have not been announced since.
     #[cfg_attr(feature = "serde", serde(default))]
     regained: Vec<IpAddr>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    track_record: TrackRecord,
 }
 
 impl Beacons {
-    /// The beacons of the daemon that has started with this incarnation on the node `own`.
-    pub(crate) fn new(own: IpAddr, incarnation: u64) -> Self {
-        Self { daemon: digest(format!("{own} {incarnation}").as_bytes()).max(1), ..Self::default() }
+    /// The beacons of the daemon that has started with this incarnation.
+    pub(crate) fn new(startup: &Startup, incarnation: u64) -> Self {
+        Self {
+            daemon: digest(format!("{} {incarnation}", startup.address).as_bytes()).max(1),
+            track_record: TrackRecord::new(startup),
+            ..Self::default()
+        }
     }
 
     /// To be called before each input.
@@ -270,6 +282,7 @@ impl Beacons {
         }
         self.rivals.configure(cx.now, &served);
         self.ports.configure(config, &served);
+        self.track_record.configure(self.partner_address(), parts);
         self.reachability.configure(&config.hooks, &served);
         if let Some(partner) = &mut self.partner {
             let mut groups: BTreeMap<Result<&String, IpAddr>, Vec<IpAddr>> = BTreeMap::new();
@@ -388,35 +401,6 @@ impl Beacons {
     /// Addresses may have become leftovers, which the lists of heartbeats do not show.
     pub(crate) const fn leftovers_changed(&mut self) {
         self.followed.lists = None;
-    }
-
-    /// The leases have accepted the death notice of a voter.
-    pub(crate) fn peer_died(&mut self, incarnation: u64) {
-        self.partner.iter_mut().for_each(|partner| partner.died(incarnation));
-    }
-
-    /// Whether beacons keep a pair's other node from taking an address, or would if there were any. Without beacons a
-    /// partner that runs takes it in any case, and an early release would only break the stop order if the partner is down.
-    pub(crate) fn defends(&self, now: Instant, address: IpAddr) -> bool {
-        self.partner.as_ref().is_some_and(|partner| partner.rule.defends(now, address))
-    }
-
-    pub(crate) fn flushed(&mut self) {
-        self.partner.iter_mut().for_each(|partner| partner.rule.flushed());
-    }
-
-    /// In a pair, acquires and releases addresses as the rule allows.
-    pub(crate) fn poll_pair(
-        &mut self,
-        cx: &mut Context<'_>,
-        parts: &Parts<'_>,
-        quorum: &mut Quorum,
-    ) -> Option<Steps> {
-        self.partner.as_mut()?.rule.follow_pause(parts.is_paused);
-        let times = self.times(parts);
-        let steps = self.partner.as_mut()?.poll(cx, times, quorum);
-        self.frames_outdated |= steps.changed;
-        Some(steps)
     }
 
     /// Sends the beacons that are due. To be called last with each input.

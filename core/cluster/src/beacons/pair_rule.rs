@@ -4,7 +4,8 @@
 //!
 //! - **With consent.** The partner's heartbeat echoes a recent one that named the address, and does not name it itself.
 //! - **After notice.** This node's beacons have wanted the address for a while, and neither a beacon nor the last heartbeat
-//!   of the partner has named it for one grant.
+//!   of the partner has named it for one grant. Where beacons have never passed, the [track record](super::track_record)
+//!   rules that out for some addresses.
 //!
 //! `docs/development/beacons.md` explains why that is safe. `tests/simulation/leases/pair_rule.rs` checks this file.
 
@@ -191,6 +192,15 @@ impl PairRule {
     pub(super) fn follow_rivals(&mut self, barred: &Addresses) {
         for (address, slot) in self.groups.iter_mut().flatten() {
             if core::mem::replace(&mut slot.is_barred, barred.contains(address)) != slot.is_barred {
+                (self.is_idle, self.due) = (false, Instant::START);
+            }
+        }
+    }
+
+    /// Follows which addresses no notice frees.
+    pub(super) fn follow_withheld(&mut self, withheld: &Addresses) {
+        for (address, slot) in self.groups.iter_mut().flatten() {
+            if core::mem::replace(&mut slot.is_withheld, withheld.contains(address)) != slot.is_withheld {
                 (self.is_idle, self.due) = (false, Instant::START);
             }
         }
@@ -439,9 +449,13 @@ impl PairRule {
             let before = (slot.mark, slot.is_free, slot.is_defended);
             let was_held = slot.held_since().is_some();
             let yields = yields || slot.is_barred;
-            let wants = slot.is_assigned || slot.offer != Rank::None && !yields && now >= wants_from;
+            let gives_notice = slot.offer != Rank::None && !yields && !slot.is_withheld && now >= wants_from;
+            let wants = slot.is_assigned || gives_notice;
             let noticed = slot.wanted_since.or((it.times.notice == Duration::ZERO).then_some(now));
-            let free_at = noticed.map_or(Instant::NEVER, |since| blocked_until.max(since + it.times.notice));
+            let free_at = match noticed {
+                Some(since) if !slot.is_withheld => blocked_until.max(since + it.times.notice),
+                Some(_) | None => Instant::NEVER,
+            };
             slot.is_free = !was_held && !yields && (is_vacated || wants && self.flushed_at >= free_at);
             let is_agreed = has_consent && !self.claims.contains(address);
             let holds = !yields && (was_held || slot.is_assigned && (slot.is_free || is_agreed));
@@ -517,6 +531,10 @@ impl PairRule {
     #[must_use]
     pub const fn fence_end(&self) -> Option<Instant> {
         self.fence_end
+    }
+
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        now >= self.due
     }
 
     pub(super) fn next_deadline(&self) -> Instant {

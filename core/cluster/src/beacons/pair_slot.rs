@@ -50,6 +50,9 @@ pub(super) struct Slot {
     /// A host other than the partner holds it, or a member of its group.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_barred: bool,
+    /// Beacons have never passed on a link of its group, so the partner's silence does not free it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) is_withheld: bool,
     /// It has been acquired, but does not work yet, so the host tries again and again.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_retried: bool,

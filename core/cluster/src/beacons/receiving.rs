@@ -86,6 +86,9 @@ impl Beacons {
             return;
         } else if relation != Relation::Rival && parts.peers.get(from.sender.address).is_some() {
             link.hear(cx, beacon.mac, &from, own);
+            if is_partner {
+                self.track_record.beacon_arrived(interface, parts);
+            }
         } else if let Some(mac) = beacon.mac.filter(|_| relation == Relation::Rival && !marks.is_empty())
             && (own.sender.is_quorum_alone() || from.sender.is_quorum_alone())
         {

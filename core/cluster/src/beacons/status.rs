@@ -98,6 +98,7 @@ impl Beacons {
                 && shared.all(|one| one.interfaces.iter().any(|name| reaches(name, partner)))
         });
         status.warnings.extend(duplicates);
+        status.warnings.extend(self.track_record.warning());
         status.warnings.extend(self.former.running(now).map(|at| Warning::FormerPartner { at }));
         let served = self.rivals.served().into_iter().filter(|_| status.majority == Some(true));
         status.warnings.extend(served.map(|(holder, addresses)| Warning::OtherCluster { holder, addresses }));

@@ -90,7 +90,7 @@ impl Node {
             pace,
             health: HealthChecks::new(startup),
             addresses,
-            beacons: Beacons::new(own, incarnation),
+            beacons: Beacons::new(startup, incarnation),
             clients: Clients::new(own, incarnation),
             maintenance: MaintenanceState::new(startup),
             assignment: Assignment::new(startup, had_stored_list),

@@ -34,6 +34,7 @@ macro_rules! beacon_parts {
             addresses: &$node.addresses,
             criteria: $node.health.criteria(),
             is_paused: $node.maintenance.is_paused(),
+            is_stopping: $node.shutdown.has_begun(),
             runs_hooks: !$node.hooks.is_idle(),
         }
     };

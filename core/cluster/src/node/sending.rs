@@ -156,13 +156,18 @@ impl Node {
     }
 
     pub(crate) fn death_notice(&self) -> Vec<Datagram> {
+        if self.beacons.withholds_death_notice() {
+            return Vec::new();
+        }
+
         let mut bytes = Vec::new();
         self.quorum.leases().death_notice().encode(self.quorum.me(), self.quorum.list_name(), &mut bytes);
         datagram::finish(&mut bytes, &[]);
         self.transport.to_all_paths(&bytes, &self.settings, &self.peers)
     }
 
-    pub(crate) const fn death_notice_revision(&self) -> u64 {
-        self.quorum.leases().incarnation().wrapping_add(self.transport.paths_revision() << 40)
+    pub(crate) fn death_notice_revision(&self) -> u64 {
+        let revision = self.quorum.leases().incarnation().wrapping_add(self.transport.paths_revision() << 40);
+        if self.beacons.withholds_death_notice() { !revision } else { revision }
     }
 }

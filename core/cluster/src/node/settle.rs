@@ -186,6 +186,7 @@ impl Node {
         let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);
         regained.into_iter().for_each(|address| self.addresses.announce(cx, address));
         self.changes.record(changed);
+        self.changes.record(self.beacons.poll_track_record(cx, &beacon_parts!(self)));
         self.changes.record(self.quorum.poll_refusals(cx, self.pace.timing()));
         self.poll_commands(cx);
         self.poll_hooks(cx);

@@ -8,7 +8,9 @@
 //! | `host`, `trial`, `disk`, `script_store`, `staging`, `previous` | the other end, which runs as root |
 //! | `survey`, `copies`, `versions`, `plan`, `forecast` | what the hosts have, and the steps and moves that follow from it; all pure |
 //! | `preview`, `execute` | showing the steps, and taking them |
+//! | `beacons` | whether a pair that has been set up can fail over |
 
+mod beacons;
 mod copies;
 mod destinations;
 mod disk;
@@ -137,6 +139,7 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
     let (goal, copies, mut hosts) = gather(arguments).map_err(unchanged)?;
     let plan = plan::plan(&goal, &hosts.survey).map_err(Failure::refused).map_err(unchanged)?;
     let mut level = None;
+    let mut without_beacons = None;
     if plan.steps.is_empty() {
         preview::print_copies(&copies, &hosts);
         if !arguments.dry_run {
@@ -144,6 +147,7 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
                 .and_then(|()| execute::finish(&mut hosts, &plan, false))
                 .map_err(Failure::refused)
                 .map_err(printable)?;
+            without_beacons = beacons::find_problem(&goal, &mut hosts);
         }
         if copies.kept().is_empty() {
             table::item(format_args!("Nothing to do on {}.", hosts.names(hosts.survey.hosts.keys())));
@@ -161,6 +165,7 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
         .run()
         .map_err(printable)?;
         table::say("Done.");
+        without_beacons = beacons::find_problem(&goal, &mut hosts);
         level = print_verdict(&goal, &mut hosts);
         if plan.founds {
             hosts.remember_for_new_cluster();
@@ -169,6 +174,9 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
     print_left_out(&goal, &plan, &hosts);
     for (name, nodes) in copies.kept() {
         table::item(preview::printable(&format!("{name} still differs on {}.", hosts.names(&nodes))));
+    }
+    if let Some(problem) = without_beacons {
+        return Err(printable(Failure::refused(problem)));
     }
     Ok(well_if(level != Some(Level::Outage)))
 }

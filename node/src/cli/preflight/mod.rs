@@ -278,10 +278,14 @@ fn on_this_host(
     findings
 }
 
-/// Adds what only the running daemon can know. Neither a disabled service nor a pair without protection fails `--strict`.
+/// Adds what only the running daemon can know. Neither a disabled service nor a pair that has lost its beacons fails `--strict`.
 fn add_daemon_findings(file: &ClusterFile, status: &Status, findings: &mut Findings) {
-    if !file.no_beacons && protection::lacks_beacons(status) {
-        findings.expected.extend(file.pair_warning());
+    if !file.no_beacons && file.nodes.len() == 2 {
+        if let Some(problem) = protection::never_passed(status) {
+            findings.warnings.push(problem.to_string());
+        } else if protection::lacks_beacons(status) {
+            findings.expected.extend(file.pair_warning());
+        }
     }
     let Some(why) = status.node(status.this_node).and_then(|own| own.cannot_restart.as_ref()) else { return };
     let finding = format!("this host would not come back after a reboot: {}", why.trim_end_matches(" there"));

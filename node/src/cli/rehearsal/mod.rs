@@ -58,6 +58,8 @@ pub struct Rehearsal {
     pub assumed: Vec<String>,
     /// The simulated units.
     pub units: Vec<String>,
+    /// The nodes send beacons, which their network drops.
+    drops_beacons: bool,
 }
 
 impl Rehearsal {
@@ -132,6 +134,9 @@ impl Rehearsal {
         for (name, value) in &translated.settings {
             new.set(name, value);
         }
+        if new.drops_beacons {
+            new.head += "at 0s beacons-drop all\n";
+        }
         if !translated.not_simulated.is_empty() {
             new.assume(format!(
                 "what is not simulated makes no difference: {}",
@@ -185,8 +190,17 @@ impl Rehearsal {
             one.claim.is_some() || one.interfaces.iter().any(|name| name == "lo" || name.starts_with("dummy"))
         });
         if config.beacons && is_routed {
-            config.beacons = false;
-            self.assume("no beacons pass, since addresses are routed to their hosts");
+            // Only a pair acts differently if its file turns them off.
+            if config.nodes.len() == 2 {
+                self.drops_beacons = true;
+                self.assume(
+                    "no beacons pass, since addresses are routed to their hosts. So the pair takes no address from a silent \
+                     host, unless it gets a witness or `beacons = false`",
+                );
+            } else {
+                config.beacons = false;
+                self.assume("no beacons pass, since addresses are routed to their hosts");
+            }
         } else if config.beacons && config.nodes.len() > 1 {
             self.assume(
                 "beacons pass between all nodes on the clients' link (`standin status` shows this), also when the nodes' \
@@ -498,6 +512,15 @@ mod tests {
                     [[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n";
         let Rehearsal { head, assumed, .. } = Rehearsal::of(&cluster::parse(file).unwrap());
         assert!(head.contains("set second-path 0,1\n") && assumed.len() == 5, "{head}{assumed:?}");
+    }
+
+    #[test]
+    fn a_routed_pair_keeps_its_beacons_and_loses_them_on_the_way() {
+        let file =
+            "nodes = ['10.0.0.1', '10.0.0.2']\n[[address]]\naddress = '192.0.2.1/32'\ninterface = 'lo'\n";
+        let head = Rehearsal::of(&cluster::parse(file).unwrap()).head;
+        assert!(head.ends_with("at 0s beacons-drop all\n"), "{head}");
+        assert!(!head.contains("set beacons"), "{head}");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use standin_cluster::{BeaconStatus, NodeStatus, Status};
 
 use super::nodes;
+use crate::cluster::protection;
 use crate::config::words::joined;
 
 /// What keeps a pair from split brain, or that nothing does.
@@ -10,6 +11,9 @@ pub(crate) fn pair_rule(status: &Status, both_are_up: bool) -> &'static str {
     match (status.protected == Some(true), both_are_up) {
         (_, false) if status.nodes.iter().any(|node| node.votes && node.shut_down_unix_micros.is_some()) => {
             "the other has been shut down, so this node serves alone"
+        }
+        (false, _) if protection::never_passed(status).is_some() => {
+            "beacons have never passed, so this node takes no address from a silent partner"
         }
         (true, true) => "the pair is protected by beacons, even if heartbeats fail",
         (true, false) => {

@@ -65,6 +65,25 @@ fn files_that_another_user_can_change_are_refused_but_a_draft_may_be_a_users() {
 }
 
 #[test]
+fn a_pair_without_beacons_fails_at_its_set_up_until_its_file_accepts_that() {
+    let Some(reader) = Reader::new("apply-beacons", 2) else { return };
+    let rules = "table netdev cloud { chain in { type filter hook ingress device eth0 priority 0; ether type 0x88b5 drop; }; }";
+    // Only the other host can know of this.
+    reader.on(1, &format!("nft '{rules}'"));
+    reader.start_sshd([1]);
+    reader.on(0, "standin init --nodes a=10.0.0.1,b=10.0.0.2 --address 192.0.2.10/24 --interface eth0");
+    for _ in 0..2 {
+        let output = reader.execute(0, "standin apply --yes");
+        assert_eq!(output.status, 1, "{output:?}");
+        assert!(output.err.contains("witness") && output.err.contains("false`"), "{output:?}");
+    }
+    assert_eq!(reader.execute(1, "standin check --strict").status, 78);
+
+    reader.on(0, &format!("sed -i '1i beacons = false' {FILE}; standin apply --yes"));
+    reader.on(1, "standin status");
+}
+
+#[test]
 fn one_command_founds_and_changes_a_cluster() {
     let Some(reader) = Reader::new("apply", 3) else { return };
     let files = |host| reader.on(host, "cd /etc/standin; find . -type f | sort | xargs -r sha256sum");

@@ -305,7 +305,7 @@ impl Hetzner {
         let sections: String = (1..=count).map(section).collect();
         let nodes = r#"nodes = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]"#;
         self.reader.start_routed_service();
-        self.reader.configure_with_key(&format!("{nodes}\nbeacons = false\n{sections}"));
+        self.reader.configure_with_key(&format!("{nodes}\n{sections}"));
         self.follow("Hetzner's budget of requests");
         self.reader.run("# On every host\nsystemctl start standin", None);
         self.reader.wait_until_healthy();

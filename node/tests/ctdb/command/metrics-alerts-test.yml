@@ -146,6 +146,8 @@ tests:
     input_series:
       - series: standin_problem{job="standin",instance="a",kind="tcp_blocked"}
         values: 1x80
+      - series: standin_problem{job="standin",instance="a",kind="no_beacons"}
+        values: 1x80
       - series: standin_problem{job="standin",instance="a",kind="cannot_vote"}
         values: 1x80
       - series: standin_problem{job="standin",instance="a",kind="flapping"}
@@ -175,6 +177,7 @@ tests:
         eval_time: 18m
         exp_samples:
           - { labels: '{alertname="StandinTcpBlocked"}', value: 1 }
+          - { labels: '{alertname="StandinPairWithoutBeacons"}', value: 1 }
           - { labels: '{alertname="StandinHostCannotVote"}', value: 1 }
           - { labels: '{alertname="StandinAddressFlapping"}', value: 2 }
           - { labels: '{alertname="StandinNoStandby"}', value: 1 }

@@ -124,6 +124,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("beacons-are-bounded", "beacons", "docs/development/beacons.md, The frame"),
     ("status-follows-beacons", "beacons", "docs/reference/standin-command.md, `status`"),
     ("pair-waits", "beacons", "docs/development/beacons.md, A pair"),
+    ("pair-does-not-guess", "guesses", "docs/development/beacons.md, A pair"),
     ("pair-takes-over", "beacons", "docs/development/beacons.md, A pair"),
     ("served-is-verified", "claims", "docs/development/claims.md, Guarantees"),
     ("claim-converges", "claims", "docs/development/claims.md, Guarantees"),

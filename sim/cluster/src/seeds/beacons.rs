@@ -1,6 +1,7 @@
 //! Sequences that concern beacons: a pair has to do without heartbeats, or the clients' link fails in part.
 
 use standin_base::rng::Rng;
+use standin_sim_engine::world::time::Moment;
 
 use super::script::{Script, joined, without};
 
@@ -103,6 +104,55 @@ pub(super) fn draw_for_pair(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
             });
         });
     });
+    it.end();
+}
+
+/// Perhaps drops the beacons of a pair from the start, and then has each kind of silence follow.
+pub(super) fn draw_never_passed(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
+    let mut rng = Rng::new(seed, STREAM + 200);
+    let applies =
+        it.steps.is_empty() && it.nodes.len() == 2 && it.config().beacons && wanted.contains(&APART);
+    if !applies || !rng.chance(if wanted.len() == 1 { 500_000 } else { 200_000 }) {
+        return;
+    }
+    it.begin(APART, rng);
+    let first_step = std::mem::replace(&mut it.now, Moment::START);
+    it.say("beacons-drop all");
+    it.now = first_step;
+    it.wait(7_000, 9_000);
+
+    for _ in 0..it.rng.between(2, 4) {
+        let host = it.node();
+        let other = without(&it.nodes, &[host])[0];
+        let fault = match it.rng.below(6) {
+            0 => format!("power-off {host}"),
+            1 => format!("crash {host}"),
+            2 => format!("stop {host}"),
+            3 => format!("pause {host}"),
+            _ => format!("cut private {host} {} {other}", it.pick(&["->", "|"])),
+        };
+        it.during(&fault, |it| {
+            it.wait(500, 3_000);
+            if it.chance(40) {
+                let verb = it.pick(&["restart", "restart-gracefully"]);
+                it.each(verb, &[other]);
+                it.wait(1_000, 3_000);
+            }
+        });
+        it.wait(2_000, 5_000);
+    }
+
+    // The partner takes over, and the first host returns without contact.
+    let host = it.node();
+    let other = without(&it.nodes, &[host])[0];
+    let verb = it.pick(&["crash", "stop"]);
+    it.each(verb, &[host]);
+    it.wait(1, 1_500);
+    it.during(&format!("cut private {host} | {other}"), |it| {
+        it.each("start", &[host]);
+        it.wait(2_000, 5_000);
+    });
+    it.say("beacons-pass all");
     it.end();
 }
 

@@ -267,6 +267,7 @@ pub(super) fn draw_sequences(
     unit_faults::draw(&mut script, rng.clone().bits(), &allowed);
     lost_router::draw(&mut script, rng.clone().bits(), &allowed);
     founding::draw(&mut script, rng.clone().bits(), &allowed);
+    beacons::draw_never_passed(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

@@ -113,6 +113,11 @@ impl<M: Machine> World<M> {
     }
 
     fn send_death_notice(&mut self, host: HostId) {
+        if !self.host(host).guard.notice.is_empty()
+            && let Some(model) = self.model.clone()
+        {
+            model.death_was_reported(self, host);
+        }
         for datagram in std::mem::take(&mut self.hosts[host.index()].guard.notice) {
             for late in NOTICE_COPIES {
                 self.send_from_guard(host, &datagram, late);

@@ -47,6 +47,9 @@ pub trait HostModel<M: Machine>: Debug {
 
     /// What the guard sends when this machine's process has died, and whether a planted bug makes it do so first.
     fn death_notice(&self, machine: &M) -> (Vec<Datagram>, bool);
+
+    /// A host's guard has sent a death notice. This must not deliver an input itself.
+    fn death_was_reported(&self, world: &mut World<M>, host: HostId);
 }
 
 /// A value of a kit's own type. It is copied when it is changed after the world was cloned.

@@ -48,7 +48,8 @@ pub(super) const CLUSTER: &[Spec] = &[
         .default("true")
         .says(&[
             "Whether nodes say what they hold in Ethernet frames (type 0x88B5) on the addresses' interfaces. This protects two",
-            "nodes from split brain, keeps a second cluster from served addresses, and finds dead switch ports.",
+            "nodes from split brain, keeps a second cluster from served addresses, and finds dead switch ports. A pair whose",
+            "beacons have never passed takes no address from a silent host. With `false` it does, and risks split brain.",
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.file.no_beacons = !yes)),
     Spec::new("port")

@@ -9,6 +9,7 @@ pub(super) mod founding;
 pub(super) mod host_set;
 pub(super) mod lists;
 pub(super) mod membership;
+pub(super) mod never_passed;
 pub(super) mod observer;
 pub(super) mod paths;
 pub(super) mod pauses;

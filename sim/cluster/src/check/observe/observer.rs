@@ -18,6 +18,7 @@ use super::eligibility::Eligibility;
 use super::host_set::{HostSet, Numbering};
 use super::lists::Lists;
 use super::membership::Membership;
+use super::never_passed::NeverPassed;
 use super::paths::{self, Paths};
 use super::pauses::Pauses;
 use super::requests::Requests;
@@ -192,6 +193,7 @@ pub(crate) struct Observer {
     pub(crate) assumptions: Assumptions,
     pub(crate) requests: Requests,
     pub(crate) pauses: Pauses,
+    pub(crate) never_passed: NeverPassed,
     pub(crate) calms: Calms,
     /// In the order of [`World::watched`].
     pub(crate) holders: Vec<Since<Holders>>,
@@ -224,6 +226,7 @@ impl Observer {
             numbering: Numbering::new(layout.clone()),
             requests: Requests::new(count),
             pauses: Pauses::default(),
+            never_passed: NeverPassed::default(),
             calms: Calms::default(),
             layout,
             holders: Vec::new(),
@@ -333,6 +336,7 @@ impl Observer {
         self.membership.follow_lists(&self.layout, &self.hosts, &self.lists);
         self.membership.update(&self.hosts);
         self.refresh_assumptions(world);
+        self.never_passed.refresh(world);
         let is_settled = |from: &Moment| self.pauses.answered().is_some_and(|answered| answered <= *from);
         if let Some(from) = self.horizon(world.now()).filter(is_settled) {
             self.spread_pause(from);

@@ -13,6 +13,7 @@ mod downtime;
 mod forced;
 mod founding;
 mod green_light;
+mod guesses;
 mod history;
 mod hooks;
 mod lapses;
@@ -98,6 +99,7 @@ fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
         RuleChecker::<adoption::Adoptions>::boxed(&observer, false),
         RuleChecker::<founding::Founding>::boxed(&observer, false),
         RuleChecker::<beacons::Beacons>::boxed(&observer, false),
+        RuleChecker::<guesses::Guesses>::boxed(&observer, false),
         RuleChecker::<reloads::Reloads>::boxed(&observer, false),
         RuleChecker::<green_light::GreenLight>::boxed(&observer, false),
         RuleChecker::<units::Units>::boxed(&observer, false),

@@ -16,6 +16,7 @@ use crate::check::observe::client_link::NOTICE;
 use crate::check::observe::founding::may_wait_for_founders;
 use crate::check::observe::host_set::HostSet;
 use crate::check::observe::lists::share_addresses;
+use crate::check::observe::never_passed::must_wait;
 use crate::check::observe::observer::{Daemon, Holders, Link, Observer};
 use crate::options::group_of;
 
@@ -186,6 +187,7 @@ impl Rule for Served {
                 it.file.addresses.iter().any(|one| one.address == address)
                     && Demands::of(seen, &it.file, address).permit(server, from)
                     && !is_left_to_partner(seen, world, server, address, from)
+                    && !must_wait(seen, world, server, address, from)
             };
             if let Some((address, _)) = unserved().find(|(address, _)| can_serve(*address)) {
                 let quorum = hosts_in_sentence(&quorum.iter().collect::<Vec<_>>());

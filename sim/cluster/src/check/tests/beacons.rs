@@ -22,7 +22,9 @@ pub(super) const PROOFS: &[Proof] = &[
     ("status-follows-beacons", || node_reads_no_beacons("status-follows-beacons")),
     ("protected-is-true", || node_reads_no_beacons("protected-is-true")),
     ("pair-waits", deaf_standby_takes_over),
+    ("pair-does-not-guess", standby_ignores_its_record),
     ("pair-takes-over", standby_stays_idle),
+    ("pair-takes-over", holder_forgets_its_address),
     ("impaired-holder-yields", last_resort_keeps_its_address),
     ("isolated-host-takes-no-clients", isolated_host_announces),
     ("gateway-probes-are-bounded", gateway_is_probed_six_times_at_once),
@@ -80,6 +82,29 @@ fn deaf_standby_takes_over() -> Option<&'static str> {
     assert_eq!(cluster.broken_within(2), None);
     close_beacon_socket(&mut cluster, 1);
     cluster.broken_within(2)
+}
+
+/// A pair whose disks say that beacons have never passed, unknown to its daemons.
+fn pair_with_forged_records(invariant: &'static str) -> CalmCluster {
+    let mut cluster = pair(invariant, &[]);
+    cluster.act("beacons-drop all");
+    for host in [HostId(0), HostId(1)] {
+        for verdict in host::files_mut(&mut cluster.0.world, host).beacon_record.interfaces.values_mut() {
+            *verdict = standin_cluster::Passage::Never;
+        }
+    }
+    cluster
+}
+
+fn standby_ignores_its_record() -> Option<&'static str> {
+    let mut cluster = pair_with_forged_records("pair-does-not-guess");
+    assert_eq!(cluster.broken_within(5), None);
+    cluster.inject(cut_heartbeats());
+    cluster.broken_within(2)
+}
+
+fn holder_forgets_its_address() -> Option<&'static str> {
+    pair_with_forged_records("pair-takes-over").broken_within(5)
 }
 
 fn cut_heartbeats() -> Fault {

@@ -14,6 +14,7 @@ use super::{RIVAL_WAITS, STAYS, TAKES_OVER, WAITS, require};
 use crate::beacons::capture::{KEPT, Mark, PAIRED, Round};
 use crate::check::Verdict;
 use crate::check::observe::client_link::NOTICE;
+use crate::check::observe::never_passed::must_wait;
 use crate::check::observe::observer::{Daemon, Holders, Link};
 use crate::daemon::Simulated;
 use crate::options::group_of;
@@ -183,7 +184,8 @@ impl<M: Simulated> Wire<'_, M> {
         let unheld = file.addresses.iter().map(|one| one.address).filter(|one| !it.marks(Mark::Held, *one));
         for address in unheld.take(2).filter(|one| Demands::of(seen, file, *one).are_met(host, from)) {
             let group = group_of(file, address);
-            let is_blocked = self.sent(other, free).any(|one| one.blocks(&group));
+            let is_blocked = self.sent(other, free).any(|one| one.blocks(&group))
+                || must_wait(seen, self.world, host, address, free);
             let is_ready = it.marks(Mark::Standby, address) || it.marks(Mark::Wanted, address);
             let what = if is_blocked { "stand by for" } else { "hold" };
             let what = format_args!("does not {what} {address} at {}, although it has lost {other}", it.at);

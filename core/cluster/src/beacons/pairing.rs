@@ -1,0 +1,55 @@
+//! What the rest of a pair's node asks of its beacons.
+
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+
+use super::pair_rule::Steps;
+use super::{Beacons, Parts};
+use crate::changes::Changed;
+use crate::context::Context;
+use crate::quorum::Quorum;
+
+impl Beacons {
+    /// The leases have accepted the death notice of a voter.
+    pub(crate) fn peer_died(&mut self, incarnation: u64) {
+        self.partner.iter_mut().for_each(|partner| partner.died(incarnation));
+    }
+
+    /// Whether beacons keep a pair's other node from taking an address, or would if there were any. Without beacons a
+    /// partner that runs takes it in any case, and an early release would only break the stop order if the partner is down.
+    pub(crate) fn defends(&self, now: Instant, address: IpAddr) -> bool {
+        self.partner.as_ref().is_some_and(|partner| partner.rule.defends(now, address))
+    }
+
+    pub(crate) fn flushed(&mut self) {
+        self.partner.iter_mut().for_each(|partner| partner.rule.flushed());
+    }
+
+    /// In a pair, acquires and releases addresses as the rule allows.
+    pub(crate) fn poll_pair(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &Parts<'_>,
+        quorum: &mut Quorum,
+    ) -> Option<Steps> {
+        let times = self.times(parts);
+        let partner = self.partner.as_mut()?;
+        partner.rule.follow_pause(parts.is_paused);
+        self.track_record.restrict(cx, &mut partner.rule, &times, parts, quorum.leases());
+
+        let steps = partner.poll(cx, times, quorum);
+        self.frames_outdated |= steps.changed;
+        Some(steps)
+    }
+
+    /// Whether the guard must not report this daemon's death, so that the next one can serve the same addresses.
+    pub(crate) fn withholds_death_notice(&self) -> bool {
+        self.track_record.withholds_death_notice()
+    }
+
+    /// Decides on which interfaces the partner's beacons have never passed.
+    pub(crate) fn poll_track_record(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) -> Changed {
+        self.track_record.poll(cx, parts, |name| self.followed.working.contains_key(name))
+    }
+}

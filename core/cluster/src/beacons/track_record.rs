@@ -1,0 +1,257 @@
+//! Whether the beacons of a pair's other node have ever arrived on each interface, and what follows if they have not.
+//!
+//! Where they have, silence means that the partner is down. Where they never have, it means nothing, so this node takes a
+//! group without consent only as [`last_held`](super::last_held) allows.
+//! An interface without a verdict restricts nothing: a host that has never met its partner must be able to serve.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::Leases;
+use standin_leases::ranks::Rank;
+
+use super::Parts;
+use super::last_held::LastHeld;
+use super::pair_rule::{PairRule, Times};
+use crate::api::beacon_types::{BeaconRecord, Passage};
+use crate::api::config::AddressConfig;
+use crate::api::host::Job;
+use crate::api::startup::Startup;
+use crate::api::status::Warning;
+use crate::changes::Changed;
+use crate::context::Context;
+use crate::reachability::withholding::with_interfaces_of;
+use crate::transport::peers::Peer;
+
+/// Beacons have never passed if none has arrived during so much time with heartbeats, and with both links up.
+const VERDICT_AFTER: Duration = Duration::from_secs(5);
+/// The most time that one poll counts. During a longer gap this node has stalled, and could not receive anything.
+const POLL_GAP_MAX: Duration = Duration::from_millis(250);
+
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct TrackRecord {
+    /// None if the host keeps no record.
+    record: Option<BeaconRecord>,
+    is_unsaved: bool,
+    /// The addresses that both nodes may serve, by interface.
+    shared: BTreeMap<String, Vec<IpAddr>>,
+    /// For how long beacons should have arrived on each interface without a verdict.
+    silences: BTreeMap<String, Duration>,
+    polled: Instant,
+    /// All groups of the file, if the beacons of any interface have never passed.
+    groups: Vec<Group>,
+    /// The interfaces that leave a group unprotected.
+    silent_interfaces: BTreeSet<String>,
+    last_held: LastHeld,
+    /// `groups` has changed since the pair rule was last told what to withhold.
+    has_changed: bool,
+    /// The status had the warning at the last poll.
+    has_warned: bool,
+}
+
+/// Addresses that move together.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Group {
+    addresses: Vec<IpAddr>,
+    /// Both nodes may serve one of them, and no beacon has ever passed on its interfaces.
+    is_unprotected: bool,
+}
+
+impl TrackRecord {
+    pub(super) fn new(startup: &Startup) -> Self {
+        Self {
+            record: startup.beacon_record.clone(),
+            last_held: LastHeld::new(&startup.last_held),
+            ..Self::default()
+        }
+    }
+
+    /// Follows the file, and forgets all verdicts if the partner is another.
+    pub(super) fn configure(&mut self, partner: Option<IpAddr>, parts: &Parts<'_>) {
+        let Some(record) = &mut self.record else { return };
+        if record.partner != partner {
+            self.is_unsaved |= !record.interfaces.is_empty();
+            *record = BeaconRecord { partner, interfaces: BTreeMap::new() };
+            self.silences.clear();
+        }
+
+        self.shared.clear();
+        let config = &parts.settings.config;
+        if let Some(partner) = partner
+            && config.beacons
+        {
+            let own = config.addresses_for(partner).filter_map(|one| parts.local.configured(one.address));
+            for one in own {
+                for name in &one.interfaces {
+                    self.shared.entry(name.clone()).or_default().push(one.address);
+                }
+            }
+        }
+        self.find_groups(parts);
+    }
+
+    fn passage(&self, interface: &str) -> Option<Passage> {
+        self.record.as_ref()?.interfaces.get(interface).copied()
+    }
+
+    /// A beacon of the partner has arrived on this interface.
+    pub(super) fn beacon_arrived(&mut self, interface: &str, parts: &Parts<'_>) {
+        if self.passage(interface) != Some(Passage::Passed) {
+            self.decide(interface, Passage::Passed, parts);
+        }
+    }
+
+    fn decide(&mut self, interface: &str, passage: Passage, parts: &Parts<'_>) {
+        let Some(record) = &mut self.record else { return };
+        record.interfaces.insert(interface.into(), passage);
+        self.is_unsaved = true;
+        self.silences.remove(interface);
+        self.find_groups(parts);
+    }
+
+    /// Counts the silence on the interfaces without a verdict, and stores new verdicts. `has_carrier` tests an interface.
+    pub(super) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &Parts<'_>,
+        has_carrier: impl Fn(&String) -> bool,
+    ) -> Changed {
+        let elapsed = cx.now.since(self.polled).min(POLL_GAP_MAX);
+        self.polled = cx.now;
+
+        if let Some(peer) = self.partner(parts).filter(|peer| peer.up) {
+            let is_expected = |name: &String, addresses: &[IpAddr]| {
+                let mut configs = addresses.iter().filter_map(|address| parts.local.configured(*address));
+                self.passage(name).is_none()
+                    && has_carrier(name)
+                    && configs.any(|one| has_link(peer, one, name))
+            };
+            let silent = self.shared.iter().filter(|(name, addresses)| is_expected(name, addresses));
+            let silent: Vec<String> = silent.map(|(name, _)| name.clone()).collect();
+            for name in silent {
+                let silence = self.silences.entry(name.clone()).or_default();
+                *silence = *silence + elapsed;
+                if *silence >= VERDICT_AFTER {
+                    self.decide(&name, Passage::Never, parts);
+                }
+            }
+        }
+
+        self.store_verdicts(cx);
+        // Otherwise `restrict` does that, which ends with the pair.
+        if self.groups.is_empty() {
+            self.last_held.store(cx);
+        }
+
+        let has_warning = !self.silent_interfaces.is_empty();
+        Changed::STATUS.when(core::mem::replace(&mut self.has_warned, has_warning) != has_warning)
+    }
+
+    fn store_verdicts(&mut self, cx: &mut Context<'_>) {
+        if core::mem::take(&mut self.is_unsaved)
+            && let Some(record) = &self.record
+        {
+            cx.run(Job::StoreBeaconRecord(record.clone()));
+        }
+    }
+
+    fn partner<'a>(&self, parts: &Parts<'a>) -> Option<&'a Peer> {
+        parts.peers.get(self.record.as_ref()?.partner?)
+    }
+
+    fn find_groups(&mut self, parts: &Parts<'_>) {
+        let config = &parts.settings.config;
+        let mut verdicts = self.record.iter().flat_map(|record| record.interfaces.values());
+        let mut groups: BTreeMap<_, Group> = BTreeMap::new();
+        // This does not depend on the interfaces, which a host may not have yet when it boots.
+        if config.beacons && verdicts.any(|verdict| *verdict == Passage::Never) {
+            for one in &config.addresses {
+                groups.entry(group_key(one)).or_default().addresses.push(one.address);
+            }
+        }
+
+        let mut silent_interfaces = BTreeSet::new();
+        for (name, addresses) in &self.shared {
+            if self.passage(name) != Some(Passage::Never) {
+                continue;
+            }
+            for one in addresses.iter().filter_map(|address| parts.local.configured(*address)) {
+                // The beacons on any of an address's interfaces list it.
+                let is_listed = one.interfaces.iter().any(|name| self.passage(name) == Some(Passage::Passed));
+                if !is_listed && let Some(group) = groups.get_mut(&group_key(one)) {
+                    group.is_unprotected = true;
+                    silent_interfaces.insert(name.clone());
+                }
+            }
+        }
+        self.silent_interfaces = silent_interfaces;
+
+        let groups: Vec<Group> = groups.into_values().collect();
+        let followed: BTreeSet<&IpAddr> = groups.iter().flat_map(|group| &group.addresses).collect();
+        self.last_held.retain(|address| followed.contains(address));
+        self.has_changed |= !groups.is_empty() || !self.groups.is_empty();
+        self.groups = groups;
+    }
+
+    /// Tells the pair rule which addresses it may acquire only with consent.
+    pub(super) fn restrict(
+        &mut self,
+        cx: &mut Context<'_>,
+        rule: &mut PairRule,
+        times: &Times,
+        parts: &Parts<'_>,
+        leases: &Leases,
+    ) {
+        if self.groups.is_empty() && !self.has_changed {
+            return;
+        }
+        let Some(peer) = self.partner(parts) else { return };
+        self.has_changed |=
+            self.last_held.follow_partner(peer, rule.is_echoed(cx.now, times), parts.is_stopping);
+        // The rule is due whenever the addresses of either node change.
+        if !core::mem::take(&mut self.has_changed) && !rule.is_due(cx.now) {
+            return;
+        }
+
+        let mut withheld = Vec::new();
+        for group in &self.groups {
+            self.last_held.follow_group(&group.addresses, peer, leases);
+            if group.is_unprotected && !self.last_held.may_take(&group.addresses) {
+                withheld.extend(&group.addresses);
+            }
+        }
+        rule.follow_withheld(&withheld.into_iter().collect());
+
+        self.store_verdicts(cx);
+        self.last_held.store(cx);
+    }
+
+    pub(super) fn withholds_death_notice(&self) -> bool {
+        self.last_held.withholds_death_notice()
+    }
+
+    pub(super) fn warning(&self) -> Option<Warning> {
+        let interfaces: Vec<String> = self.silent_interfaces.iter().cloned().collect();
+        (!interfaces.is_empty()).then_some(Warning::NoBeacons { interfaces })
+    }
+}
+
+fn group_key(config: &AddressConfig) -> Result<&String, IpAddr> {
+    config.group.as_ref().ok_or(config.address)
+}
+
+/// Whether the partner has a carrier on the link that this node reaches by `interface`, and on which it serves an address.
+fn has_link(peer: &Peer, config: &AddressConfig, interface: &String) -> bool {
+    // Details need TCP. Without them, an offer shows that there is a link.
+    let Some((details, _)) = &peer.details else { return peer.lists.rank(config.address) != Rank::None };
+    let there = with_interfaces_of(config, Some(details));
+    let has_same_name = there.interfaces.contains(interface);
+    let is_on_link =
+        |name: &String| if has_same_name { name == interface } else { there.interfaces.contains(name) };
+    details.interfaces.iter().any(|one| one.up && is_on_link(&one.name))
+}
