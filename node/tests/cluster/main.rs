@@ -41,6 +41,7 @@ mod options;
 mod ordinary_life;
 mod preflight;
 mod private_text;
+mod promotions;
 mod reload;
 mod resets;
 mod router_check;

@@ -7,10 +7,11 @@ use std::path::PathBuf;
 
 use standin_testbed::{CommandOutput, Program, Testbed};
 
-use crate::common::bed::{log, standind};
+use crate::common::bed::{log, shows, standind};
 use crate::graceful_stop::stop_as_leader_and_as_follower;
 use crate::growing_pair::{Role, grow_and_shrink};
-use crate::transcript;
+use crate::promotions::{start_pair, states};
+use crate::{hosts, shell, transcript};
 
 /// The commit of 0.8.0, the oldest release from which a cluster can be upgraded node by node.
 const RELEASE: &str = "aa9f721d";
@@ -71,4 +72,21 @@ fn slow_a_pair_whose_leader_runs_0_8_0_grows_and_shrinks() {
 #[ignore = "slow: needs a build of 0.8.0"]
 fn slow_a_pair_whose_follower_runs_0_8_0_grows_and_shrinks() {
     grow_and_shrink("grow-follow", Some((Role::Follower, release())));
+}
+
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_no_promotion_waits_beside_0_8_0() {
+    for old in [0, 1] {
+        let Some(mut bed) = hosts("promote-old", 2) else { return };
+        bed.discard_recordings();
+        bed.set_program(old, release()).unwrap();
+        start_pair(&bed);
+
+        shell(&bed, 0, "touch /run/slow");
+        assert!(standin(&bed, 0, "drain").ok());
+        shows(|| states(&bed, 1), "MASTER");
+        assert_no_obsolete_peer(&bed);
+        shell(&bed, 0, "rm /run/slow");
+    }
 }

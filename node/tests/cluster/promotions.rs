@@ -1,0 +1,27 @@
+//! When real daemons tell a host MASTER.
+
+use standin_testbed::Testbed;
+
+use crate::common::bed::shows;
+use crate::{LONG_LEASES, nodes_line, prefer, section, shell, wait_until_healthy, write};
+
+/// It lists the calls that have ended. While `/run/slow` exists, only MASTER ends.
+const HOOK: &str = "on-state = 'while [ $STANDIN_STATE != MASTER -a -e /run/slow ]; do sleep 0.05; done; \
+                    echo $STANDIN_STATE >>/run/states'\n[commands]\ntimeout = '5m'\n";
+
+/// Starts a pair whose node 0 is MASTER.
+pub(crate) fn start_pair(bed: &Testbed) {
+    write(bed, &(nodes_line(&[0, 1]) + LONG_LEASES + &section(&bed.addresses()[0]) + &prefer(0) + HOOK));
+    for node in [0, 1] {
+        shell(bed, node, ": >/run/states");
+    }
+    bed.start_all().unwrap();
+    wait_until_healthy(bed, &[0, 1]);
+    shows(|| states(bed, 0), "MASTER");
+    shows(|| states(bed, 1), "BACKUP");
+    shell(bed, 1, ": >/run/states");
+}
+
+pub(crate) fn states(bed: &Testbed, node: usize) -> String {
+    shell(bed, node, "cat /run/states")
+}
