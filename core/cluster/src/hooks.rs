@@ -8,9 +8,12 @@
 //! up the latter, three things change after [`HookConfig::SLOW`]: a running one no longer counts towards the limit; a waiting
 //! one cancels the `address-up` hooks of its address that have not started; and it passes node hooks that have a long timeout.
 //!
-//! `on-state` has queues of its own, in `states`. It waits only for `start`.
+//! `on-state` has queues of its own, in `states`. Of the other hooks it waits only for `start`.
+//! MASTER and an address's own `address-up` are queued only when [`promotions`] allows it.
 
 mod checks;
+mod jobs;
+pub(crate) mod promotions;
 mod states;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -23,6 +26,8 @@ use standin_base::host::Placed;
 use standin_base::time::{Duration, Instant};
 
 use self::checks::ReportedChecks;
+use self::jobs::{address_variables, environment, job};
+use self::promotions::{HookRole, PromotingHook, Promotions};
 use self::states::States;
 use crate::addresses::Addresses;
 use crate::addresses::local::LocalAddresses;
@@ -39,6 +44,7 @@ const QUEUED_MAX: usize = 64;
 /// The longest timeout that fits into an ordinary shutdown, and that an `address-down` waits out for a hook of the node.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(20);
 
+const RELOADED: &str = "the configuration was reloaded";
 const NODE_LOST: &str = "node-lost";
 /// The names of the hook in `[commands]`, and of an address's own.
 const UP: [&str; 2] = ["address-up", "address.address-up"];
@@ -97,6 +103,7 @@ pub(super) struct Hooks {
     awaited_until: Option<Instant>,
     states: States,
     checks: ReportedChecks,
+    promotions: Promotions,
 }
 
 impl Hooks {
@@ -156,10 +163,13 @@ impl Hooks {
         let address = place.address;
         self.deferred.remove(&address);
         self.cleaned_up.remove(&address);
+        if !up {
+            self.promotions.cancel(address);
+        }
         self.failed.retain(|one| one.address != Some(address));
         if self.states.has(address) && (!up || config.on_state.contains_key(&address)) {
             match (up, serial) {
-                (true, Some(serial)) => self.states.served(place, serial, reason()),
+                (true, Some(_)) => self.promotions.request(cx.now, address, PromotingHook::Master, reason()),
                 (true, None) => _ = self.deferred.insert(address, reason()),
                 (false, _) => self.states.released(address, reason()),
             }
@@ -192,7 +202,7 @@ impl Hooks {
         is_stopping: bool,
     ) {
         if !config.on_state.is_empty() {
-            self.states.follow(config, host, is_stopping);
+            self.states.follow(config, host, is_stopping, &self.promotions);
         }
         if !self.states.is_idle() {
             self.start_states(cx, config);
@@ -213,9 +223,10 @@ impl Hooks {
         config: &HookConfig,
         address: IpAddr,
         failure: Option<String>,
-    ) {
-        self.states.finished(address, failure.is_some());
+    ) -> HookRole {
+        let role = self.states.finished(address, failure.is_some());
         self.record_result(cx, config, (HookConfig::ON_STATE.into(), Some(address)), failure);
+        role
     }
 
     /// The host has run an address's `on-state`, because this daemon was frozen.
@@ -223,7 +234,7 @@ impl Hooks {
         self.states.cleaned_up(address);
     }
 
-    /// Registers the address's cleanup, and queues those of [`UP`] that are `wanted`.
+    /// Registers the address's cleanup, and requests those of [`UP`] that are `wanted`.
     fn address_up(
         &mut self,
         cx: &mut Context<'_>,
@@ -250,11 +261,15 @@ impl Hooks {
             self.cleanups.insert(address, cleanup.clone());
             cx.run(cleanup);
         }
-        let variables = address_variables(place, serial, reason());
-        for ((name, command), is_wanted) in UP.into_iter().zip(commands).zip(wanted) {
-            if let Some(command) = command.filter(|_| is_wanted) {
-                self.queue(cx, config, Some(address), name, job(config, name, command, variables.clone()));
-            }
+        let reason = reason();
+        if wanted[0]
+            && let Some(command) = commands[0]
+        {
+            let variables = address_variables(place, serial, reason.clone());
+            self.queue(cx, config, Some(address), UP[0], job(config, UP[0], command, variables));
+        }
+        if wanted[1] && commands[1].is_some() {
+            self.promotions.request(cx.now, address, PromotingHook::OwnUp, reason);
         }
     }
 
@@ -268,7 +283,9 @@ impl Hooks {
         forgets_all: bool,
     ) {
         let held: Vec<_> = held.collect();
-        self.states.reloaded(cx, [before, config], &held);
+        for address in self.states.reloaded(cx, [before, config], &held) {
+            self.promotions.request(cx.now, address, PromotingHook::Master, RELOADED.into());
+        }
         let failed = self.failed.clone();
         self.failed.retain(|one| !forgets_all && command_of(before, one) == command_of(config, one));
         let failed: BTreeSet<_> = failed.iter().map(|one| (one.address, one.hook.as_str())).collect();
@@ -279,9 +296,7 @@ impl Hooks {
             let [old, new] = [before, config]
                 .map(|config| (config.own_down.get(&place.address), config.timeout, config.at_once));
             if wanted != [false; 2] || old != new {
-                self.address_up(cx, config, (place, serial), wanted, || {
-                    "the configuration was reloaded".into()
-                });
+                self.address_up(cx, config, (place, serial), wanted, || RELOADED.into());
             }
         }
     }
@@ -402,10 +417,11 @@ impl Hooks {
         config: &HookConfig,
         address: Option<IpAddr>,
         failure: Option<String>,
-    ) {
+    ) -> HookRole {
         let Some(Hook { name: hook, .. }) = self.queue_of(address).and_then(VecDeque::pop_front) else {
-            return;
+            return HookRole::Other;
         };
+        let role = HookRole::of(&hook);
         self.record_result(cx, config, (hook, address), failure);
         if let Some(address) = address {
             self.counted.iter_mut().for_each(|running| _ = running.remove(&address));
@@ -415,6 +431,7 @@ impl Hooks {
         }
         self.start_next(cx, config, address);
         self.start_waiting(cx, config);
+        role
     }
 
     fn record_result(
@@ -453,6 +470,7 @@ impl Hooks {
     pub(super) fn has_any_for(&self, address: IpAddr) -> bool {
         self.addresses.contains_key(&address)
             || self.deferred.contains_key(&address)
+            || self.promotions.has(address)
             || self.states.is_busy(address)
     }
 
@@ -540,30 +558,4 @@ fn command_of<'a>(config: &'a HookConfig, failed: &FailedHook) -> Option<&'a Str
 
 fn up_commands(config: &HookConfig, address: IpAddr) -> [Option<&String>; 2] {
     [config.address_up.as_ref(), config.own_up.get(&address)]
-}
-
-fn address_variables(place: &Placed, serial: Serial, reason: String) -> [(&'static str, String); 6] {
-    let [serial, metric] = serial.variables();
-    [
-        serial,
-        metric,
-        ("ADDRESS", place.address.to_string()),
-        ("PREFIX", place.prefix.to_string()),
-        ("INTERFACE", place.interface.clone()),
-        ("REASON", reason),
-    ]
-}
-
-fn environment<const N: usize>(variables: [(&str, String); N]) -> Vec<(String, String)> {
-    variables.into_iter().map(|(name, value)| (["STANDIN_", name].concat(), value)).collect()
-}
-
-fn job<const N: usize>(
-    config: &HookConfig,
-    name: &str,
-    command: &str,
-    variables: [(&str, String); N],
-) -> Job {
-    let environment = environment(variables);
-    Job::Hook { name: name.into(), command: command.into(), environment, timeout: config.timeout }
 }

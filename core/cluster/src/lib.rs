@@ -100,6 +100,7 @@ pub use self::api::config::{
     PRIORITY_DEFAULT, Probe, SCORES, TimingProfile,
 };
 pub use self::api::control::{Maintenance, Request, RequestId, Response};
+pub use self::api::hook_types::{HookWait, PendingHook};
 pub use self::api::host::{
     AnnouncementPart, CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure,
     RouteSet,

@@ -94,6 +94,9 @@ pub struct Membership {
     informed: BTreeSet<IpAddr>,
     /// Nodes removed since this node started, which may not know it.
     removed_nodes: SortedSet<IpAddr>,
+    /// See [`Membership::set_retained`].
+    #[cfg_attr(feature = "serde", serde(default))]
+    retained: Vec<IpAddr>,
     /// A later committed list that omits this node.
     removed_by: Option<NodeList>,
     /// When this node last considered asking for the others' lists.
@@ -178,6 +181,7 @@ impl Membership {
             active_elsewhere: BTreeMap::new(),
             informed: BTreeSet::new(),
             removed_nodes: SortedSet::new(),
+            retained: Vec::new(),
             removed_by: None,
             asked_at: Instant::START,
             new_cluster: Some(true),
@@ -297,6 +301,11 @@ impl Membership {
             (self.configured_at, self.mismatch_reported) = (now, false);
             self.is_pair |= !self.is_removed() && is_in_pair(&self.list, self.me, nodes);
         }
+    }
+
+    /// Sets the nodes that this one does not remove yet, although they have released their addresses.
+    pub fn set_retained(&mut self, nodes: impl Iterator<Item = IpAddr>) {
+        self.retained = nodes.collect();
     }
 
     /// A running node whose different configuration has been blocking the change to this node's. It is returned once

@@ -218,4 +218,6 @@ plants! {
     LeaseOutlastsPermit "lease-outlasts-permit",
     /// Hosts without a node list found a cluster with any majority, although `new-cluster` is unset.
     MajorityFounds "majority-founds",
+    /// A new holder is told MASTER without waiting for the former holder's demotion.
+    PromotionDoesNotWait "promotion-does-not-wait",
 }

@@ -2,8 +2,11 @@
 
 use standin_testbed::Testbed;
 
-use crate::common::bed::shows;
-use crate::{LONG_LEASES, nodes_line, prefer, section, shell, wait_until_healthy, write};
+use crate::common::bed::{shows, status};
+use crate::frozen::{Entries, List, json, verify};
+use crate::{
+    LONG_LEASES, hosts, nodes_line, prefer, section, shell, standin, status_shows, wait_until_healthy, write,
+};
 
 /// It lists the calls that have ended. While `/run/slow` exists, only MASTER ends.
 const HOOK: &str = "on-state = 'while [ $STANDIN_STATE != MASTER -a -e /run/slow ]; do sleep 0.05; done; \
@@ -24,4 +27,29 @@ pub(crate) fn start_pair(bed: &Testbed) {
 
 pub(crate) fn states(bed: &Testbed, node: usize) -> String {
     shell(bed, node, "cat /run/states")
+}
+
+#[test]
+fn master_waits_for_the_demotion_and_the_status_names_it() {
+    let Some(bed) = hosts("demote-first", 2) else { return };
+    start_pair(&bed);
+
+    shell(&bed, 0, "touch /run/slow");
+    standin(&bed, 0, "drain");
+    let mut fields = Entries::new();
+    for node in [0, 1] {
+        status_shows(&bed, node, |status| status["addresses"][0]["waiting_hook"]["waits_for"]["node"] == 0);
+        shows(|| standin(&bed, node, "status"), "on-state");
+        json::add_fields(
+            &mut fields,
+            "waiting_hook",
+            &status(&bed, node)["addresses"][0]["waiting_hook"],
+            &[],
+        );
+    }
+    assert_eq!(states(&bed, 1), "");
+
+    shell(&bed, 0, "rm /run/slow");
+    shows(|| states(&bed, 1), "MASTER");
+    verify([List::open("standin.waiting-hook.json").compare(&fields)]);
 }

@@ -5,6 +5,7 @@ pub(crate) mod claim_types;
 pub(crate) mod config;
 pub(crate) mod control;
 pub(crate) mod held_back;
+pub(crate) mod hook_types;
 pub(crate) mod host;
 pub(crate) mod host_name;
 pub(crate) mod key_status;

@@ -153,6 +153,7 @@ fn of_address(address: &mut AddressStatus, visit: Visit<'_>) {
         // It only names a unit or a check.
         service_outage: _,
         router: _,
+        pending_hook: _,
     } = address;
     failures(claim.iter_mut().flat_map(|claim| &mut claim.problem), visit);
     let failed = services.iter_mut().filter(|one| !one.is_slow_to_stop());

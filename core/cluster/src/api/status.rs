@@ -12,6 +12,7 @@ use super::beacon_types::BeaconStatus;
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
 pub use super::held_back::{HeldBack, SharedFailure};
+use super::hook_types::PendingHook;
 use super::host_name::HostName;
 pub use super::key_status::{KeyStatus, PeerKey};
 use super::router_types::RouterStatus;
@@ -312,6 +313,9 @@ pub struct AddressStatus {
     /// What its holder knows of the way to clients in other networks; none if it has not reported that.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub router: Option<RouterStatus>,
+    /// The hook that has yet to promote its service on its holder.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub pending_hook: Option<PendingHook>,
 }
 
 /// A check of an address that is down on a node.
@@ -381,6 +385,7 @@ impl AddressStatus {
             services: Vec::new(),
             service_outage: None,
             router: None,
+            pending_hook: None,
         }
     }
 

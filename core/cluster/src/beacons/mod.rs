@@ -376,8 +376,8 @@ impl Beacons {
         }
     }
 
-    /// Appends the last tagged fields of a heartbeat, whose fields begin at `start`.
-    pub(crate) fn put_fields(&self, now: Instant, start: usize, fields: &mut Vec<u8>) {
+    /// Appends the tagged fields of a heartbeat that concern beacons and gateways.
+    pub(crate) fn put_fields(&self, now: Instant, fields: &mut Vec<u8>) {
         let reports = self.gateway_reports(now);
         if !reports.is_empty() {
             datagram::put_field(fields, gateway_reports::TAG, &reports);
@@ -386,6 +386,10 @@ impl Beacons {
             self.ports.put_field(fields);
         }
         self.partner.iter().for_each(|partner| partner.put_fields(self.daemon, fields));
+    }
+
+    /// Fills the rest of a heartbeat's fields, which begin at `start`, with the gateway reports of other nodes.
+    pub(crate) fn put_relayed(&self, now: Instant, start: usize, fields: &mut Vec<u8>) {
         // A pair has no third node to tell.
         if self.partner.is_none() {
             let room = datagram::FIELDS_MAX.saturating_sub(fields.len() - start);

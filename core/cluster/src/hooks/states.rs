@@ -12,7 +12,9 @@ use core::net::IpAddr;
 use standin_base::host::Placed;
 use standin_base::time::Instant;
 
-use super::{QUEUED_MAX, address_variables, environment};
+use super::QUEUED_MAX;
+use super::jobs::{address_variables, environment};
+use super::promotions::{HookRole, Promotions};
 use crate::addresses::local::LocalAddresses;
 use crate::addresses::serials::Serial;
 use crate::api::config::HookConfig;
@@ -53,6 +55,9 @@ struct Entry {
     waiting: VecDeque<Call>,
     is_running: bool,
     has_failed: bool,
+    /// The last call that was started has ended a MASTER.
+    #[cfg_attr(feature = "serde", serde(default))]
+    has_left_master: bool,
 }
 
 /// The states of all addresses that have the hook.
@@ -79,6 +84,7 @@ impl States {
         config: &HookConfig,
         (local, health): (&LocalAddresses, &HealthChecks),
         is_stopping: bool,
+        promotions: &Promotions,
     ) {
         let results = || health.checks().statuses().map(|check| check.up);
         let seen = Some((local.link_revision(), is_stopping));
@@ -104,7 +110,9 @@ impl States {
                 (State::Backup, "the node has no fault".into())
             };
             entry.idle = Some(state);
-            if entry.latest != Some(State::Master) && entry.latest != Some(state) {
+            // A reload may give a holder its hook, and BACKUP would demote a service that works.
+            let begins_with_master = entry.latest.is_none() && promotions.has(address);
+            if entry.latest != Some(State::Master) && entry.latest != Some(state) && !begins_with_master {
                 self.queue(address, state, idle_variables(address, reason));
             }
         }
@@ -120,20 +128,28 @@ impl States {
     }
 
     pub(super) fn released(&mut self, address: IpAddr, reason: String) {
-        if let Some(entry) = self.entries.get(&address).filter(|it| it.latest == Some(State::Master)) {
-            self.queue(address, entry.idle.unwrap_or(State::Backup), idle_variables(address, reason));
+        let Some(entry) = self.entries.get(&address) else { return };
+        let state = match entry.latest {
+            Some(State::Master) => entry.idle.or(Some(State::Backup)),
+            // Its first call was to be MASTER.
+            None => entry.idle,
+            Some(State::Backup | State::Fault | State::Stop) => None,
+        };
+        if let Some(state) = state {
+            self.queue(address, state, idle_variables(address, reason));
         }
     }
 
     /// Follows a reload. It repeats only failed calls, and tells a new hook on a holder MASTER alone: a BACKUP would
-    /// demote a service that works.
+    /// demote a service that works. Returns the addresses that are to be told MASTER.
     pub(super) fn reloaded(
         &mut self,
         cx: &mut Context<'_>,
         [before, config]: [&HookConfig; 2],
         held: &[(&Placed, Option<Serial>)],
-    ) {
+    ) -> Vec<IpAddr> {
         self.seen = None;
+        let mut promoted = Vec::new();
         for (place, serial) in held {
             let (address, command) = (place.address, config.on_state.get(&place.address));
             if command.is_none() && !self.has(address) {
@@ -145,13 +161,13 @@ impl States {
             }
             let Some(command) = command else {
                 // What it was last told still counts if the hook returns while that call runs.
-                let Entry { is_running, started, .. } = *entry;
-                *entry = Entry { is_running, started, ..Entry::default() };
+                let Entry { is_running, started, has_left_master, .. } = *entry;
+                *entry = Entry { is_running, started, has_left_master, ..Entry::default() };
                 continue;
             };
             entry.command.clone_from(command);
-            if let Some(serial) = serial.filter(|_| entry.latest.is_none() || entry.has_failed) {
-                self.served(place, serial, "the configuration was reloaded".into());
+            if serial.is_some() && (entry.latest.is_none() || entry.has_failed) {
+                promoted.push(address);
             }
         }
         // A hook that returns after its address has left was last told MASTER too, until its next call starts.
@@ -174,6 +190,7 @@ impl States {
             }
             is_wanted || is_master || entry.is_busy()
         });
+        promoted
     }
 
     /// The host has reported BACKUP, because this daemon was frozen.
@@ -229,7 +246,8 @@ impl States {
                 timeout: config.timeout,
             };
             cx.start(Purpose::StateHook(address), job);
-            if was_master && state != State::Master {
+            entry.has_left_master = was_master && state != State::Master;
+            if entry.has_left_master {
                 cx.run(cleanup(config, address, None));
             }
             entry.is_running = true;
@@ -239,19 +257,44 @@ impl States {
         self.running > before
     }
 
-    pub(super) fn finished(&mut self, address: IpAddr, has_failed: bool) {
-        let Some(entry) = self.entries.get_mut(&address) else { return };
+    pub(super) fn finished(&mut self, address: IpAddr, has_failed: bool) -> HookRole {
+        let Some(entry) = self.entries.get_mut(&address) else { return HookRole::Other };
         (entry.is_running, entry.has_failed) = (false, has_failed && entry.waiting.is_empty());
         self.running -= 1;
         self.counted.remove(&address);
         if !entry.waiting.is_empty() {
             self.ready.insert(address);
         }
+
+        if entry.started == Some(State::Master) {
+            HookRole::Promotion
+        } else if entry.has_left_master {
+            HookRole::Demotion
+        } else {
+            HookRole::Other
+        }
     }
 
     /// The addresses with a call that runs or waits.
     pub(super) fn busy(&self) -> impl Iterator<Item = IpAddr> {
-        self.entries.iter().filter(|(_, entry)| entry.is_busy()).map(|(address, _)| *address)
+        self.select(Entry::is_busy)
+    }
+
+    /// The addresses whose MASTER call runs or waits.
+    pub(super) fn promoting(&self) -> impl Iterator<Item = IpAddr> {
+        self.select(|entry| entry.latest == Some(State::Master) && entry.is_busy())
+    }
+
+    /// The addresses whose call after MASTER runs or waits.
+    pub(super) fn demoting(&self) -> impl Iterator<Item = IpAddr> {
+        self.select(Entry::is_demoting)
+    }
+
+    /// The addresses of some busy entries. Each heartbeat asks, so an idle node does not search.
+    fn select(&self, is_meant: fn(&Entry) -> bool) -> impl Iterator<Item = IpAddr> {
+        let searched = if self.is_idle() { 0 } else { self.entries.len() };
+        let found = self.entries.iter().take(searched).filter(move |(_, entry)| is_meant(entry));
+        found.map(|(address, _)| *address)
     }
 
     pub(super) fn is_busy(&self, address: IpAddr) -> bool {
@@ -266,6 +309,14 @@ impl States {
 impl Entry {
     fn is_busy(&self) -> bool {
         self.is_running || !self.waiting.is_empty()
+    }
+
+    fn is_demoting(&self) -> bool {
+        if self.started == Some(State::Master) {
+            self.waiting.iter().any(|call| call.state != State::Master)
+        } else {
+            self.is_running && self.has_left_master
+        }
     }
 
     fn take_next(&mut self, address: IpAddr) -> Option<(State, Variables)> {

@@ -302,10 +302,14 @@ impl Node {
                 self.changes.record(self.addresses.routes_finished(cx, &failures));
             }
             (Purpose::Hook(address), Done::Command(end, output)) => {
-                self.hooks.finished(cx, &self.settings.config.hooks, address, end.failure(&output));
+                let role =
+                    self.hooks.finished(cx, &self.settings.config.hooks, address, end.failure(&output));
+                self.hook_ended(cx.now, role);
             }
             (Purpose::StateHook(address), Done::Command(end, output)) => {
-                self.hooks.state_finished(cx, &self.settings.config.hooks, address, end.failure(&output));
+                let role =
+                    self.hooks.state_finished(cx, &self.settings.config.hooks, address, end.failure(&output));
+                self.hook_ended(cx.now, role);
             }
             (Purpose::Claim(address), Done::Command(end, line)) => {
                 self.addresses.claim_finished(

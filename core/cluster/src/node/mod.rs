@@ -42,6 +42,7 @@ macro_rules! beacon_parts {
 
 mod inputs;
 mod peer_events;
+mod promoting;
 mod receiving;
 mod reconciling;
 mod requests;
@@ -199,6 +200,7 @@ impl Node {
         status.shared_failures = self.assignment.shared_failures(now, &status, &reports, inputs);
         self.moves.recent().add_to_status(now, &mut status, &self.host);
         self.moves.add_service_outages(now, &mut status, &overview!(self), &self.transport);
+        overview!(self).add_pending_hooks(now, &mut status, &self.hooks);
         status.standby_checks = self.alerts.standby_checks.names().cloned().collect();
         router_watch::reports::add_to_status(now, &mut status, self.router_watch.encoded(), &self.peers);
         status

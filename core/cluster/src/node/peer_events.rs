@@ -68,6 +68,9 @@ impl Node {
         else {
             return Addresses::new();
         };
+        if changed != Changed::NOTHING {
+            self.hooks.recheck_promotions();
+        }
         if update.may_have_served {
             self.addresses
                 .peer_may_have_served(Some(at), update.lists_before.as_ref().unwrap_or(&peer.lists));
@@ -137,6 +140,7 @@ impl Node {
         let Silence { lost, next_timeout, changed } =
             self.peers.find_silent(cx, self.clock.grace_ends, self.quorum.leases());
         self.clock.peer_timeout = next_timeout;
+        self.hooks.recheck_promotions();
         self.changes.record(changed);
         for (at, member, has_stopped, lists) in lost {
             let (up, all) = self.peers.counts();

@@ -12,6 +12,7 @@ use super::Node;
 use crate::context::Context;
 use crate::shutdown::Shutdown;
 use crate::transport::datagram;
+use crate::transport::hook_progress::HookProgress;
 use crate::transport::peers::Peer;
 
 /// A longer datagram may need IP fragments, which some networks drop: IPv4's 576 bytes, without headers and encryption.
@@ -135,7 +136,11 @@ impl Node {
             self.addresses.sockets().put_field(&self.quorum.leases().lists().holds, &mut bytes);
             self.addresses.releases().put_field(&mut bytes);
             self.transport.stalled_streams().put_field(&mut bytes);
-            self.beacons.put_fields(now, start, &mut bytes);
+            self.beacons.put_fields(now, &mut bytes);
+            let room = datagram::FIELDS_MAX.saturating_sub(bytes.len() - start);
+            let promoting = self.hooks.promoting(&self.settings.config.hooks);
+            HookProgress::new(room, self.hooks.demoting(), promoting).put_fields(&mut bytes);
+            self.beacons.put_relayed(now, start, &mut bytes);
             datagram::finish_from(&mut bytes, start);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {
             datagram::finish(&mut bytes, &self.quorum.served_field(&self.settings.config));

@@ -103,7 +103,7 @@ impl Node {
         self.quorum.poll_closed_fence(cx.now);
         self.quorum.poll(cx.now);
         self.pace.follow_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
-        if self.quorum.poll_membership(cx, &self.settings.config) {
+        if self.quorum.poll_membership(cx, &self.settings.config, &self.peers) {
             self.alerts.nodes_wait(cx.now);
         }
         self.apply_lease_effects(cx);
@@ -141,6 +141,7 @@ impl Node {
             self.reconcile(cx);
         }
         self.poll_serials_and_claims(cx);
+        self.poll_promotions(cx);
         self.changes.record(self.addresses.poll_services(
             cx,
             self.maintenance.is_paused(),

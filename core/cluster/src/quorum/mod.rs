@@ -136,9 +136,11 @@ impl Quorum {
     }
 
     /// Works towards the `nodes` of the file. Returns whether another node's file has turned out to hold that up.
-    pub(crate) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &Config) -> bool {
+    pub(crate) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &Config, peers: &Peers) -> bool {
         if self.membership.is_due(cx.now) {
             self.membership.set_configured(cx.now, &file.nodes);
+            // A removed node sends no heartbeats, so nobody would wait for the rest of its demotion.
+            self.membership.set_retained(peers.demoting());
             self.membership.set_new_cluster(file.new_cluster);
             if file.beacons {
                 self.membership.waive_contact();

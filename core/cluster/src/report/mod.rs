@@ -8,6 +8,7 @@ pub(crate) mod holder_answer;
 mod log_levels;
 mod obstacles;
 mod own_state;
+mod pending_hooks;
 mod standby_checks;
 mod status;
 mod status_warnings;

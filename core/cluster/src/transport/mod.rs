@@ -6,6 +6,7 @@ pub(crate) mod clones;
 pub(crate) mod datagram;
 mod hearing;
 pub(crate) mod heartbeat;
+pub(crate) mod hook_progress;
 pub(crate) mod listeners;
 mod lost_nodes;
 pub(crate) mod obsolete;

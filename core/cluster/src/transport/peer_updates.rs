@@ -11,6 +11,7 @@ use standin_leases::timing::peer_silence;
 use standin_leases::{Leases, Member, Members};
 
 use super::heartbeat::{Advertised, NodeState, Trailer};
+use super::hook_progress::HookProgress;
 use super::obsolete::{Sign, Signs};
 use super::peers::{Peer, Peers, Update};
 use super::wire::{AddressSerial, Details};
@@ -52,7 +53,10 @@ impl Peers {
         let peer = self.get_mut(at)?;
         let update = peer.heartbeat(now, number, report, fields)?;
         let stalled_to = super::stalled_streams::named_in(Trailer::tagged(fields));
+        let hooks = HookProgress::of(Trailer::tagged(fields));
+        let have_hooks_progressed = core::mem::replace(&mut peer.hooks, hooks) != peer.hooks;
         let is_news = (core::mem::replace(&mut peer.stalled_to, stalled_to) != peer.stalled_to)
+            || have_hooks_progressed
             || update.returned
             || update.lease_changed
             || update.state_before != peer.state

@@ -17,6 +17,7 @@ use super::clock_lead::ClockLead;
 use super::clones::is_same_daemon;
 use super::hearing::Hearing;
 use super::heartbeat::{Advertised, NodeState, Trailer};
+use super::hook_progress::HookProgress;
 use super::obsolete::{REPORTED_AFTER, Signs, is_obsolete_version};
 use super::releases::Releases;
 use super::round_trip::RoundTrip;
@@ -116,6 +117,9 @@ pub(crate) struct Peer {
     /// The nodes to which nothing of it gets through by TCP.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) stalled_to: Vec<Member>,
+    /// What its newest heartbeat reports of its hooks.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) hooks: HookProgress,
 }
 
 /// The incarnations of a peer that decide whether its loss is reported; 0 for none.

@@ -212,7 +212,8 @@ impl Membership {
         let ready = joining().filter(|(_, entry)| self.can_store(now, entry.address));
         let dead =
             leaving().filter(|(member, entry)| !is_running(entry.address) && leases.is_expired(*member));
-        let drained = leaving().filter(|(member, _)| leases.is_drained(*member));
+        let drained = leaving()
+            .filter(|(member, entry)| leases.is_drained(*member) && !self.retained.contains(&entry.address));
         let steps = without_vote.chain(ready).chain(dead.chain(drained).filter(|_| may_remove));
         let mut lists = steps.map(|(member, entry)| {
             let mut list = self.list.clone();

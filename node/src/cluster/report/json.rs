@@ -160,6 +160,9 @@ pub(crate) fn address_json(status: &Status, address: &AddressStatus) -> Value {
     if let Some(outage) = &address.service_outage {
         object["service_outage"] = json!(outage);
     }
+    if let Some(pending) = address.pending_hook.as_ref().filter(|hook| hook.waits_for.is_some()) {
+        object["waiting_hook"] = json!(pending);
+    }
     if let Some(claim) = &address.claim {
         object["claim"] = json!(claim);
     }

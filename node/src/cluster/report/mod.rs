@@ -14,7 +14,7 @@ pub(crate) mod node_lists;
 pub(crate) mod nodes;
 pub(crate) mod notes;
 pub(crate) mod routers;
-mod services;
+pub(crate) mod services;
 pub(crate) mod times;
 pub(crate) mod verdict;
 pub(crate) mod versions;

@@ -1,8 +1,9 @@
 //! What the status says about the units and holder's checks of addresses.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
-use standin_cluster::{AddressStatus, RemarkKind, ServiceState, ServiceStatus, Status};
+use standin_cluster::{AddressStatus, HookWait, RemarkKind, ServiceState, ServiceStatus, Status, summarise};
 
 use super::nodes;
 
@@ -21,9 +22,37 @@ pub(crate) fn is_up(status: &Status, node: u32, name: &str) -> bool {
     all.any(|it| it.node == node && it.name == name && it.state == ServiceState::Up)
 }
 
+/// What the hook does that has yet to promote an address's service.
+pub(crate) fn pending_hook(status: &Status, address: &AddressStatus) -> Option<String> {
+    let pending = address.pending_hook.as_ref()?;
+    let holder = nodes::name(status, address.assigned_to()?);
+    let activity = match pending.waits_for {
+        None => "is running".to_owned(),
+        Some(HookWait::Demotion { node }) => {
+            format!("waits until node {} has ended its demotion", nodes::name(status, node))
+        }
+    };
+    Some(format!("the hook {} on node {holder} {activity}", pending.hook))
+}
+
+/// A note for each reason that hooks wait for.
+fn waiting_hooks(status: &Status) -> impl Iterator<Item = String> {
+    let mut waiting: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
+    for address in &status.addresses {
+        if address.pending_hook.as_ref().is_some_and(|hook| hook.waits_for.is_some())
+            && let Some(text) = pending_hook(status, address)
+        {
+            waiting.entry(text).or_default().push(address.address);
+        }
+    }
+    waiting.into_iter().map(|(text, addresses)| {
+        format!("Note: for {}, {text}.", summarise(addresses.into_iter()).unwrap_or_default())
+    })
+}
+
 /// What is neither a problem nor a risk, but may not be meant: an ignored part that has failed, and what the nodes have guessed.
 pub(crate) fn notes(status: &Status) -> BTreeSet<String> {
-    let mut notes = BTreeSet::new();
+    let mut notes: BTreeSet<String> = waiting_hooks(status).collect();
     for node in &status.nodes {
         for remark in node.remarks.iter().filter(|it| it.kind == RemarkKind::PartFailed) {
             notes.insert(format!(

@@ -157,6 +157,7 @@ const TABLE: &[Row] = &[
                 "cluster::health",
                 "cluster::addresses",
                 "cluster::beacons",
+                "cluster::hooks",
                 "cluster::maintenance",
                 "cluster::placement",
             ],

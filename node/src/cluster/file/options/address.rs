@@ -99,14 +99,14 @@ pub(super) const ADDRESS: &[Spec] = &[
     Spec::new("address-up")
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/start-app\"")
-        .says(&["A hook for this address alone. It runs after the one in `[commands]`, with the same variables and limits."])
+        .says(&["A hook for this address alone. It runs after the one in `[commands]`, with the same variables and limits. It waits like MASTER of `on-state`."])
         .read(|value, parsed| super::commands::own_hook(value, parsed, |address| &mut address.address_up)),
     Spec::new("address-down")
         .takes("a command for `/bin/sh -c`")
         .unset("nothing is run", "\"/usr/local/bin/stop-app\"")
         .says(&[
             "A hook for this address alone. It runs before the one in `[commands]`. Unlike that, it also runs if the daemon",
-            "is killed, or is frozen until the address is lost. The next holder does not wait for it.",
+            "is killed, or is frozen until the address is lost. The next holder's own `address-up` and MASTER wait for it.",
         ])
         .read(|value, parsed| super::commands::own_hook(value, parsed, |address| &mut address.address_down)),
     Spec::new("on-state")
@@ -120,6 +120,7 @@ pub(super) const ADDRESS: &[Spec] = &[
             "reported if the holder's daemon is killed or frozen. Only MASTER gets the prefix, interface, serial and metric.",
             "Calls run in order, beside the address's other hooks; a waiting MASTER is skipped once it has ended. A reload",
             "calls the hook only if the address had none, or if its last call has failed.",
+            "MASTER waits until the former holder's next call has ended, while that node is heard, for at most `commands.timeout`.",
         ])
         .read(|value, parsed| super::commands::own_hook(value, parsed, |address| &mut address.on_state)),
     Spec::new("watch-router")
