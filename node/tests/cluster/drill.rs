@@ -398,3 +398,16 @@ fn a_drill_notices_a_slow_hook_and_outlasts_a_restart_of_its_own_daemon() {
     assert_eq!([&report["passed"], &report["restored"]], [false, true], "{report:#}");
     assert_eq!(placement(&bed), [(1, false)]);
 }
+
+#[test]
+fn a_drill_tests_a_host_only_after_its_promotion() {
+    let hook = "case $STANDIN_STATE in MASTER) sleep 0.3; echo $STANDIN_NODE >/run/shared/primary;; *) sleep 1;; esac";
+    let sections = address(FIRST, &format!("on-state = '{hook}'\n"));
+    let Some(bed) = site("drill-master", &sections) else { return };
+    shell(&bed, 0, "until test -s /run/shared/primary; do sleep 0.1; done");
+
+    let test = "grep -qx $STANDIN_NODE /run/shared/primary || touch /run/shared/early";
+    let (status, report) = drill(&bed, &format!("--test '{test}'"));
+    assert_eq!(status, 0, "{report}");
+    assert!(!shell(&bed, 0, "ls /run/shared").contains("early"));
+}

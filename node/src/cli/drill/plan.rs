@@ -16,7 +16,7 @@ use crate::cluster::report::nodes::check_state;
 use crate::cluster::report::{is_paused, next_steps, verdict};
 use crate::config::words::joined;
 
-/// The status does not show that a hook is running, so the drill waits for its timeout, but no longer than this.
+/// The status does not show that the shared `address-up` is running, so the drill waits for its timeout, but no longer than this.
 const HOOK_TIME_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Serialize, Deserialize)]

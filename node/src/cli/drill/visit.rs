@@ -12,6 +12,7 @@ use super::run::{ARRIVAL, Halt, POLL_INTERVAL, Runner};
 use crate::cli::client::Client;
 use crate::cli::failure::{Failure, Outcome};
 use crate::cli::{claims, nodes, services};
+use crate::cluster::report::services::pending_hook;
 use crate::cluster::report::verdict;
 
 /// How long an address stays on a host at least, so that its first announcements are out.
@@ -181,13 +182,13 @@ impl Runner<'_> {
         }
     }
 
-    /// Waits until all addresses of a round are available on a host.
+    /// Waits until all addresses of a round are available on a host, and its hooks have promoted their service.
     fn await_service(&mut self, round: &Round, node: &NodeStatus) -> Result<(), Halt> {
         let (start, mut has_arrived, mut last_fine) = (Instant::now(), false, Instant::now());
         let mut has_told = false;
         loop {
             let is_there = self.members(round).all(|one| one.node == Some(node.number));
-            if is_there && self.members(round).all(AddressStatus::is_available) {
+            if is_there && self.members(round).all(|one| one.is_available() && one.pending_hook.is_none()) {
                 return Ok(());
             }
             has_arrived |= is_there;
@@ -206,9 +207,11 @@ impl Runner<'_> {
             }
             if start.elapsed() >= SLOW
                 && !has_told
-                && let Some(outage) = self.members(round).find_map(|one| one.service_outage.as_ref())
+                && let Some(what) = self.members(round).find_map(|one| {
+                    pending_hook(&self.now, one).or_else(|| Some(one.service_outage.as_ref()?.why.clone()))
+                })
             {
-                self.output.say(format_args!("  waiting: {}", outage.why));
+                self.output.say(format_args!("  waiting: {what}"));
                 has_told = true;
             }
             self.wait(&round.addresses, Some(node.number))?;
