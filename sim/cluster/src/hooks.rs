@@ -24,12 +24,44 @@ pub(super) struct StateCalls {
     pub(super) has_cleanup: bool,
     /// A call has overtaken another, or MASTER has directly followed FAULT.
     pub(super) is_out_of_order: bool,
+    pub(super) role: Role,
 }
 
 impl StateCalls {
     pub(super) fn record(&mut self, state: &str, time: std::ops::Range<Moment>) {
         self.is_out_of_order |= time.start < self.ends || self.last == "FAULT" && state == "MASTER";
+        if state == "MASTER" {
+            self.role.promote(time.start);
+        } else {
+            self.role.demote(time.end);
+        }
         (self.last, self.ends) = (state.into(), time.end);
+    }
+}
+
+/// When hooks last promoted an address's service, and when its demotion ends.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Role {
+    pub(super) promoted: Option<Moment>,
+    /// Never, until the demotion has begun.
+    pub(super) demoted: Moment,
+}
+
+impl Role {
+    fn promote(&mut self, now: Moment) {
+        if self.demoted != Moment::NEVER {
+            *self = Self { promoted: Some(now), demoted: Moment::NEVER };
+        }
+    }
+
+    fn demote(&mut self, ends: Moment) {
+        if self.demoted == Moment::NEVER {
+            self.demoted = ends;
+        }
+    }
+
+    pub(super) fn was_promoted(self, at: Moment) -> bool {
+        self.promoted.is_some_and(|promoted| promoted <= at) && at < self.demoted
     }
 }
 
@@ -45,6 +77,8 @@ pub(super) struct HookLog {
     pub(super) runs: Vec<HookRun>,
     cleanups: BTreeSet<IpAddr>,
     pub(super) states: BTreeMap<IpAddr, StateCalls>,
+    /// What each address's own `address-up` and `address-down` have done.
+    pub(super) own_roles: BTreeMap<IpAddr, Role>,
     /// The checks whose last hook was `check-down`.
     pub(super) checks_down: BTreeSet<String>,
 }
@@ -59,6 +93,13 @@ impl HookLog {
         self.cleanups.extend(is_set.then_some(address));
     }
 
+    /// Whether an address's own `address-down` is still to come, or has run since `from`.
+    pub(super) fn owed_own_down(&self, address: IpAddr, from: Moment) -> bool {
+        let is_own_down = |run: &&HookRun| run.address == Some(address) && run.name == HookConfig::OWN_DOWN;
+        self.cleanups.contains(&address)
+            || self.runs.iter().filter(is_own_down).any(|run| run.time.end > from)
+    }
+
     pub(super) fn record(
         &mut self,
         name: String,
@@ -71,8 +112,13 @@ impl HookLog {
             .find(|(name, _)| name == "STANDIN_ADDRESS")
             .and_then(|(_, text)| text.parse().ok());
         let has_cleanup = address.is_some_and(|address| self.cleanups.contains(&address));
-        if let Some(address) = address.filter(|_| name == HookConfig::OWN_DOWN) {
-            self.set_cleanup(address, false);
+        if let Some(address) = address {
+            if name == HookConfig::OWN_DOWN {
+                self.set_cleanup(address, false);
+                self.own_roles.entry(address).or_default().demote(time.end);
+            } else if name == "address.address-up" {
+                self.own_roles.entry(address).or_default().promote(time.start);
+            }
         }
         if let Some((_, check)) = environment.iter().find(|(name, _)| name == "STANDIN_CHECK") {
             self.checks_down.remove(check);

@@ -186,6 +186,7 @@ impl Kit for ClusterKit {
         (Plant::RecklessLeaderIsObeyed.name(), 200),
         (Plant::ReleaseDestroysSockets.name(), 500),
         (Plant::UnfencedSocketsAreKept.name(), 2_000),
+        (Plant::PromotionDoesNotWait.name(), 2_000),
     ];
     const RARE_PLANTS: &'static [&'static str] = &[
         Plant::RestartedVoterObeys.name(),

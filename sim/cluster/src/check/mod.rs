@@ -102,6 +102,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("hooks-run-in-order", "hooks", "docs/guides/addresses.md, Hooks"),
     ("hooks-keep-their-limit", "hooks", "docs/guides/addresses.md, Hooks"),
     ("reported-state-is-true", "hooks", "docs/guides/addresses.md, Hooks"),
+    ("one-master", "hooks", "docs/guides/addresses.md, A hook for the state"),
     ("own-hook-has-cleanup", "hooks", "docs/guides/addresses.md, Hooks"),
     ("failed-hook-is-shown", "hooks", "docs/guides/addresses.md, Hooks"),
     ("failing-check-is-reported", "hooks", "docs/guides/addresses.md, Hooks"),

@@ -9,6 +9,7 @@ mod beacons;
 mod claims;
 mod clients;
 mod clones;
+mod demotions;
 mod dense_changes;
 mod drill;
 mod families;
@@ -80,7 +81,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 83] = [
+const SEQUENCES: [Sequence; 84] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -211,6 +212,7 @@ const SEQUENCES: [Sequence; 83] = [
     sequence(late_network::NAME, |_| 0, late_network::late_network),
     sequence(requests::NAME, |_| 0, requests::awkward_requests),
     sequence(unit_faults::NAME, |_| 0, unit_faults::unit_faults),
+    sequence(demotions::NAME, |_| 0, demotions::slow_demotion),
     sequence(lost_router::NAME, |_| 0, lost_router::lost_router),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
@@ -265,6 +267,7 @@ pub(super) fn draw_sequences(
     late_network::draw(&mut script, rng.clone().bits(), &allowed);
     requests::draw(&mut script, rng.clone().bits(), &allowed);
     unit_faults::draw(&mut script, rng.clone().bits(), &allowed);
+    demotions::draw(&mut script, rng.clone().bits(), &allowed);
     lost_router::draw(&mut script, rng.clone().bits(), &allowed);
     founding::draw(&mut script, rng.clone().bits(), &allowed);
     beacons::draw_never_passed(&mut script, rng.clone().bits(), &allowed);

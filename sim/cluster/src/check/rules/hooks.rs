@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use standin_base::time::Duration;
-use standin_cluster::{Alarm, HookConfig, Warning};
+use standin_cluster::{Alarm, HookConfig, Notice, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 
+use super::masters::Masters;
 use crate::check::observe::observer::{Daemon, Holders, Observer};
 use crate::check::observe::timeline::before;
 use crate::check::{Rule, TICK, Verdict};
@@ -22,6 +23,7 @@ const SHOWN_WITHIN: Duration = Duration::from_secs(2);
 pub(super) struct Hooks {
     /// The checks that a reload has removed after their `check-down`. One of the same name is a new check, and owes no `check-up`.
     removed_checks: BTreeSet<(HostId, String)>,
+    masters: Masters,
     looked: u64,
 }
 
@@ -45,7 +47,7 @@ fn broken_by(
 }
 
 /// Compares what `on-state` was last told on a host with what clients see, and with the host's faults.
-fn check_states(seen: &Observer, world: &World<impl Simulated>, host: HostId) -> Verdict {
+fn check_states(seen: &Observer, world: &World<impl Simulated>, host: HostId, masters: &Masters) -> Verdict {
     let (it, from) = (seen.hosts.get(host), before(world.now(), seen.hosts.reaction()).unwrap_or_default());
     let Some(activity) = host::activity(world, host).filter(|_| !it.file.hooks.on_state.is_empty()) else {
         return Ok(());
@@ -75,6 +77,14 @@ fn check_states(seen: &Observer, world: &World<impl Simulated>, host: HostId) ->
             || it.file.checks.iter().all(|check| it.eligibility.is_up(&check.name, from) == Some(true));
         let expected: &[&str] = match holders.value {
             Holders::None | Holders::Several => continue,
+            // A holder that waits keeps its state. Whether it was promoted too early is judged when that happens.
+            Holders::One(holder)
+                if holder == host
+                    && calls.last != "MASTER"
+                    && masters.had_to_wait(seen, world, host, *address, from) =>
+            {
+                &["BACKUP"]
+            }
             Holders::One(holder) if holder == host => &["MASTER"],
             Holders::One(_) if it.eligibility.obstacle(from).is_some() => &["FAULT"],
             Holders::One(_)
@@ -140,12 +150,24 @@ impl Rule for Hooks {
     const PROMISE: &'static str =
         "Hooks run in order and within their limit, and the status shows one that has failed.";
 
+    fn notice(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
+        self.masters.notice(seen, world.now(), host, notice);
+        Ok(())
+    }
+
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let now = world.now();
+        self.masters.tick(seen, world)?;
         for host in seen.hosts.running.iter() {
             let (it, runs) =
                 (seen.hosts.get(host), host::activity(world, host).map_or(&[][..], |it| &it.hook_log.runs));
-            check_states(seen, world, host)?;
+            check_states(seen, world, host, &self.masters)?;
             check_reports(seen, world, host, &mut self.removed_checks)?;
             let new = runs
                 .iter()

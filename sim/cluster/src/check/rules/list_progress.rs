@@ -9,6 +9,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use super::masters::owed_demotion;
 use crate::check::observe::founding::may_wait_for_founders;
 use crate::check::observe::observer::{Holders, Observer};
 use crate::check::observe::timeline::before;
@@ -29,7 +30,12 @@ pub(super) struct ListProgress {
 }
 
 /// The step that the list of `host` has been ready for since `from`.
-fn overdue_step(seen: &Observer, host: HostId, from: Moment) -> Option<&'static str> {
+fn overdue_step(
+    seen: &Observer,
+    world: &World<impl Simulated>,
+    host: HostId,
+    from: Moment,
+) -> Option<&'static str> {
     let (it, own, running) = (seen.hosts.get(host), seen.lists.of(host)?, seen.hosts.running);
     let nodes = it.nodes.value;
     let awaits_pair = own.voters == nodes && nodes.len() == 2 && !own.list.is_pair();
@@ -56,6 +62,9 @@ fn overdue_step(seen: &Observer, host: HostId, from: Moment) -> Option<&'static 
             one.since <= from && matches!(one.value, Holders::One(holder) if nodes.contains(holder))
         })
     };
+    let has_demoted = |leaving: HostId| {
+        !world.watched().iter().any(|address| owed_demotion(seen, world, leaving, *address, from))
+    };
     match () {
         () if !can_change => None,
         () if !own.list.is_committed() => {
@@ -68,7 +77,7 @@ fn overdue_step(seen: &Observer, host: HostId, from: Moment) -> Option<&'static 
         () if awaits_pair => Some("begun the pair"),
         () if !((nodes - own.voters) & running).is_empty() => Some("promoted a new node"),
         () if (nodes - own.voters).is_empty() && running.is_majority_of(nodes) && is_drained() => {
-            Some("removed a drained node")
+            ((own.nodes - nodes) & running).iter().all(has_demoted).then_some("removed a drained node")
         }
         () => None,
     }
@@ -136,7 +145,7 @@ impl Rule for ListProgress {
         let Some(from) = seen.horizon(world.now()) else { return Ok(()) };
         self.read.resize(seen.layout.hosts.len(), Moment::NEVER);
         for host in seen.hosts.steady(from).iter().filter(|host| seen.lists.get(*host).since <= from) {
-            if let Some(step) = overdue_step(seen, host, from) {
+            if let Some(step) = overdue_step(seen, world, host, from) {
                 let what = format!(
                     "the node list of {host} has not {step}, although nothing has prevented that since {from}"
                 );

@@ -25,6 +25,7 @@ mod list_progress;
 mod list_reports;
 mod losses;
 mod maintenance;
+mod masters;
 mod one_holder;
 mod overload;
 mod permits;
