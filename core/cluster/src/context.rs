@@ -50,6 +50,7 @@ pub(super) enum Purpose {
     ListRoutes(String),
     StateHook(IpAddr),
     WatchRouters,
+    AwaitNeighbour,
 }
 
 /// The jobs whose results are awaited.

@@ -220,4 +220,6 @@ plants! {
     MajorityFounds "majority-founds",
     /// A new holder is told MASTER without waiting for the former holder's demotion.
     PromotionDoesNotWait "promotion-does-not-wait",
+    /// A host of a pair that hears neither its partner nor its gateway is told MASTER.
+    IsolatedHostIsPromoted "isolated-host-is-promoted",
 }

@@ -40,11 +40,11 @@ use super::{
     served_until, shared_checks, started_mark,
 };
 use crate::clock::Clock;
-use crate::net::Which;
 use crate::net::announcements::Announcement;
 use crate::net::gateways::{self, RouteLister};
 use crate::net::router_probe;
 use crate::net::routes::worker::RouteWorker;
+use crate::net::{Which, neighbours};
 use crate::os::blocking::{on_file, within};
 use crate::os::instance;
 use crate::os::launcher::Launcher;
@@ -373,6 +373,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     job,
                     gateways::ask(kernel.net, interface, gateway, source).map(Done::GatewayProbed),
                 );
+            }
+            Job::AwaitNeighbour(networks) => {
+                self.spawn(job, neighbours::listen(kernel.net, networks).map(Done::NeighbourHeard));
             }
             Job::WatchRouters(queries) => {
                 self.spawn(job, router_probe::watch(kernel.net, queries).map(Done::Routers));

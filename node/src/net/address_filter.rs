@@ -98,6 +98,19 @@ impl Field {
     }
 }
 
+/// The program that passes the neighbour solicitations and advertisements among IPv6 packets.
+pub(super) fn neighbour_discovery() -> [SockFilter; 7] {
+    [
+        statement(BPF_LD | BPF_B | BPF_ABS, 6),
+        jump(BPF_JEQ, ndp::ICMPV6.into(), 0, 4),
+        statement(BPF_LD | BPF_B | BPF_ABS, 40),
+        jump(BPF_JEQ, ndp::SOLICITATION.into(), 1, 0),
+        jump(BPF_JEQ, ndp::ADVERTISEMENT.into(), 0, 1),
+        PASS,
+        DROP,
+    ]
+}
+
 fn sum(address: &IpAddr) -> u32 {
     match address {
         IpAddr::V4(address) => address.to_bits(),

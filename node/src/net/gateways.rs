@@ -6,24 +6,20 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use netlink_packet_core::NLM_F_DUMP;
 use netlink_packet_route::address::AddressFlags;
-use nix::libc::{self, NETLINK_ROUTE};
 use standin_cluster::{GatewayProbe, LinkRoutes};
 use tokio::sync::oneshot;
 
+use super::guests::Guests;
 use super::holder_search::Search;
 use super::kernel_state::KernelState;
-use super::link_layers::{Kind, find};
-use super::netlink::{Link, Message, Netlink, flags, is_usable};
+use super::netlink::{Link, flags, is_usable};
 use super::next_hops::NextHops;
 use super::{Net, arp, ndp};
 use crate::os::mutex::lock;
 use crate::os::thread_pool::spawn_blocking;
 
 const TIMEOUT: Duration = Duration::from_millis(180);
-/// The length of `struct ndmsg`.
-const NEIGHBOUR_HEADER: usize = 12;
 
 /// Clones share the last listing of the routes.
 #[derive(Clone, Debug, Default)]
@@ -84,8 +80,7 @@ fn own_addresses(
 struct Probe {
     link: Link,
     search: Search,
-    /// The bridge ports that lead to guests of this host.
-    guest_ports: BTreeSet<u32>,
+    guests: Guests,
 }
 
 /// Sends one packet, and waits for the answer.
@@ -110,9 +105,7 @@ pub(crate) async fn ask(
 impl Probe {
     fn new(state: &KernelState, interface: &str) -> Option<Self> {
         let link = state.link(interface)?.clone();
-        let guests =
-            state.links.values().filter(|it| it.layers.kind == Kind::Guest && it.layers.master.is_some());
-        Some(Self { guest_ports: guests.map(|port| port.index).collect(), search: Search::new(state), link })
+        Some(Self { guests: Guests::new(state), search: Search::new(state), link })
     }
 
     /// Reports the result before it closes its sockets, which is slow.
@@ -132,26 +125,10 @@ impl Probe {
         self.search.add(gateway, &self.link);
         let sockets = self.search.open()?;
         report(match self.search.ask(&sockets, self.link.index, frame, TIMEOUT) {
-            Some(mac) if self.is_guest(mac)? => GatewayProbe::OtherReached,
+            Some(mac) if self.guests.have(mac)? => GatewayProbe::OtherReached,
             Some(_) => GatewayProbe::Reached,
             None => GatewayProbe::Silent,
         });
         Ok(())
-    }
-
-    /// Whether a bridge of this host has learnt a hardware address on a guest's port.
-    fn is_guest(&self, mac: [u8; 6]) -> io::Result<bool> {
-        if self.guest_ports.is_empty() {
-            return Ok(false);
-        }
-        let mut request = [0; NEIGHBOUR_HEADER];
-        request[0] = libc::AF_BRIDGE as u8;
-        let port = |message: &Message<'_>| {
-            let (header, attributes) = message.body.split_first_chunk::<NEIGHBOUR_HEADER>()?;
-            let index = u32::from_ne_bytes(*header[4..].first_chunk()?);
-            (find(attributes, libc::NDA_LLADDR)? == mac).then_some(index)
-        };
-        let ports = Netlink::open(NETLINK_ROUTE)?.list(libc::RTM_GETNEIGH, NLM_F_DUMP, &request, port)?;
-        Ok(ports.iter().any(|port| self.guest_ports.contains(port)))
     }
 }

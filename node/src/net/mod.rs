@@ -7,7 +7,7 @@
 //! `duplicate_address` (who else has an address of
 //! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
 //! `address_filter` (which ARP packets and advertisements wake the daemon),
-//! `beacon_socket` (beacons sent and received), `next_hops` and `gateways` (whether they answer), `vrfs`,
+//! `beacon_socket` (beacons sent and received), `next_hops` and `gateways` (whether they answer), `neighbours` (whether anybody is heard), `vrfs`,
 //! `router_probe` (whether a router reaches the floating addresses), `local_routes` (those that defeat the fence),
 //! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
 //! `guard` (the process that removes addresses when the daemon dies), `guard_instructions` and `orphaned_guards`,
@@ -47,12 +47,14 @@ pub(crate) mod gateways;
 pub mod guard;
 pub(crate) mod guard_instructions;
 pub(crate) mod guard_supervisor;
+mod guests;
 mod holder_search;
 mod kernel_state;
 mod link_layers;
 pub(crate) mod link_scope;
 pub(crate) mod local_routes;
 mod ndp;
+pub(crate) mod neighbours;
 mod netlink;
 mod netlink_monitor;
 mod next_hops;

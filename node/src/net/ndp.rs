@@ -7,7 +7,7 @@ use super::checksum::checksum;
 
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 pub(super) const ICMPV6: u8 = 58;
-const SOLICITATION: u8 = 135;
+pub(super) const SOLICITATION: u8 = 135;
 pub(super) const ADVERTISEMENT: u8 = 136;
 const MESSAGE_BYTES: u8 = 32;
 /// No neighbour believes what a router has passed on.
@@ -53,6 +53,15 @@ pub(super) fn advertised(packet: &[u8]) -> Option<Ipv6Addr> {
     let (header, message) = packet.split_first_chunk::<40>()?;
     let is_advertisement = header[6..8] == [ICMPV6, HOP_LIMIT] && message.starts_with(&[ADVERTISEMENT, 0]);
     is_advertisement.then_some(Ipv6Addr::from(*message.get(8..)?.first_chunk::<16>()?))
+}
+
+/// The source and the target of an IPv6 packet, if it is a neighbour solicitation or advertisement.
+pub(super) fn source_and_target(packet: &[u8]) -> Option<[Ipv6Addr; 2]> {
+    let (header, message) = packet.split_first_chunk::<40>()?;
+    if header[6..8] != [ICMPV6, HOP_LIMIT] || !matches!(message, [SOLICITATION | ADVERTISEMENT, 0, ..]) {
+        return None;
+    }
+    Some([*header[8..].first_chunk::<16>()?, *message.get(8..)?.first_chunk::<16>()?].map(Ipv6Addr::from))
 }
 
 /// A message about `target` to a multicast address, with `mac` in an option.

@@ -1,8 +1,8 @@
 //! When real daemons tell a host MASTER.
 
-use standin_testbed::Testbed;
+use standin_testbed::{Client, Testbed};
 
-use crate::common::bed::{shows, status};
+use crate::common::bed::{log, shows, status};
 use crate::frozen::{Entries, List, json, verify};
 use crate::{
     LONG_LEASES, hosts, nodes_line, prefer, section, shell, standin, status_shows, wait_until_healthy, write,
@@ -52,4 +52,21 @@ fn master_waits_for_the_demotion_and_the_status_names_it() {
     shell(&bed, 0, "rm /run/slow");
     shows(|| states(&bed, 1), "MASTER");
     verify([List::open("standin.waiting-hook.json").compare(&fields)]);
+}
+
+#[test]
+fn a_survivor_without_its_gateway_is_promoted_when_a_client_asks() {
+    let Some(mut bed) = hosts("promote-one", 2) else { return };
+    for node in [0, 1] {
+        shell(&bed, node, "ip route replace default via 10.78.255.77 dev eth1 onlink");
+    }
+    start_pair(&bed);
+
+    bed.power_off(0).unwrap();
+    shows(|| log(&bed, 1), "promotion-waits");
+    assert_eq!(status(&bed, 1)["addresses"][0]["waiting_hook"]["waits_for"]["kind"], "contact");
+    assert_eq!(states(&bed, 1), "");
+
+    let _client = Client::asking(&bed, &bed.addresses()[..1]).unwrap();
+    shows(|| states(&bed, 1), "MASTER");
 }

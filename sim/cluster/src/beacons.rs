@@ -2,6 +2,7 @@
 
 pub(crate) mod capture;
 
+use standin_base::host::Placed;
 use standin_base::time::Duration;
 use standin_cluster::{Beacon, Cluster, Done, Fact, GatewayProbe, RouteFinding, RouteQuery};
 use standin_sim_engine::kit_helpers::SECOND_INTERFACE;
@@ -11,7 +12,7 @@ use standin_sim_engine::world::ids::{HostId, Net};
 use self::capture::{FOLLOWED, Mark, Round};
 use crate::daemon::{RunsCluster as _, Simulated, reported_leases};
 use crate::host::{self, Faults};
-use crate::reach::{find_route, link_routes, reaches_gateway};
+use crate::reach::{find_route, link_routes, reaches_client, reaches_gateway};
 use crate::settings::Layout;
 
 /// How long a daemon takes to empty its socket.
@@ -21,6 +22,9 @@ const LISTING: Duration = Duration(50);
 /// How long the gateway takes to answer, and how long a daemon waits for that.
 const GATEWAY_ANSWERS: Duration = Duration::from_millis(1);
 const GATEWAY_TIMEOUT: Duration = Duration::from_millis(180);
+/// How long it takes until some client asks for a neighbour, and how long a daemon listens for that.
+const CLIENT_ASKS: Duration = Duration::from_millis(300);
+const NEIGHBOUR_TIMEOUT: Duration = Duration::from_secs(1);
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Which of a host's beacons the network drops.
@@ -85,6 +89,21 @@ pub(crate) fn probe_gateway(
     let result = ask_gateway(layout, world, host);
     let takes = if result == GatewayProbe::Silent { GATEWAY_TIMEOUT } else { GATEWAY_ANSWERS };
     (takes, Done::GatewayProbed(result))
+}
+
+/// The duration and result of listening for neighbours.
+pub(crate) fn await_neighbour(
+    world: &World<impl Simulated>,
+    host: HostId,
+    networks: &[Placed],
+) -> (Duration, Done) {
+    let working = networks.iter().find(|place| mac_of(world, host, &place.interface).is_some());
+    match working {
+        Some(place) if reaches_client(world, host) => {
+            (CLIENT_ASKS, Done::NeighbourHeard(Some(place.interface.clone())))
+        }
+        _ => (NEIGHBOUR_TIMEOUT, Done::NeighbourHeard(None)),
+    }
 }
 
 /// The duration and result of looking up routes and pinging routers.

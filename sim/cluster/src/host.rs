@@ -515,6 +515,7 @@ impl<M: Simulated> HostModel<M> for Layout {
             }
             Job::ListRoutes(interface) => Some(beacons::list_routes(self, world, host, &interface)),
             Job::AskGateway { .. } => Some(beacons::probe_gateway(self, world, host)),
+            Job::AwaitNeighbour(networks) => Some(beacons::await_neighbour(world, host, &networks)),
             Job::WatchRouters(queries) => Some(beacons::watch_routers(self, world, host, &queries)),
             // The world does these, as the `Translator` describes them.
             Job::RemoveCopy(_)

@@ -94,6 +94,8 @@ fn done(done: &Done) -> String {
             format!("other hosts answer for {}", addresses(all.iter().map(|it| it.address)))
         }
         Done::Holders(end) => result(end),
+        Done::NeighbourHeard(None) => "no neighbour was heard".to_owned(),
+        Done::NeighbourHeard(Some(interface)) => format!("a neighbour was heard on {interface}"),
         Done::GatewayProbed(result) => format!("gateway: {}", variant(result)),
         Done::Units(units) => list(
             "no unit is known",

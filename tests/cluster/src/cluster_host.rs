@@ -88,6 +88,9 @@ impl Host {
             }
             Job::ListRoutes(_) => Done::LinkRoutes(Some(Box::new(link_routes()))),
             Job::AskGateway { .. } => Done::GatewayProbed(GatewayProbe::Reached),
+            Job::AwaitNeighbour(networks) => {
+                Done::NeighbourHeard(networks.first().map(|place| place.interface.clone()))
+            }
             Job::WatchRouters(queries) => Done::Routers(vec![RouteFinding::Route; queries.len()]),
             Job::Respond(id, response) => {
                 self.responses.push((id, response));

@@ -22,4 +22,6 @@ pub enum HookWait {
         /// That node's number.
         node: u32,
     },
+    /// The holder belongs to a pair, and has heard neither its partner, nor a gateway, nor a neighbour since it took over.
+    Contact,
 }

@@ -223,6 +223,9 @@ pub enum Job {
     /// Look up the route from each address to other networks, and ping the first router where asked: [`Done::Routers`], within
     /// 2.5 s. Not for addresses with `watch-router = false`.
     WatchRouters(Vec<RouteQuery>),
+    /// Listen for another host's ARP or neighbour discovery, from or about an address in the networks of these: [`Done::NeighbourHeard`],
+    /// at the first such packet or after about a second. A guest of this host does not count.
+    AwaitNeighbour(Vec<Placed>),
 }
 
 /// A packet of an announcement.
@@ -269,6 +272,8 @@ pub enum Done {
     LinkRoutes(Option<Box<LinkRoutes>>),
     /// A finding for each query of [`Job::WatchRouters`], in their order.
     Routers(Vec<RouteFinding>),
+    /// The interface on which [`Job::AwaitNeighbour`] has heard one, if any.
+    NeighbourHeard(Option<String>),
 }
 
 /// How a check or hook ended.

@@ -357,6 +357,11 @@ notices! {
     "founding-waits" Info FoundingWaits { nodes: Vec<IpAddr> } [nodes] =>
         "this host has no node list, and waits for {}: a new cluster is founded only when all its nodes are heard",
         listed(nodes);
+    /// This host of a pair has taken these addresses over, but hears neither its partner nor its gateway, so it may be the one that
+    /// is cut off. Their MASTER and own `address-up` wait until it hears another host. Check its switch port.
+    "promotion-waits" Warn PromotionWaits { addresses: Vec<IpAddr> } [addresses] =>
+        "this host hears neither its partner nor its gateway: the hooks that promote {} wait until it hears another host",
+        summarise(addresses.iter().copied()).unwrap_or_default();
 }
 
 words! {

@@ -13,6 +13,7 @@ mod conflicts;
 mod dead_ports;
 mod former_partners;
 pub(crate) mod frame;
+mod isolation;
 mod last_held;
 mod link;
 mod link_reports;
@@ -45,6 +46,7 @@ use standin_leases::{Mode, Plant};
 use self::dead_ports::DeadPorts;
 use self::former_partners::FormerPartners;
 use self::frame::{Echoes, Flags, Header, Mark, Sender, Stamp};
+use self::isolation::Isolation;
 use self::link::{Link, Occasion};
 use self::link_reports::LinkReports;
 use self::pair_rule::{PairRule, Times};
@@ -118,6 +120,8 @@ pub(crate) struct Beacons {
     reachability: Reachability,
     #[cfg_attr(feature = "serde", serde(default))]
     reports: LinkReports,
+    #[cfg_attr(feature = "serde", serde(default))]
+    isolation: Isolation,
     followed: Followed,
     frames_outdated: bool,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -388,15 +392,6 @@ impl Beacons {
         self.partner.iter().for_each(|partner| partner.put_fields(self.daemon, fields));
     }
 
-    /// Fills the rest of a heartbeat's fields, which begin at `start`, with the gateway reports of other nodes.
-    pub(crate) fn put_relayed(&self, now: Instant, start: usize, fields: &mut Vec<u8>) {
-        // A pair has no third node to tell.
-        if self.partner.is_none() {
-            let room = datagram::FIELDS_MAX.saturating_sub(fields.len() - start);
-            self.reachability.relay.put_field(now, room, fields);
-        }
-    }
-
     /// A peer's addresses have changed, or this node has got the lease that it needs to trust them.
     pub(crate) const fn holders_changed(&mut self) {
         self.holders_outdated = true;
@@ -525,6 +520,7 @@ impl Beacons {
             .min(self.rivals.next_deadline())
             .min(self.ports.next_deadline())
             .min(self.reachability.next_deadline())
+            .min(self.isolation.next_deadline())
     }
 
     pub(crate) fn ping(&self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) -> Header<'static> {

@@ -553,6 +553,10 @@ impl PairRule {
         self.groups.iter().flatten().filter(|(_, slot)| slot.conflict.is_some()).map(|(address, _)| *address)
     }
 
+    pub(super) fn has_conflict(&self, address: IpAddr) -> bool {
+        self.slot(address).is_some_and(|slot| slot.conflict.is_some())
+    }
+
     pub(super) const fn is_waiting(&self) -> bool {
         self.is_waiting
     }

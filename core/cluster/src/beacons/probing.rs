@@ -449,6 +449,15 @@ impl Beacons {
         self.inform_pair_rule(local);
     }
 
+    /// Fills the rest of a heartbeat's fields, which begin at `start`, with the gateway reports of other nodes.
+    pub(crate) fn put_relayed(&self, now: Instant, start: usize, fields: &mut Vec<u8>) {
+        // A pair has no third node to tell.
+        if self.partner.is_none() {
+            let room = datagram::FIELDS_MAX.saturating_sub(fields.len() - start);
+            self.reachability.relay.put_field(now, room, fields);
+        }
+    }
+
     /// Takes in a peer's own reports and those that it passes on, given the tagged fields of its newest heartbeat.
     pub(crate) fn gateway_fields_received(
         &mut self,

@@ -61,6 +61,11 @@ impl Promotion {
     /// Returns whether it waits for something else than before.
     fn follow(&mut self, now: Instant, obstacle: Option<HookWait>, timeout: Duration) -> bool {
         let before = self.waits_for;
+        // A host learns of a demotion only once it hears others.
+        if before == Some(HookWait::Contact) {
+            self.since = now;
+        }
+
         self.waits_for = match obstacle {
             Some(HookWait::Demotion { .. }) if now.since(self.since) >= timeout => None,
             obstacle => obstacle,

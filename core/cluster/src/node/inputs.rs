@@ -349,6 +349,9 @@ impl Node {
             (Purpose::ProbeGateway(interface), Done::GatewayProbed(result)) => {
                 self.beacons.gateway_probed(cx.now, &interface, result, &beacon_parts!(self));
             }
+            (Purpose::AwaitNeighbour, Done::NeighbourHeard(interface)) => {
+                self.beacons.listening_ended(cx.now, interface.as_deref());
+            }
             (Purpose::WatchRouters, Done::Routers(findings)) => {
                 self.changes.record(self.router_watch.finished(cx, &findings));
             }

@@ -141,11 +141,13 @@ impl Node {
             Outcome::Acquired(place) => {
                 self.addresses.count_unverified_arrival(place.address);
                 self.addresses.announce(cx, place.address);
+                self.doubt_takeover(cx.now, place.address);
                 self.address_hook(cx, &place, true);
                 self.move_arrived(cx, place.address);
                 place.address
             }
             Outcome::Absent(Some(place)) => {
+                self.beacons.forget_takeover(place.address);
                 self.address_hook(cx, &place, false);
                 place.address
             }

@@ -369,6 +369,7 @@ impl Node {
             &mut self.transport,
             &self.addresses,
         );
+        self.doubt_new_promotions(cx.now, &before.hooks);
         let (local, serials) = (self.addresses.local(), self.addresses.serials());
         let held = local.held().filter(|place| local.configured(place.address).is_some());
         let held = held.map(|place| (place, serials.current(place.address)));

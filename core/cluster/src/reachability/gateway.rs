@@ -26,7 +26,7 @@ const SILENT_EVERY: Duration = Duration::from_millis(500);
 const ROUTES_EVERY: Duration = Duration::from_secs(10);
 const REPORT_VALIDITY: Duration = Duration::from_secs(1);
 /// A host whose port works again hears its partner within this time of its gateway.
-const MEETS_WITHIN: Duration = Duration::from_millis(450);
+pub(crate) const MEETS_WITHIN: Duration = Duration::from_millis(450);
 /// Within this time of meeting, the nodes of a pair know whether both hold an address.
 const COMPARES_WITHIN: Duration = Duration::from_millis(300);
 /// After this time a silent node announces again: the gateway may be dead, and clients on the link waiting.
@@ -41,6 +41,22 @@ pub(crate) enum Need {
     /// It matters only whether the host has a default route.
     Routes,
     Answer,
+}
+
+/// What the probes of a default gateway have shown since some time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Answer {
+    /// If it was silent before, the port may only just have begun to work. The partner is then heard by `settled`.
+    Given {
+        settled: Instant,
+    },
+    /// The last probe was answered, but is older.
+    Outdated,
+    /// The first probe has not ended.
+    Pending,
+    Silent,
+    /// The link has no default gateway, or is not probed.
+    NotAsked,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -267,6 +283,25 @@ impl Gateway {
     /// Whether a node that also misses its partner may be the one that is cut off.
     pub(crate) fn suggests_isolation(&self) -> bool {
         self.is_silent() && !self.is_configured
+    }
+
+    pub(crate) fn answer_since(&self, since: Instant) -> Answer {
+        match self.last {
+            _ if self.need == Need::None => Answer::NotAsked,
+            Some(GatewayProbe::Reached | GatewayProbe::OtherReached) if self.asked >= since => {
+                Answer::Given { settled: self.silent_until }
+            }
+            Some(GatewayProbe::Reached | GatewayProbe::OtherReached) => Answer::Outdated,
+            // A gateway that only `routes` names may answer nobody but the holder of an address.
+            Some(GatewayProbe::Silent) if !self.is_configured || self.has_answered => Answer::Silent,
+            Some(
+                GatewayProbe::Silent
+                | GatewayProbe::OtherSilent
+                | GatewayProbe::Absent
+                | GatewayProbe::NoDefaultRoute,
+            ) => Answer::NotAsked,
+            None => Answer::Pending,
+        }
     }
 
     /// Whether the default gateway has not been probed, or has not answered.

@@ -28,6 +28,10 @@ pub(crate) fn pending_hook(status: &Status, address: &AddressStatus) -> Option<S
     let holder = nodes::name(status, address.assigned_to()?);
     let activity = match pending.waits_for {
         None => "is running".to_owned(),
+        Some(HookWait::Contact) => {
+            "waits until that node hears its partner, its gateway or a client, since it may be cut off"
+                .to_owned()
+        }
         Some(HookWait::Demotion { node }) => {
             format!("waits until node {} has ended its demotion", nodes::name(status, node))
         }

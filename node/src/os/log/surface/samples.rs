@@ -72,7 +72,8 @@ enums! {
         MetricCarried { serial }, MetricExhausted { serial }, AddressFenced { address }, DaemonDied { node, at },
         GrantLimitNotStored { error }, PartnerServes { at }, Yielding { addresses, at }, OtherCluster { addresses, at },
         PermitRefused { addresses, at }, PermitLost { addresses }, StopEndsQuorum { left, voters },
-        NoRoute { addresses }, RouterSilent { addresses }, RouterRiskEnded { addresses }, FoundingWaits { nodes };
+        NoRoute { addresses }, RouterSilent { addresses }, RouterRiskEnded { addresses }, FoundingWaits { nodes },
+        PromotionWaits { addresses };
     cluster::Fence => Packets, Guard, Kernel;
     cluster::FlagsCause => Monitor, Ban, BanEnd, Itself, Told(what);
     cluster::RequestOrigin => Client, Node(what);
