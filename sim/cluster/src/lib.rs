@@ -187,6 +187,7 @@ impl Kit for ClusterKit {
         (Plant::ReleaseDestroysSockets.name(), 500),
         (Plant::UnfencedSocketsAreKept.name(), 2_000),
         (Plant::PromotionDoesNotWait.name(), 2_000),
+        (Plant::IsolatedHostIsPromoted.name(), 2_000),
     ];
     const RARE_PLANTS: &'static [&'static str] = &[
         Plant::RestartedVoterObeys.name(),

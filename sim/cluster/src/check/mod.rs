@@ -103,6 +103,7 @@ pub(super) const PROMISES: &[Promise] = &[
     ("hooks-keep-their-limit", "hooks", "docs/guides/addresses.md, Hooks"),
     ("reported-state-is-true", "hooks", "docs/guides/addresses.md, Hooks"),
     ("one-master", "hooks", "docs/guides/addresses.md, A hook for the state"),
+    ("isolated-standby-waits", "hooks", "docs/reference/leases.md, Two nodes"),
     ("own-hook-has-cleanup", "hooks", "docs/guides/addresses.md, Hooks"),
     ("failed-hook-is-shown", "hooks", "docs/guides/addresses.md, Hooks"),
     ("failing-check-is-reported", "hooks", "docs/guides/addresses.md, Hooks"),

@@ -19,6 +19,7 @@ mod founding;
 mod green_light;
 mod growing_pair;
 mod harmless_addresses;
+mod isolation;
 mod lasting;
 mod late_network;
 mod leaders;
@@ -81,7 +82,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 84] = [
+const SEQUENCES: [Sequence; 85] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -213,6 +214,7 @@ const SEQUENCES: [Sequence; 84] = [
     sequence(requests::NAME, |_| 0, requests::awkward_requests),
     sequence(unit_faults::NAME, |_| 0, unit_faults::unit_faults),
     sequence(demotions::NAME, |_| 0, demotions::slow_demotion),
+    sequence(isolation::NAME, |_| 0, isolation::isolated_standby),
     sequence(lost_router::NAME, |_| 0, lost_router::lost_router),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
@@ -268,6 +270,7 @@ pub(super) fn draw_sequences(
     requests::draw(&mut script, rng.clone().bits(), &allowed);
     unit_faults::draw(&mut script, rng.clone().bits(), &allowed);
     demotions::draw(&mut script, rng.clone().bits(), &allowed);
+    isolation::draw(&mut script, rng.clone().bits(), &allowed);
     lost_router::draw(&mut script, rng.clone().bits(), &allowed);
     founding::draw(&mut script, rng.clone().bits(), &allowed);
     beacons::draw_never_passed(&mut script, rng.clone().bits(), &allowed);

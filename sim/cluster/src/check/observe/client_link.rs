@@ -61,7 +61,7 @@ impl Port {
 pub(crate) struct ClientLink {
     ports: Vec<Since<Port>>,
     /// Whether the gateway would answer each host, and whether its switch port forwards the client's packets.
-    gateways: Vec<(Since<bool>, bool)>,
+    gateways: Vec<(Since<bool>, Since<bool>)>,
     /// A row for each host, with the hosts before it. Daemons and carriers do not count here.
     passages: Vec<Vec<Since<Passage>>>,
     /// The heartbeat paths on this link, with a full row for each host. Those of a host without beacons count as severed.
@@ -124,7 +124,7 @@ impl ClientLink {
             };
             let (answers, forwards) = &mut self.gateways[host.index()];
             answers.set(now, port.reaches_gateway);
-            *forwards = port.reaches_gateway || reach::reaches_client(world, host);
+            forwards.set(now, port.reaches_gateway || reach::reaches_client(world, host));
             differs |= known.set(now, port);
             for (other, known) in world.members().zip(&mut self.paths[host.index()]) {
                 let path = if is_on { hosts.path_on_client_link(host, other) } else { Link::Severed };
@@ -207,7 +207,18 @@ impl ClientLink {
     }
 
     pub(crate) fn is_behind_dead_port(&self, host: HostId) -> bool {
-        !self.gateways[host.index()].1
+        !self.forwards(host).value
+    }
+
+    /// Whether a host's switch port forwards the client's packets.
+    pub(crate) fn forwards(&self, host: HostId) -> Since<bool> {
+        self.gateways[host.index()].1
+    }
+
+    /// Whether a host has had a default gateway to ask since `from`.
+    pub(crate) fn has_gateway(&self, layout: &Layout, host: HostId, from: Moment) -> bool {
+        let is_unchanged = self.ports[host.index()].since.max(self.port_since(host)) <= from;
+        !layout.lacks_gateway && self.ports[host.index()].value.can_probe() && is_unchanged
     }
 
     pub(crate) fn lacks_own_address(&self, host: HostId) -> bool {

@@ -24,6 +24,9 @@ use crate::host;
 /// Two daemons hear each other once their link has worked for this long.
 const HEARD_AFTER: Duration = Duration::from_secs(1);
 
+/// A host whose port works hears a gateway or a neighbour, and has ended its wait, within this time.
+const CONTACT_WITHIN: Duration = Duration::from_secs(2);
+
 /// A host's promotion of an address's service.
 #[derive(Clone, Copy)]
 struct Promotion {
@@ -36,6 +39,8 @@ struct Promotion {
 pub(super) struct Masters {
     /// When each host last acquired each address that has such hooks.
     acquired: BTreeMap<(HostId, IpAddr), Moment>,
+    /// The last moment from which each host's port has worked for [`CONTACT_WITHIN`].
+    connected: BTreeMap<HostId, Moment>,
     /// The promotions until then have been judged.
     judged: Moment,
 }
@@ -53,9 +58,17 @@ impl Masters {
     pub(super) fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let judged = std::mem::replace(&mut self.judged, world.now());
         for (&(host, address), &acquired) in &self.acquired {
+            if let Some(from) = before(world.now(), CONTACT_WITHIN)
+                && seen.client_link.forwards(host).was(true, from)
+            {
+                self.connected.insert(host, from);
+            }
+
             for began in roles(seen, world, host, address).filter_map(|role| role.promoted) {
                 if began > judged && began >= acquired {
-                    judge(seen, world, Promotion { host, address, began }, acquired)?;
+                    let promotion = Promotion { host, address, began };
+                    judge(seen, world, promotion, acquired)?;
+                    judge_isolation(seen, world, promotion)?;
                 }
             }
         }
@@ -72,13 +85,19 @@ impl Masters {
         from: Moment,
     ) -> bool {
         let Some(&acquired) = self.acquired.get(&(holder, address)) else { return false };
-        from < acquired + seen.hosts.get(holder).file.hooks.timeout
+        let awaited_demotion = from < acquired + seen.hosts.get(holder).file.hooks.timeout
             && seen
                 .hosts
                 .running
                 .without(holder)
                 .iter()
-                .any(|host| owed_demotion(seen, world, host, address, from))
+                .any(|host| owed_demotion(seen, world, host, address, from));
+
+        let is_isolated = seen.hosts.running.len() == 1
+            && seen.client_link.is_behind_dead_port(holder)
+            && self.connected.get(&holder).is_none_or(|connected| *connected < acquired);
+        let asks_gateway = seen.hosts.get(holder).file.beacons && !seen.layout.lacks_gateway;
+        awaited_demotion || (is_isolated && asks_gateway && !seen.membership.pair(holder).is_empty())
     }
 }
 
@@ -103,6 +122,30 @@ fn judge(seen: &Observer, world: &World<impl Simulated>, promotion: Promotion, a
         if is_master && !has_timed_out && hear_each_other(seen, [host, other], began) {
             let what = format!("{host} has promoted {address} before {other} had ended its demotion");
             return Err(Violation::safety("one-master", what));
+        }
+    }
+    Ok(())
+}
+
+/// A standby that has lost its partner together with its gateway is not promoted while the partner goes on serving.
+fn judge_isolation(seen: &Observer, world: &World<impl Simulated>, promotion: Promotion) -> Verdict {
+    let Promotion { host, address, began } = promotion;
+    let port = seen.client_link.forwards(host);
+    let has_gateway =
+        seen.hosts.get(host).file.beacons && seen.client_link.has_gateway(&seen.layout, host, port.since);
+    if !port.was(false, began) || !has_gateway {
+        return Ok(());
+    }
+
+    for partner in seen.membership.pair(host).without(host).iter() {
+        let link = seen.hosts.link(host, partner);
+        // If heartbeats had failed first, the gateway may have answered after that.
+        let is_cut_off = link.was(Link::Severed, began) && link.since >= port.since;
+        let is_master = roles(seen, world, partner, address)
+            .any(|role| role.was_promoted(link.since) && role.was_promoted(began));
+        if is_cut_off && is_master && world.public_holders(address).any(|holder| holder == partner) {
+            let what = format!("{host} has promoted {address} beside {partner}, although it heard nobody");
+            return Err(Violation::safety("isolated-standby-waits", what));
         }
     }
     Ok(())
