@@ -40,6 +40,8 @@ bitflags::bitflags! {
         const MAJORITY = 32;
         /// [`Sender::has_partner`].
         const HAS_PARTNER = 64;
+        /// The sender is in a pair, and the demotion of some address is queued or runs there.
+        const DEMOTING = 128;
     }
 }
 

@@ -11,7 +11,6 @@ use core::net::IpAddr;
 
 use standin_base::host::Placed;
 use standin_base::time::Instant;
-use standin_leases::Member;
 
 use super::link::Link;
 use super::{Beacons, Parts};
@@ -21,7 +20,6 @@ use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
 use crate::reachability::gateway::{Answer, MEETS_WITHIN};
 use crate::reachability::own_addresses::is_in_network;
-use crate::transport::peers::Peers;
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -91,12 +89,6 @@ impl Beacons {
     /// Whether this node has heard nobody since it took an address over.
     pub(crate) fn is_isolated_with(&self, address: IpAddr) -> bool {
         self.isolation.waits.iter().any(|wait| wait.addresses.contains(&address))
-    }
-
-    /// The partner, if its beacons show that it holds an address too. One of the two is about to yield.
-    pub(crate) fn other_holder(&self, address: IpAddr, peers: &Peers) -> Option<Member> {
-        let partner = self.partner.as_ref().filter(|partner| partner.rule.has_conflict(address))?;
-        peers.get(partner.address).map(|peer| peer.member)
     }
 
     /// The host has stopped listening, and may have `heard` a neighbour on an interface.

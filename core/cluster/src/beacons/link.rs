@@ -267,7 +267,7 @@ impl Link {
     ) {
         self.rivals.retain(|(known, _)| Some(*known) != mac);
         let is_late = cx.now < self.backlog_ends;
-        own.flags = Flags::REPLY;
+        own.flags |= Flags::REPLY;
         own.flags.set(Flags::LATE, is_late);
         let contact = self.contacts.entry(from.sender.address).or_default();
         // Only a node that may serve alone sends a beacon with each heartbeat.

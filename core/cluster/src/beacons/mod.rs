@@ -11,6 +11,7 @@
 
 mod conflicts;
 mod dead_ports;
+mod demotions;
 mod former_partners;
 pub(crate) mod frame;
 mod isolation;
@@ -524,7 +525,8 @@ impl Beacons {
     }
 
     pub(crate) fn ping(&self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) -> Header<'static> {
-        Header { flags: Flags::PING, ..self.header(now, parts, quorum) }
+        let header = self.header(now, parts, quorum);
+        Header { flags: header.flags | Flags::PING, ..header }
     }
 
     fn header(&self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) -> Header<'static> {
@@ -564,7 +566,7 @@ fn header(
     Header {
         sender,
         grant,
-        flags: Flags::empty(),
+        flags: partner.map_or(Flags::empty(), |partner| partner.demotions.flags()),
         sent: Stamp::of(now),
         echoes: Echoes::default(),
         gateways: &[],

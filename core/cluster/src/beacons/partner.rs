@@ -10,6 +10,7 @@ use standin_leases::timing::with_drift;
 use standin_leases::{Leases, Plants};
 
 use super::Parts;
+use super::demotions::Demotions;
 use super::frame::{Header, Sender};
 use super::pair_rule::{PairRule, Situation, Steps, Times};
 use super::rivals::Rivals;
@@ -59,6 +60,8 @@ pub(super) struct Partner {
     /// The sender of that beacon.
     #[cfg_attr(feature = "serde", serde(default))]
     sender: Option<Sender>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) demotions: Demotions,
 }
 
 /// What tells the partner from other hosts with its node address.
@@ -100,6 +103,7 @@ impl Partner {
             identity: Identity { pair: nodes_digest(&[own, address]), ..Identity::default() },
             stated_grant: Duration::ZERO,
             sender: None,
+            demotions: Demotions::default(),
         }
     }
 
@@ -137,6 +141,7 @@ impl Partner {
         let (Sender { founded, daemon, .. }, it) = (from.sender, &mut self.identity);
         self.stated_grant = from.grant;
         self.sender = Some(from.sender);
+        self.demotions.hear(now, from);
         let both_know_cluster = from.sender.knows_cluster() && own.knows_cluster();
         it.is_twin = both_know_cluster && founded != own.founded;
         if both_know_cluster && founded == own.founded {

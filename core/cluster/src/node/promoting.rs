@@ -44,7 +44,7 @@ impl Node {
                 return None;
             }
             let by_heartbeats = self.peers.yet_to_demote(now, address).next();
-            let former = by_heartbeats.or_else(|| self.beacons.other_holder(address, &self.peers));
+            let former = by_heartbeats.or_else(|| self.beacons.yet_to_demote(now, address, &self.peers));
             former.map(|node| HookWait::Demotion { node: node.0 })
         };
         self.changes.record(self.hooks.poll_promotions(cx, &self.settings.config.hooks, served, obstacle));

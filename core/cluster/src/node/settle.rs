@@ -43,6 +43,7 @@ impl Node {
         }
         // A heartbeat may have reported other lists since, and its beacon must agree with it.
         self.poll_pair(cx);
+        self.beacons.follow_demotions(self.hooks.demoting());
         self.beacons.send(cx, &beacon_parts!(self), &self.quorum);
         self.moves.follow_services(cx.now, self.status_revision(), &overview!(self), &self.transport);
         if self.moves.has_pending() {

@@ -176,7 +176,11 @@ fn hear_each_other(seen: &Observer, hosts: [HostId; 2], at: Moment) -> bool {
     let Some(from) = before(at, HEARD_AFTER + seen.hosts.grant_extension()) else { return false };
     let is_steady =
         |host| seen.hosts.get(host).daemon.was(Daemon::Running, from) && seen.membership.counts(host);
+    let [one, other] = hosts;
+    let by_beacons = seen.membership.pair(one).contains(other)
+        && seen.membership.was_settled(from)
+        && seen.client_link.connects(one, other, from);
     hosts.into_iter().all(is_steady)
-        && seen.hosts.link(hosts[0], hosts[1]).was(Link::Clear, from)
+        && (seen.hosts.link(one, other).was(Link::Clear, from) || by_beacons)
         && seen.membership.is_one_cluster(from)
 }
