@@ -181,7 +181,7 @@ fn is_root(account: &str) -> bool {
 /// The interpreter of a script, and the settings of a packaged one.
 fn executed_by(script: &Path) -> Vec<PathBuf> {
     // Opening a pipe would block.
-    let interpreter = script.to_str().filter(|_| script.is_file()).and_then(interpreter);
+    let interpreter = if script.is_file() { script.to_str().and_then(interpreter) } else { None };
     let settings = SETTINGS.iter().find(|(packaged, _)| script == Path::new(packaged)).map(|(_, path)| *path);
     let paths = interpreter.as_deref().into_iter().chain(settings).map(PathBuf::from);
     paths.filter(|path| path.is_absolute()).collect()

@@ -75,12 +75,16 @@ impl Peers {
         write_json(&run.join(NAME), self);
     }
 
-    /// Notes what a node has. What is to be done about it is told once.
+    /// Records which key a node has, and logs a problem with it once. Returns whether the record has changed.
     pub(super) fn note(&mut self, peer: IpAddr, has: Has) -> bool {
-        let known = self.peers.get(&peer) == Some(&has);
-        let Some(what) = has.problem(&self.key_file).filter(|_| !known) else {
-            return self.peers.insert(peer, has) != Some(has);
+        if self.peers.get(&peer) == Some(&has) {
+            return false;
+        }
+        let Some(what) = has.problem(&self.key_file) else {
+            self.peers.insert(peer, has);
+            return true;
         };
+
         if self.noted.get(&peer).is_some_and(|noted| noted.elapsed() < NOTED_EVERY) {
             return false;
         }

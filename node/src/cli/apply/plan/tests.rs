@@ -268,7 +268,9 @@ fn assert_refused(goal: &Goal, survey: &Survey, words: &str) {
 
 #[test]
 fn a_host_is_not_skipped_where_that_would_lock_it_out_or_stall_the_change() {
-    let (three, same, more) = (Model::new(&[1, 2, 3]), goal(&[1, 2, 3]), goal(&[1, 2, 3, 4]));
+    let three = Model::new(&[1, 2, 3]);
+    let same = goal(&[1, 2, 3]);
+    let more = goal(&[1, 2, 3, 4]);
     assert!(plan(&same, &three.survey(&same, &[3])).unwrap().steps.is_empty());
     assert_refused(
         &Goal { rotates_key: true, ..goal(&[1, 2, 3]) },
@@ -277,13 +279,15 @@ fn a_host_is_not_skipped_where_that_would_lock_it_out_or_stall_the_change() {
     );
     assert_refused(&more, &three.survey(&more, &[3]), "must load the new `nodes`");
     assert_refused(&same, &Model::new(&[]).survey(&same, &[3]), "only if every host answers");
-    let (alone, pair) = (goal(&[1]), Model::new(&[1, 2]));
+    let alone = goal(&[1]);
+    let pair = Model::new(&[1, 2]);
     assert_refused(&alone, &pair.survey(&alone, &[2]), "a majority of the current nodes");
 }
 
 #[test]
 fn a_partner_is_not_removed_while_only_its_beacons_arrive_and_is_stopped_first_without_beacons() {
-    let (alone, pair) = (goal(&[1]), Model::new(&[1, 2]));
+    let alone = goal(&[1]);
+    let pair = Model::new(&[1, 2]);
     let mut survey = pair.survey(&alone, &[2]);
     let status = survey.hosts.get_mut(&node(1)).unwrap().status.as_mut().unwrap();
     status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
@@ -301,7 +305,8 @@ fn a_partner_is_not_removed_while_only_its_beacons_arrive_and_is_stopped_first_w
 
 #[test]
 fn a_node_of_another_cluster_is_not_taken_over() {
-    let (wanted, other) = (goal(&[1, 2, 3]), Model::new(&[3, 4]));
+    let wanted = goal(&[1, 2, 3]);
+    let other = Model::new(&[3, 4]);
     // From a fresh host, and from a node of a pair that happens to have the same key.
     assert_refused(&wanted, &other.survey(&wanted, &[]), "another cluster");
     let mut both = Model::new(&[1, 2]);
@@ -327,7 +332,8 @@ fn a_host_that_is_out_of_the_cluster_neither_gets_the_new_key_nor_brings_an_old_
                 if content.keys.contains(&key) && hosts.iter().any(|number| node(*number) == *at))
         })
     };
-    let (mut model, fewer) = (Model::new(&[1, 2, 3]), Goal { rotates_key: true, ..goal(&[2, 3]) });
+    let mut model = Model::new(&[1, 2, 3]);
+    let fewer = Goal { rotates_key: true, ..goal(&[2, 3]) };
     model.hosts.get_mut(&node(1)).unwrap().is_key_usable = false;
     assert!(!gets(&plan(&fewer, &model.survey(&fewer, &[])).unwrap(), fewer.fresh_key, &[1]));
     model.apply(&fewer, &[], usize::MAX);

@@ -239,7 +239,8 @@ proptest! {
 #[test]
 fn two_paths_share_one_session_and_one_replay_window() {
     let second = |node: usize| SocketAddr::from(([10, 1, 0, node as u8 + 1], 4379));
-    let (now, keys) = (Instant::now(), keys(&[1]));
+    let now = Instant::now();
+    let keys = keys(&[1]);
     let [mut sender, mut receiver] = [(0, 1), (1, 0)].map(|(own, other)| {
         let mut node = SealedDatagrams::new(address(own).ip());
         node.set_paths(&[DatagramPath::new(second(own).ip(), second(other).ip(), address(other).ip())]);
