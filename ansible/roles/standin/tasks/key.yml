@@ -13,15 +13,40 @@
     creates: "{{ standin_key_file }}"
   when: standin_key_sources == [] and [inventory_hostname] == standin_lacking_key[:1]
 
+# sudo can record what a task prints. So root hands the key to the login user, who reads it without sudo.
 - name: Read the key
-  ansible.builtin.slurp:
-    src: "{{ standin_key_file }}"
   delegate_to: "{{ (standin_key_sources + standin_lacking_key + [inventory_hostname]) | first }}"
   run_once: true
-  no_log: true
   when: standin_lacking_key != [] and not ansible_check_mode
-  register: standin_key
+  block:
+    - name: Create a private directory for the login user
+      ansible.builtin.tempfile:
+        state: directory
+        prefix: standin-key.
+      vars:
+        ansible_become: false
+      register: standin_handover
 
+    - name: Hand the key to the login user
+      ansible.builtin.command:
+        argv: [install, -o, "{{ standin_handover.uid }}", -m, "0600", "{{ standin_key_file }}", "{{ standin_handover.path }}/key"]
+      changed_when: false
+
+    - name: Read the key without sudo
+      ansible.builtin.slurp:
+        src: "{{ standin_handover.path }}/key"
+      vars:
+        ansible_become: false
+      no_log: true
+      register: standin_key
+  always:
+    - name: Remove the private directory
+      ansible.builtin.file:
+        path: "{{ standin_handover.path }}"
+        state: absent
+      when: standin_handover.path is defined
+
+# Ansible transfers the content as the login user, so sudo does not see it.
 - name: Copy the key
   ansible.builtin.copy:
     content: "{{ '' if ansible_check_mode else standin_key.content | b64decode }}"
