@@ -119,7 +119,7 @@ fn a_running_pair_without_beacons_is_refused_unless_its_file_turns_them_off() {
     let host = Host::new("no-beacons");
     let status = |reaches: &str, protected: bool, up: bool| {
         format!(
-            r#"{{"beacons":[{{"interface":"eth0","problem":null,"reaches":[{reaches}]}}],"nodes":[{{"up":{up}}}],"protected":{protected}}}"#
+            r#"{{"beacons":[{{"interface":"eth0","problem":null,"reaches":[{reaches}]}}],"nodes":[{{"paths":[{{"up":false}}],"up":{up},"version":"0.8.0"}}],"protected":{protected}}}"#
         )
     };
     host.put("services/standin/status", &status("1", true, true)).assert_accepted();
