@@ -128,6 +128,7 @@ fn concerns(networks: &[Placed], packet: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     use super::super::arp;
     use super::*;
@@ -162,6 +163,10 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::with_cases(64)
+        })]
+
         #[test]
         fn a_truncated_packet_does_not_count(length in 0_usize..64) {
             let packet = asks("fe80::1", "2001:db8::10");

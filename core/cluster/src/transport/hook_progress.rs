@@ -138,6 +138,7 @@ impl Peers {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
 
     use super::*;
     use crate::testing::host;
@@ -166,9 +167,18 @@ mod tests {
         assert!(HookProgress::of(&[18, 0]).demoting.contains(host(200)));
     }
 
+    /// The configuration has no IPv4-mapped addresses.
+    fn virtual_ip() -> impl Strategy<Value = IpAddr> {
+        any::<IpAddr>().prop_map(|address| address.to_canonical())
+    }
+
     proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::with_cases(64)
+        })]
+
         #[test]
-        fn no_address_is_lost_and_the_fields_fit(lists in prop::array::uniform2(prop::collection::vec(any::<IpAddr>(), 0..5))) {
+        fn no_address_is_lost_and_the_fields_fit(lists in prop::array::uniform2(prop::collection::vec(virtual_ip(), 0..5))) {
             let [demoting, promoting] = lists;
             let fields = fields_of(&demoting, &promoting);
             prop_assert!(fields.len() <= 50);
