@@ -67,6 +67,9 @@ impl Config {
         out.omit_if(additional_addresses.values().any(|all| all.len() > 1), "more than two heartbeat paths");
         // Simulated hosts begin with empty disks, so they have to found a cluster.
         out.omit_if(*new_cluster == Some(false), "`new-cluster`");
+        if *new_cluster == Some(true) {
+            out.add("new-cluster", true);
+        }
         out.add_unless_default("beacons", beacons, &true);
         if let Some(port) = port {
             out.add("port", port);
