@@ -40,6 +40,7 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
             "replace-disk" => Some("copy-node-list"),
             "change-pair" => Some("removals-refuse"),
             "awkward-requests" => Some("list-connections"),
+            "found-cluster" => Some("mark-founder"),
             "late-network" => Some("interface-rename"),
             "lasting-fault" => Some("default-route-del"),
             _ => None,
