@@ -188,7 +188,7 @@ impl Wait {
             let answer = link.gateway.answer_since(since);
             match answer {
                 Answer::Given { settled } => {
-                    self.ends = Some(self.ends.map_or(settled, |end| end.min(settled)))
+                    self.ends = Some(self.ends.map_or(settled, |end| end.min(settled)));
                 }
                 Answer::Outdated => link.gateway.outdate(since),
                 Answer::Silent => {

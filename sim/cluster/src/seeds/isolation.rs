@@ -28,7 +28,7 @@ pub(super) fn isolated_standby(it: &mut Script<'_>) {
     let Some(&partner) = without(&it.nodes, &[host]).first() else { return };
     if it.chance(25) {
         it.during("gateway-ignore all", |it| {
-            it.during(&format!("power-off {partner}"), |it| it.wait(1_000, 6_000))
+            it.during(&format!("power-off {partner}"), |it| it.wait(1_000, 6_000));
         });
         return it.rest();
     }
